@@ -33,7 +33,7 @@ liburing = dependency('liburing')
 # Debian calls the static library libuv_a.a.
 libuv = is_static ? cc.find_library('uv_a') : dependency('libuv')
 openssl = dependency('openssl', version: '>=3.0')
-# Programs contain Lua: see src/scripts/lua_strings.c. Debian's static Lua cannot be part of a shared library.
+# Programs contain Lua: see src/state/scripts/lua_strings.c. Debian's static Lua cannot be part of a shared library.
 lua = []
 lua_shared = []
 foreach name : ['lua5.1-cjson', 'lua5.1-bitop', 'lua5.1']
@@ -48,21 +48,21 @@ threads = dependency('threads')
 
 subdir('src/base')
 subdir('src/raft')
-subdir('src/access')
-subdir('src/tree')
-subdir('src/values')
-subdir('src/rdb')
-subdir('src/etcd')
-subdir('src/commands')
-subdir('src/kv')
+subdir('src/state/access')
+subdir('src/state/tree')
+subdir('src/state/values')
+subdir('src/state/rdb')
+subdir('src/state/etcd')
+subdir('src/state/commands')
+subdir('src/state/machine')
 subdir('src/io')
 subdir('src/storage')
-subdir('src/wire')
-subdir('src/redis')
-subdir('src/scripts')
+subdir('src/protocol')
+subdir('src/state/redis')
+subdir('src/state/scripts')
 subdir('src/node')
 subdir('src/peers')
-subdir('src/pages')
+subdir('src/front/web/pages')
 subdir('src/front')
 subdir('src/server')
 subdir('src/client')
@@ -71,7 +71,7 @@ subdir('src/client')
 library_objects = [scripts_lib.extract_objects(scripts_sources)]
 foreach part : [
     base_lib, raft_lib, access_lib, tree_lib, values_lib, rdb_lib, commands_lib, kv_lib, io_lib,
-    storage_lib, wire_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
+    storage_lib, protocol_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
     etcd_lib, front_redis_lib, front_etcd_lib, server_lib, client_lib,
 ]
     library_objects += part.extract_all_objects(recursive: false)
@@ -123,13 +123,14 @@ jansson = dependency('jansson')
 lz4 = dependency('liblz4')
 
 subdir('src/sim')
-subdir('src/watch')
-subdir('src/cli')
-subdir('src/app')
-subdir('src/manual')
+subdir('src/sim/viewer')
+subdir('src/config')
+subdir('src/tools')
+subdir('src/server/process')
+subdir('src/sim/command')
+subdir('src/tools/manual')
 
-kvapp_dependencies = [base, server, cli, sim, watch, pages, storage, kv, wire, io, lz4, openssl,
-                      nghttp2]
+kvapp_dependencies = [process, tools, sim_command]
 kvapp_link_args = is_static ? ['-static-pie'] + editor_static_args : []
 # Tests start thousands of processes, and relocating the sanitizers' tables would slow each start.
 if get_option('b_sanitize') == 'address,undefined'
@@ -137,7 +138,7 @@ if get_option('b_sanitize') == 'address,undefined'
 endif
 kvapp = executable(
     'kvapp',
-    app_sources,
+    'src/main.c', 'src/static_program.c',
     include_directories: inc,
     implicit_include_directories: false,
     dependencies: kvapp_dependencies,

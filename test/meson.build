@@ -10,21 +10,277 @@ fs = import('fs')
 # The arguments of every program that uses lib/tap.py.
 binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build' / 'kvapp']
 
-subdir('unit')
+# A program for each library of src, with all of it and with the libraries that it may use. It does not
+# link if any function of the library calls something above.
+foreach name, room : {
+    'base': base, 'raft': raft, 'access': access, 'tree': tree, 'values': values, 'rdb': rdb,
+    'commands': commands, 'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'protocol': protocol,
+    'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
+    'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
+    'etcd': etcd, 'front_etcd': front_etcd, 'sim': sim, 'viewer': viewer,
+}
+    executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
+endforeach
+
+# Each is used by several tests: scripted servers, scenarios for the io library, clusters in the simulated
+# world, certificates, whole servers in that world, and a client library without a cluster.
+client_world = static_library(
+    'client_world',
+    'client/client_world.c',
+    dependencies: [client, kv, io, cmocka],
+)
+io_scenes = static_library(
+    'io_scenes',
+    'io/io_end.c', 'io/io_world.c', 'io/sim_cluster.c',
+    dependencies: [io, io_sim, cmocka],
+)
+certificates = static_library('certificates', 'io/certificates.c', dependencies: [openssl, cmocka])
+server_cluster = static_library(
+    'server_cluster',
+    'server/server_cluster.c',
+    dependencies: [server, io_sim, cmocka],
+)
+fake_client = static_library(
+    'fake_client',
+    'tools/shell/fake_client.c', 'tools/shell/fake_links.c', '../src/client/values.c',
+    dependencies: [base, kv],
+)
+
+# For each directory: its cmocka programs, and what they are linked with.
+unit_tests = {
+    'base': {
+        'tests': [
+            'base', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
+        ],
+        'dependencies': base,
+    },
+    'client': {
+        'tests': [
+            'client', 'client_admin', 'client_backup', 'client_failures', 'client_login',
+            'client_parts', 'client_reads', 'client_sessions', 'client_trace', 'client_words',
+            'client_write',
+        ],
+        'dependencies': client,
+        'helpers': client_world,
+    },
+    'config': {
+        'tests': [
+            'cli_config', 'cli_options',
+        ],
+        'dependencies': [base, jansson],
+        'helpers': [tools_lib, config_lib, fake_client],
+    },
+    'front': {
+        'tests': [
+            'framing', 'gateway_json', 'message_queue', 'metrics_text',
+        ],
+        'dependencies': [front, front_etcd, front_redis],
+    },
+    'front/web': {
+        'tests': [
+            'pages',
+        ],
+        'dependencies': pages,
+    },
+    'io': {
+        'tests': [
+            'fiber', 'io_connect', 'io_file', 'io_memory', 'io_resolver', 'io_sim_dial',
+            'io_sim_disk', 'io_sim_network', 'io_sim_world', 'io_stream', 'io_stress', 'io_threads',
+            'io_tls', 'io_turn', 'uring_direct',
+        ],
+        'dependencies': [io, io_sim, openssl, threads],
+        'helpers': [io_scenes, certificates],
+    },
+    'node': {
+        'tests': [
+            'node_cache', 'node_clock', 'node_delays', 'node_memory', 'node_plan',
+            'node_quarantine', 'node_waits',
+        ],
+        'dependencies': node,
+    },
+    'server': {
+        'tests': [
+            'client_idle', 'embed', 'etcd_duties', 'eviction', 'interface', 'node_log',
+            'node_parts', 'node_stall', 'node_tls', 'replace_lost', 'replace_plan', 'reports',
+            'write_phases',
+        ],
+        'dependencies': [client, server, raft, io_sim, openssl],
+        'helpers': [certificates, server_cluster],
+    },
+    'sim': {
+        'tests': [
+            'watch',
+        ],
+        'dependencies': viewer,
+    },
+    'state/access': {
+        'tests': [
+            'login_throttle',
+        ],
+        'dependencies': access,
+    },
+    'state/commands': {
+        'tests': [
+            'executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply', 'large_elements',
+        ],
+        'dependencies': kv,
+    },
+    'state/etcd': {
+        'tests': [
+            'etcd_keyspace', 'etcd_model', 'etcd_range_changes', 'etcd_sizes',
+        ],
+        'dependencies': kv,
+    },
+    'state/machine': {
+        'tests': [
+            'kv', 'kv_backups', 'kv_batch', 'kv_call', 'kv_changes', 'kv_collections', 'kv_compare',
+            'kv_databases', 'kv_expiry', 'kv_forget', 'kv_fork', 'kv_functions', 'kv_hash_expiry',
+            'kv_hash_model', 'kv_large_strings', 'kv_largest', 'kv_load', 'kv_operations',
+            'kv_pauses', 'kv_replicas', 'kv_session', 'kv_session_data', 'kv_sharing',
+            'kv_snapshot', 'kv_snapshot_load', 'kv_uploads', 'kv_users', 'kv_work', 'scan_cursor',
+            'sorted_set_algebra',
+        ],
+        'dependencies': kv,
+    },
+    'state/rdb': {
+        'tests': [
+            'rdb_values',
+        ],
+        'dependencies': rdb,
+    },
+    'state/redis': {
+        'tests': [
+            'access',
+        ],
+        'dependencies': [redis, front_redis],
+    },
+    'state/scripts': {
+        'tests': [
+            'library', 'script', 'script_libraries', 'script_patterns',
+        ],
+        'dependencies': [scripts, front_redis, lua],
+    },
+    'state/tree': {
+        'tests': [
+            'elements', 'elements_diff', 'items',
+        ],
+        'dependencies': tree,
+    },
+    'state/values': {
+        'tests': [
+            'sorted_set', 'string_value',
+        ],
+        'dependencies': values,
+    },
+    'tools/backup': {
+        'tests': [
+            'cli_backup_rotation', 'cli_s3',
+        ],
+        'dependencies': [base, jansson],
+        'helpers': [tools_lib, config_lib, fake_client],
+    },
+    'tools/bench': {
+        'tests': [
+            'cli_bench',
+        ],
+        'dependencies': [base, jansson],
+        'helpers': [tools_lib, config_lib, fake_client],
+    },
+    'tools/shell': {
+        'tests': [
+            'cli_commands', 'cli_commands_member', 'cli_commands_types', 'cli_shell_words',
+            'cli_top',
+        ],
+        'dependencies': [base, jansson],
+        'helpers': [tools_lib, config_lib, fake_client],
+    },
+}
+foreach room, how : unit_tests
+    foreach name : how['tests']
+        program = executable(
+            'test_' + name,
+            room / 'test_' + name + '.c',
+            link_with: how.get('helpers', []),
+            dependencies: [how['dependencies'], cmocka],
+        )
+        test(name, program, protocol: 'tap', env: tap, timeout: 120)
+        # The same cases again, with one end of each connection on a network thread.
+        foreach end : name in ['io_stream', 'io_tls'] ? ['server', 'client'] : []
+            test(
+                '@0@_threads_@1@'.format(name, end), program, protocol: 'tap', suite: 'full',
+                env: {'CMOCKA_MESSAGE_OUTPUT': 'TAP', 'KVAPP_TEST_THREADS': end}, timeout: 120,
+            )
+        endforeach
+    endforeach
+endforeach
+
+# Every operation at random against a model.
+test(
+    'kv_model',
+    executable('test_kv_model', 'state/machine/test_kv_model.c', 'state/machine/kv_model.c', dependencies: [kv, cmocka]),
+    protocol: 'tap', env: tap, timeout: 120,
+)
+
+# Every allocation of the state machine is counted.
+test(
+    'kv_memory',
+    executable(
+        'test_kv_memory', 'state/machine/test_kv_memory.c',
+        dependencies: [kv, cmocka],
+        link_args: '-Wl,--wrap=malloc,--wrap=calloc,--wrap=realloc,--wrap=free',
+    ),
+    protocol: 'tap', env: tap, timeout: 120,
+)
+
+test(
+    'cli_server',
+    executable(
+        'test_cli_server',
+        'server/test_cli_server.c',
+        link_with: [process_lib, tools_lib, config_lib],
+        dependencies: [base, jansson, cmocka],
+    ),
+    protocol: 'tap', env: tap,
+)
+test(
+    'cli_editor_static',
+    executable(
+        'test_cli_editor_static',
+        'tools/shell/test_cli_editor_static.c',
+        link_with: tools_lib,
+        dependencies: [base, jansson, cmocka],
+        link_args: editor_static_args,
+    ),
+    protocol: 'tap', env: tap,
+)
+test(
+    'app_data_dir_replace',
+    executable(
+        'test_app_data_dir_replace',
+        'tools/recovery/test_app_data_dir_replace.c',
+        dependencies: [tools, cmocka],
+    ),
+    protocol: 'tap', env: tap,
+)
+
+benchmark('kv', executable('bench_kv', 'state/machine/bench_kv.c', dependencies: [kv]))
+
 subdir('raft')
 subdir('storage')
-subdir('wire')
-subdir('e2e')
-subdir('backup')
-subdir('quarantine')
-subdir('redis')
-subdir('migration')
-subdir('scale')
-subdir('etcd')
-subdir('rdb')
-subdir('http')
-subdir('compat')
+subdir('state/rdb')
+subdir('protocol/native')
+subdir('protocol/resp')
+subdir('node/quarantine')
+subdir('front/redis')
+subdir('front/etcd')
+subdir('front/web')
+subdir('tools/backup')
+subdir('tools/migrate')
+subdir('config')
 subdir('sim')
+subdir('e2e')
+subdir('scale')
+subdir('compat')
 subdir('reference')
 subdir('tidy')
 subdir('fuzz')

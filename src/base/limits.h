@@ -1,7 +1,7 @@
 /*
  * Limits of formats and protocols. They are in one file so that checks at compile time can relate
  * them to each other. Sizes that an operator can change are options
- * (src/cli/options/options_table.c).
+ * (src/config/options_table.c).
  *
  * Tests also compile the code with tiny limits (-DKVAPP_TINY=1), which ordinary commands reach all
  * the time. Write every limit that can change a command's outcome as LIMIT(real, tiny), here or in
@@ -28,7 +28,7 @@ enum {
     MEMBER_SIZE_MAX = LIMIT(32 * 1024 * 1024, 12 * 1024),
     /* bytes of an element, or of a string in one piece; may be 0 */
     VALUE_SIZE_MAX = LIMIT(1024 * 1024, 5 * 1024),
-    /* bytes of a string in blocks: values/string_value.h */
+    /* bytes of a string in blocks: state/values/string_value.h */
     STRING_SIZE_MAX = LIMIT(512 * 1024 * 1024, 64 * 1024),
     /* bytes of one encoded command, which is the payload of a log entry */
     COMMAND_SIZE_MAX = LIMIT(1280 * 1024, 8 * 1024),

@@ -7,7 +7,7 @@
 
 #include "base/list.h"
 #include "io/io.h"
-#include "wire/frame_reader.h"
+#include "protocol/native/frame_reader.h"
 
 enum connection_state {
     CONNECTION_IDLE, /* not connected */

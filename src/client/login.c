@@ -5,7 +5,7 @@
  */
 #include "client/client.h"
 
-#include "wire/native.h"
+#include "protocol/native/native.h"
 
 #include <stdio.h>
 

@@ -17,11 +17,11 @@
 #include "base/list.h"
 #include "client/session.h"
 #include "kvapp/client.h"
-#include "wire/activity.h"
-#include "wire/admin.h"
-#include "wire/backup.h"
-#include "wire/config.h"
-#include "wire/native.h"
+#include "protocol/native/activity.h"
+#include "protocol/native/admin.h"
+#include "protocol/native/backup.h"
+#include "protocol/native/config.h"
+#include "protocol/native/native.h"
 
 enum { IN_FLIGHT_MAX = 4096 };
 

@@ -1,10 +1,11 @@
 /*
- * Requests that are traced: the server tells what happened to them (wire/timeline.h). An older
- * server would close the connection at such a request, so the client first asks for the version.
+ * Requests that are traced: the server tells what happened to them (protocol/native/timeline.h). An
+ * older server would close the connection at such a request, so the client first asks for the
+ * version.
  */
 #include "client/client.h"
 
-#include "wire/timeline.h"
+#include "protocol/native/timeline.h"
 
 #include <stdio.h>
 

@@ -1,10 +1,11 @@
-/* Writes values that do not fit one log entry: in parts, as commands/large/uploads.h describes.
+/* Writes values that do not fit one log entry: in parts, as state/commands/large/uploads.h
+ * describes.
  */
 #include "client/client.h"
 
-#include "commands/call.h"
-#include "commands/large/large_elements.h"
-#include "commands/large/uploads.h"
+#include "state/commands/call.h"
+#include "state/commands/large/large_elements.h"
+#include "state/commands/large/uploads.h"
 
 /* Of a call that is too large for a log entry, elements above this size are uploaded. */
 enum { UPLOADED_SIZE_MIN = VALUE_SIZE_MAX / 8 };

@@ -6,11 +6,11 @@
  */
 #include "client/client.h"
 
-#include "access/user.h"
 #include "base/memory.h"
-#include "commands/call.h"
-#include "commands/operations.h"
-#include "commands/rendering.h"
+#include "state/access/user.h"
+#include "state/commands/call.h"
+#include "state/commands/operations.h"
+#include "state/commands/rendering.h"
 
 #include <stdlib.h>
 

@@ -3,10 +3,10 @@
 #include "base/heavy_hitters.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "commands/admin/largest_keys.h"
-#include "commands/call.h"
-#include "commands/operations.h"
 #include "front/front.h"
+#include "state/commands/admin/largest_keys.h"
+#include "state/commands/call.h"
+#include "state/commands/operations.h"
 
 #include <stdlib.h>
 

@@ -14,7 +14,7 @@
 #define FRONT_ACTIVITY_H
 
 #include "front/connections.h"
-#include "wire/activity.h"
+#include "protocol/native/activity.h"
 
 struct activity; /* front->activity; NULL: nobody looks */
 

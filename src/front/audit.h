@@ -13,7 +13,7 @@
 
 #include "base/hash_table.h"
 #include "front/connections.h"
-#include "wire/admin.h"
+#include "protocol/native/admin.h"
 
 /* Begins a record about a client. Returns NULL if nobody keeps records; the functions that follow
  * accept that. */

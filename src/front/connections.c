@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/protocol_choice.h"
-#include "wire/frame_reader.h"
+#include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
 

@@ -82,7 +82,7 @@ struct protocol {
     /* Appends the protocol's own panels (http/panels.h), once the keys are loaded. May be NULL. */
     void (*put_panels)(struct front *front, struct buf *out);
     /* Appends the number of requests of each command, and how long they took, as entries of
-     * wire/activity.h. Returns how many entries there are. */
+     * protocol/native/activity.h. Returns how many entries there are. */
     uint32_t (*put_commands)(const struct front *front, struct buf *out);
     /* Adds how many commands have read and written keys since the start. */
     void (*count_commands)(const struct front *front, struct command_counts *counts);

@@ -3,7 +3,7 @@
 
 #include "base/memory.h"
 #include "front/activity.h"
-#include "front/http/history.h"
+#include "front/web/history.h"
 
 #include <stdlib.h>
 

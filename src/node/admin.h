@@ -3,7 +3,7 @@
 #define NODE_ADMIN_H
 
 #include "node/request.h"
-#include "wire/admin.h"
+#include "protocol/native/admin.h"
 
 struct core;
 struct level;

@@ -7,9 +7,9 @@
 #include "node/node.h"
 
 #include "base/mutation.h"
-#include "commands/effects/effects.h"
-#include "commands/executor/executor.h"
-#include "commands/internal_call.h"
+#include "state/commands/effects/effects.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/internal_call.h"
 
 #include <inttypes.h>
 #include <limits.h>

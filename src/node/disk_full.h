@@ -3,7 +3,7 @@
 #define NODE_DISK_FULL_H
 
 #include "base/bytes.h"
-#include "wire/peer.h"
+#include "protocol/peer/peer.h"
 
 struct core;
 struct kvapp_node;

@@ -6,7 +6,7 @@
 #define NODE_HEALTH_H
 
 #include "base/limits.h"
-#include "commands/admin/backups.h"
+#include "state/commands/admin/backups.h"
 
 #include <stdbool.h>
 #include <stddef.h>

@@ -1,9 +1,9 @@
 #include "node/level.h"
 
 #include "base/mutation.h"
-#include "commands/admin/backups.h"
-#include "commands/call.h"
 #include "node/node.h"
+#include "state/commands/admin/backups.h"
+#include "state/commands/call.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -12,7 +12,7 @@
 #ifndef NODE_LEVEL_H
 #define NODE_LEVEL_H
 
-#include "wire/peer.h"
+#include "protocol/peer/peer.h"
 
 struct core;
 struct kvapp_node;

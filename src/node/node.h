@@ -14,7 +14,6 @@
 #include "base/list.h"
 #include "base/trace.h"
 #include "io/io.h"
-#include "kv/kv.h"
 #include "kvapp/node.h"
 #include "node/admin.h"
 #include "node/alarm.h"
@@ -51,6 +50,7 @@
 #include "node/user_changes.h"
 #include "node/waits/waits.h"
 #include "node/write_phases.h"
+#include "state/machine/kv.h"
 
 struct front;
 struct peers;

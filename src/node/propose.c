@@ -11,9 +11,9 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
-#include "commands/call.h"
-#include "commands/string/growth.h"
 #include "node/memory/entry_budget.h"
+#include "state/commands/call.h"
+#include "state/commands/string/growth.h"
 
 /* A batch begins at once when this many bytes are queued: a larger batch would not cost less for
  * each write. */

@@ -7,7 +7,7 @@
 #include "node/memory/starved_reads.h"
 #include "node/read_delay.h"
 #include "node/request.h"
-#include "wire/frame.h"
+#include "protocol/native/frame.h"
 
 #include <stdbool.h>
 #include <stdint.h>

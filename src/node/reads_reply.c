@@ -6,7 +6,7 @@
 #include "node/node.h"
 
 #include "base/amounts.h"
-#include "commands/internal_call.h"
+#include "state/commands/internal_call.h"
 
 static uint64_t age_ms(struct reads *reads)
 {

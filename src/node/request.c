@@ -1,9 +1,9 @@
 #include "node/request.h"
 
 #include "base/assert.h"
-#include "commands/executor/executor.h"
 #include "node/memory/entry_budget.h"
 #include "node/node.h"
+#include "state/commands/executor/executor.h"
 
 #include <stdio.h>
 #include <stdlib.h>

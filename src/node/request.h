@@ -13,10 +13,10 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
-#include "commands/command.h"
 #include "kvapp/reads.h"
 #include "node/read_delay.h"
-#include "wire/timeline.h"
+#include "protocol/native/timeline.h"
+#include "state/commands/command.h"
 
 struct admin_response;
 struct caller;
@@ -62,8 +62,8 @@ struct request {
     bool fails_if_behind;      /* a read that fails with KV_ERR_NOT_LEADER if this server is so far
                                    behind that the leader should answer it: reads_need_leader */
     bool has_large_reply; /* The reply may be larger than a frame, because it is not sent in one. */
-    bool takes_loans;     /* a read whose reply may have loans: commands/large/loans.h */
-    bool takes_stream;    /* The reply may be continued: commands/executor/continuation.h. */
+    bool takes_loans;     /* a read whose reply may have loans: state/commands/large/loans.h */
+    bool takes_stream;    /* The reply may be continued: state/commands/executor/continuation.h. */
     bool is_behind;       /* It was forwarded by a server too far behind to stream its reply. */
     bool is_parked;       /* see request_park */
 };

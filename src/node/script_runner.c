@@ -24,10 +24,10 @@
 #include "base/memory.h"
 #include "base/mutation.h"
 #include "base/pause.h"
-#include "commands/executor/executor.h"
-#include "commands/store.h"
 #include "io/fiber.h"
 #include "node/interface/script_host.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/store.h"
 
 #include <stdlib.h>
 

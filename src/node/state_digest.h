@@ -2,7 +2,7 @@
 #ifndef NODE_STATE_DIGEST_H
 #define NODE_STATE_DIGEST_H
 
-#include "wire/peer.h"
+#include "protocol/peer/peer.h"
 
 struct core;
 struct kvapp_node;

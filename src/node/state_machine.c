@@ -1,8 +1,8 @@
 #include "node/state_machine.h"
 
-#include "commands/store.h"
 #include "io/fiber.h"
 #include "node/node.h"
+#include "state/commands/store.h"
 
 #include <inttypes.h>
 

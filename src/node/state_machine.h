@@ -13,8 +13,8 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
-#include "commands/command.h"
-#include "commands/large/loans.h"
+#include "state/commands/command.h"
+#include "state/commands/large/loans.h"
 
 struct crash_record;
 struct fiber;

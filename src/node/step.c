@@ -4,8 +4,8 @@
  */
 #include "node/node.h"
 
+#include "protocol/peer/membership.h"
 #include "raft/membership.h"
-#include "wire/membership.h"
 
 #include <inttypes.h>
 

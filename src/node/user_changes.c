@@ -1,8 +1,8 @@
 #include "node/user_changes.h"
 
 #include "base/mutation.h"
-#include "commands/admin/users.h"
 #include "node/node.h"
+#include "state/commands/admin/users.h"
 
 static void tell_leader(struct kvapp_node *node, uint64_t index)
 {

@@ -17,8 +17,8 @@
 
 #include "node/node.h"
 #include "peers/replace_lost.h"
-#include "wire/admission.h"
-#include "wire/membership.h"
+#include "protocol/peer/admission.h"
+#include "protocol/peer/membership.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -34,13 +34,13 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "commands/call.h"
-#include "commands/operations.h"
 #include "node/node.h"
 #include "peers/peers.h"
-#include "scripts/script.h"
+#include "protocol/peer/forward.h"
+#include "state/commands/call.h"
+#include "state/commands/operations.h"
+#include "state/scripts/script.h"
 #include "storage/entry.h"
-#include "wire/forward.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 
 #include "node/request.h"
 #include "peers/messages.h"
-#include "wire/frame.h"
+#include "protocol/native/frame.h"
 
 struct admin_request;
 

@@ -4,7 +4,7 @@
 
 #include "node/node.h"
 #include "peers/peers.h"
-#include "wire/forward.h"
+#include "protocol/peer/forward.h"
 
 bool forward_admin(const struct request *request, const struct admin_request *admin)
 {

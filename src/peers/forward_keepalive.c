@@ -3,7 +3,7 @@
 
 #include "node/node.h"
 #include "peers/peers.h"
-#include "wire/forward.h"
+#include "protocol/peer/forward.h"
 
 /* Whether the leader has sent something lately. Otherwise this server may have been paused, and the
  * leader may have closed its connections meanwhile, which this server notices in the next turn. */

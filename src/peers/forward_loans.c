@@ -1,16 +1,16 @@
 /*
  * The leader's reply to a forwarded write may have loans in place of large strings or elements
- * (commands/large/loans.h). They would be lost with the leader while the client reads. So the
+ * (state/commands/large/loans.h). They would be lost with the leader while the client reads. So the
  * follower waits until it has applied the entry, uses its own reply, and ends the leader's loans.
  *
- * A continued reply (commands/executor/continuation.h) is always the follower's own.
+ * A continued reply (state/commands/executor/continuation.h) is always the follower's own.
  */
 #include "peers/forward.h"
 
-#include "commands/reply_value.h"
 #include "node/node.h"
 #include "peers/peers.h"
-#include "wire/forward.h"
+#include "protocol/peer/forward.h"
+#include "state/commands/reply_value.h"
 
 /* Whether one of the replies to a batch has loans. */
 static bool batch_has_loans(struct reader replies)

@@ -4,7 +4,7 @@
 
 #include "node/node.h"
 #include "peers/peers.h"
-#include "wire/forward.h"
+#include "protocol/peer/forward.h"
 
 bool ask_for_replicas(const struct request *request)
 {

@@ -1,12 +1,12 @@
 /* The leader takes a request that another server has forwarded, and responds: see forward.c. */
 #include "peers/forward.h"
 
-#include "commands/executor/continuation.h"
-#include "commands/internal_call.h"
 #include "node/node.h"
 #include "peers/peers.h"
-#include "scripts/script.h"
-#include "wire/forward.h"
+#include "protocol/peer/forward.h"
+#include "state/commands/executor/continuation.h"
+#include "state/commands/internal_call.h"
+#include "state/scripts/script.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #define PEERS_LARGE_RESPONSES_H
 
 #include "io/send_buffer.h"
-#include "wire/forward.h"
+#include "protocol/peer/forward.h"
 
 /* The responses that wait for one connection, oldest first. A zeroed struct is empty. */
 struct large_responses {

@@ -14,10 +14,10 @@
 #include "peers/large_responses.h"
 #include "peers/messages.h"
 #include "peers/reports.h"
+#include "protocol/native/frame_reader.h"
+#include "protocol/peer/admission.h"
+#include "protocol/peer/peer.h"
 #include "storage/snapshot.h"
-#include "wire/admission.h"
-#include "wire/frame_reader.h"
-#include "wire/peer.h"
 
 struct histogram;
 struct inbound;
@@ -382,7 +382,7 @@ bool empty_log_ignores(struct kvapp_node *node, const struct raft_message *messa
 
 struct peers {
     struct kvapp_node *node;
-    const struct peer_events *events; /* of src/redis */
+    const struct peer_events *events; /* of src/state/redis */
     struct outbound outbounds[OUTBOUNDS_MAX];
     struct snapshot_send snapshot_sends[OUTBOUNDS_MAX]; /* to the same servers */
     size_t outbound_count;                              /* slots that are or were in use */

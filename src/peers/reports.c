@@ -3,7 +3,7 @@
 #include "node/health.h"
 #include "node/node.h"
 #include "peers/peers.h"
-#include "wire/report.h"
+#include "protocol/peer/report.h"
 
 enum {
     LEVEL_HISTORY = 8,       /* Servers tell each other their history. */

@@ -11,7 +11,7 @@
 
 #include "node/node.h"
 
-#include "wire/membership.h"
+#include "protocol/peer/membership.h"
 
 #include <inttypes.h>
 

@@ -1,11 +1,11 @@
 #include "server/configured_settings.h"
 
-#include "commands/call.h"
-#include "commands/reply_value.h"
 #include "front/front.h"
 #include "front/users/login.h"
 #include "node/node.h"
 #include "server/server.h"
+#include "state/commands/call.h"
+#include "state/commands/reply_value.h"
 
 #include <stdio.h>
 

@@ -10,13 +10,13 @@
  * options, or that of a client. Below feature level 8 the cluster cannot remember this, and the
  * server sends what a client would send. It never raises the feature level.
  *
- * Until the password is applied, this server enforces it by itself (redis/accounts.h).
+ * Until the password is applied, this server enforces it by itself (state/redis/accounts.h).
  */
 #ifndef SERVER_CONFIGURED_SETTINGS_H
 #define SERVER_CONFIGURED_SETTINGS_H
 
-#include "commands/admin/settings.h"
 #include "node/request.h"
+#include "state/commands/admin/settings.h"
 
 struct kvapp_node_options;
 

@@ -1,10 +1,19 @@
 server_lib = static_library(
     'server',
-    'change_options.c', 'configured_settings.c', 'defragment.c',
-    'observers.c', 'options.c', 'own_name.c', 'parts.c', 'ports.c', 'recovery.c', 'server.c', 'turn.c',
+    'change_options.c',
+    'configured_settings.c',
+    'defragment.c',
+    'observers.c',
+    'options.c',
+    'own_name.c',
+    'parts.c',
+    'ports.c',
+    'recovery.c',
+    'server.c',
+    'turn.c',
     include_directories: inc,
     dependencies: [
-        base, front_etcd, front_redis, front, peers, node, raft, storage, kv, wire, redis, scripts, io,
+        base, front_etcd, front_redis, front, peers, node, raft, storage, kv, protocol, redis, scripts, io,
     ],
 )
 server = declare_dependency(link_with: server_lib, include_directories: inc)

@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
-#include "etcd/request.h"
-#include "front/http/http_host.h"
+#include "front/web/http_host.h"
 #include "io/address.h"
 #include "server/configured_settings.h"
+#include "state/etcd/request.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -7,12 +7,12 @@
  * HTTP port, as they do with the default 10080, a second port serves the same pages.
  */
 #include "front/front.h"
-#include "front/http/browser_ports.h"
-#include "front/http/http.h"
+#include "front/web/http.h"
 #include "io/address.h"
 #include "io/process.h"
 #include "node/node.h"
 #include "peers/peers.h"
+#include "protocol/http/browser_ports.h"
 #include "server/server.h"
 
 #include <errno.h>

@@ -9,7 +9,7 @@
 #include "node/node.h"
 #include "peers/peers.h"
 #include "server/server.h"
-#include "tree/tree_memory.h"
+#include "state/tree/tree_memory.h"
 
 #include <stdio.h>
 

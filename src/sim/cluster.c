@@ -2,12 +2,12 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "sim/checks/quorums.h"
+#include "sim/checks/reference_log.h"
+#include "sim/checks/server_checks.h"
+#include "sim/faults/memory_faults.h"
 #include "sim/internals.h"
-#include "sim/memory_faults.h"
-#include "sim/quorums.h"
-#include "sim/reference_log.h"
 #include "sim/scenarios/crash_faults.h"
-#include "sim/server_checks.h"
 #include "storage/layout.h"
 
 #include <inttypes.h>

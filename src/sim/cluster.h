@@ -18,8 +18,8 @@
 #include "node/node.h"
 #include "peers/peers.h"
 #include "server/server.h"
+#include "sim/checks/server_checks.h"
 #include "sim/run.h"
-#include "sim/server_checks.h"
 
 enum { SERVERS_MAX = 9 };
 

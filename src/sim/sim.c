@@ -8,19 +8,19 @@
  */
 #include "sim/sim.h"
 
-#include "sim/clocks.h"
+#include "sim/checks/liveness.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/faults.h"
+#include "sim/faults/clocks.h"
+#include "sim/faults/faults.h"
+#include "sim/faults/memory_faults.h"
+#include "sim/faults/operator.h"
 #include "sim/generated/generated_client.h"
-#include "sim/liveness.h"
-#include "sim/memory_faults.h"
-#include "sim/operator.h"
-#include "sim/reference_log.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/scenarios/migration_client.h"
 #include "sim/scenarios/replica_client.h"
 #include "sim/uploads/job_client.h"
-#include "sim/workload.h"
 
 #include <stdio.h>
 

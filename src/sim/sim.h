@@ -175,7 +175,7 @@ const char *reached_words(enum reached_branch branch);
 
 struct simulation;
 
-/* Somebody who follows a run and may change it between two turns: src/watch. */
+/* Somebody who follows a run and may change it between two turns: src/sim/viewer. */
 struct simulation_watcher {
     /* Called after each turn of a process. */
     void (*on_turn)(struct simulation_watcher *watcher, struct simulation *simulation);

@@ -20,7 +20,7 @@ static const struct {
     {"spare.tmp", DATA_FILE_UNFINISHED},
     {"VOTE.tmp", DATA_FILE_UNFINISHED},
     {"IDENTITY.tmp", DATA_FILE_UNFINISHED},
-    /* directories of `kvapp recover` and `kvapp restore`: src/app/data_dir_replace.h */
+    /* directories of `kvapp recover` and `kvapp restore`: src/tools/recovery/data_dir_replace.h */
     {"recovery.making", DATA_FILE_REPLACEMENT},
     {"recovery.whole", DATA_FILE_REPLACEMENT},
     {"recovery.moving", DATA_FILE_REPLACEMENT},

@@ -27,13 +27,13 @@ enum {
 
 enum entry_kind {
     ENTRY_NOOP = 0,       /* the first entry of a new leader; no payload */
-    ENTRY_COMMAND = 1,    /* payload: a command of commands/command.h */
-    ENTRY_MEMBERSHIP = 2, /* payload: a membership of wire/membership.h */
+    ENTRY_COMMAND = 1,    /* payload: a command of state/commands/command.h */
+    ENTRY_MEMBERSHIP = 2, /* payload: a membership of protocol/peer/membership.h */
     ENTRY_FORWARDED = 3,  /* payload: a struct forwarded_command */
     /* payload: the messages that a script has published (size u32, bytes), then as ENTRY_FORWARDED.
      * The tag is 0 if the script's client is connected to the leader. */
     ENTRY_PUBLISHING = 4,
-    ENTRY_DECISION = 5, /* payload: a decision of wire/quarantine.h */
+    ENTRY_DECISION = 5, /* payload: a decision of protocol/peer/quarantine.h */
     ENTRY_KINDS,
 };
 
@@ -50,10 +50,10 @@ static inline bool entry_is_forwarded(enum entry_kind kind)
  *     tag u64 │ answer (size u32, bytes) │ command
  */
 struct forwarded_command {
-    uint64_t tag;         /* of the request: wire/forward.h */
+    uint64_t tag;         /* of the request: protocol/peer/forward.h */
     struct slice answer;  /* of a script, which only the leader runs; empty: that of the command, or
                              larger than ANSWER_SIZE_MAX */
-    struct slice command; /* one of commands/command.h */
+    struct slice command; /* one of state/commands/command.h */
 };
 
 enum {

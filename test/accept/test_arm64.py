@@ -40,8 +40,7 @@ def tests_of(folder):
     shown = subprocess.run(["meson", "introspect", BUILD, "--tests"], check=True,
                            capture_output=True)
     return [test for test in json.loads(shown.stdout)
-            if any("/test/%s/test_" % folder in word and not word.endswith(".py")
-                   for word in test["cmd"][:1])]
+            if os.path.dirname(test["cmd"][0]) == os.path.join(BUILD, folder)]
 
 
 def run_test(test):
@@ -83,25 +82,25 @@ def run_folder(folder):
 @case(timeout=3600)
 def unit_tests_pass(env):
     del env
-    run_folder("unit")
+    run_folder("test")
 
 
 @case(timeout=1800)
 def raft_tests_pass(env):
     del env
-    run_folder("raft")
+    run_folder("test/raft")
 
 
 @case(timeout=1800)
 def storage_tests_pass(env):
     del env
-    run_folder("storage")
+    run_folder("test/storage")
 
 
 @case(timeout=600)
 def wire_tests_pass(env):
     del env
-    run_folder("wire")
+    run_folder("test/protocol/native")
 
 
 if __name__ == "__main__":

@@ -10,8 +10,7 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd"),
-                os.path.join(HERE, "etcd")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/etcd", "etcd")]
 
 import libraries
 import npm

@@ -128,8 +128,8 @@ def check_goes_on(env, heading, template, build, library):
 
 
 def node(env, text, _library):
-    """ioredis has the version that test/redis/clients names."""
-    path = npm.packages(env, os.path.join(ROOT, "test", "redis", "clients"))
+    """ioredis has the version that test/front/redis/clients names."""
+    path = npm.packages(env, os.path.join(ROOT, "test/front/redis/clients"))
     return ["env", "NODE_PATH=" + path, "node", "--eval", text]
 
 

@@ -16,7 +16,7 @@ import time
 from typing import Any, Callable, Optional
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "redis")]
+sys.path[:0] = [os.path.join(HERE, path) for path in ("../lib", "../front/redis")]
 
 import commands_fields
 import commands_stream

@@ -9,7 +9,8 @@ import subprocess
 import sys
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", name) for name in ("lib", "etcd", "migration")]
+sys.path[:0] = [os.path.join(HERE, path)
+                for path in ("../lib", "../front/etcd", "../tools/migrate")]
 
 from cluster import Environment
 from migrating import Redis

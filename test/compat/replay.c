@@ -9,9 +9,9 @@
  * A log means the same to every version: members of different versions apply it side by side.
  */
 #include "base/assert.h"
-#include "commands/call.h"
-#include "etcd/calls.h"
-#include "kv/kv.h"
+#include "state/commands/call.h"
+#include "state/etcd/calls.h"
+#include "state/machine/kv.h"
 #include "storage/storage.h"
 
 #include <inttypes.h>

@@ -9,7 +9,7 @@ import random
 import sys
 
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
-sys.path[:0] = [os.path.join(TESTS, "redis"), os.path.join(TESTS, "lib")]
+sys.path[:0] = [os.path.join(TESTS, path) for path in ("front/redis", "lib")]
 
 import random_requests
 import released
@@ -19,7 +19,7 @@ from tap import case, expect, expect_equal, run
 
 ROUNDS = 200
 REPLY_SIZE_MAX = 4 * 1024 * 1024 - 64 * 1024  # base/limits.h
-EMPTY_REPLY_SIZE = 32  # commands/executor/batch.c
+EMPTY_REPLY_SIZE = 32  # state/commands/executor/batch.c
 VALUE_SIZE_MAX = 1024 * 1024
 ROOM_MAX = 100
 LARGE = 3

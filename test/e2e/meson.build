@@ -1,7 +1,6 @@
 # The whole program, as real processes.
 storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [storage, kv])
 foreach file : [
-    'config/test_config.py', 'config/test_options.py', 'config/test_settings.py',
     'test_abuse.py', 'test_audit.py', 'test_backup.py', 'test_basic.py', 'test_catch_up.py',
     'test_cert.py', 'test_client_tls.py', 'test_commands.py', 'test_completion.py',
     'test_elections.py', 'test_embed.py', 'test_failures.py', 'test_forward.py',

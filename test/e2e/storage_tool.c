@@ -13,7 +13,7 @@
  * Exit status: 0 opened, 1 refused, 2 anything else.
  */
 #include "base/assert.h"
-#include "kv/kv.h"
+#include "state/machine/kv.h"
 #include "storage/snapshot.h"
 
 #include <inttypes.h>

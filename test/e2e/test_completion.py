@@ -21,7 +21,7 @@ printf '%s\\n' "${COMPREPLY[@]}"
 
 
 def offered(env, *words):
-    script = os.path.join(os.path.dirname(env.binary), "src", "manual", "kvapp")
+    script = os.path.join(os.path.dirname(env.binary), "src/tools/manual/kvapp")
     done = subprocess.run(["bash", "-c", SCRIPT, "bash", script, "kvapp"] + list(words),
                           capture_output=True, check=False, timeout=20)
     expect_equal(done.stderr, b"", "standard error")

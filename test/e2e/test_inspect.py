@@ -148,7 +148,7 @@ def log_tail(env, data):
 
 
 def membership(joint, *members):
-    """The bytes of src/wire/membership.h, made a second time; (id, incarnation, flags, address)."""
+    """Encodes like src/protocol/peer/membership.h; (id, incarnation, flags, address)."""
     encoded = struct.pack("<BBH", 1, joint, len(members))
     for member, incarnation, flags, address in members:
         encoded += struct.pack("<QQII", member, incarnation, flags, len(address)) + address.encode()

@@ -4,7 +4,7 @@
  * UTF-8.
  */
 #include "base/assert.h"
-#include "cli/options/config_file.h"
+#include "config/config_file.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,7 +5,7 @@
  */
 #include "base/protobuf.h"
 #include "front/etcd/gateway/json.h"
-#include "front/http/http_body.h"
+#include "protocol/http/http_body.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

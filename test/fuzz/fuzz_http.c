@@ -4,8 +4,8 @@
  */
 #include "base/assert.h"
 #include "base/hash.h"
-#include "front/http/http_request.h"
 #include "kvapp/err.h"
+#include "protocol/http/http_request.h"
 
 #include <stdlib.h>
 

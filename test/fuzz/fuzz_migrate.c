@@ -1,6 +1,6 @@
 /* Parses any bytes as the URL of a migration's source. */
-#include "app/migrate/url.h"
 #include "base/bytes.h"
+#include "tools/migrate/url.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

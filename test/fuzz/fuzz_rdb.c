@@ -2,14 +2,14 @@
  * Reads any bytes as an RDB file, as a whole and in pieces, as an LZ4 frame, and as a value of
  * DUMP. Then gives each element to KV.LOAD, which must create a sound key or refuse it.
  */
-#include "app/transfer/import_lz4.h"
 #include "base/assert.h"
 #include "base/prng.h"
-#include "commands/call.h"
-#include "commands/dump/load.h"
-#include "kv/kv.h"
-#include "rdb/crc64.h"
-#include "rdb/file.h"
+#include "state/commands/call.h"
+#include "state/commands/dump/load.h"
+#include "state/machine/kv.h"
+#include "state/rdb/crc64.h"
+#include "state/rdb/file.h"
+#include "tools/transfer/import_lz4.h"
 
 #include <stdlib.h>
 

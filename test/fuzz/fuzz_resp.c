@@ -7,7 +7,7 @@
 #include "base/hash.h"
 #include "base/prng.h"
 #include "front/redis/connection.h"
-#include "redis/command_table.h"
+#include "state/redis/command_table.h"
 
 #include <stdlib.h>
 

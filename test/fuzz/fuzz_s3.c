@@ -1,9 +1,9 @@
 /* Reads any bytes as a response of S3, as its XML, and as the values of HTTPS_PROXY and NO_PROXY.
  */
 #include "base/assert.h"
-#include "cli/s3/http_response.h"
-#include "cli/s3/proxy.h"
-#include "cli/s3/xml.h"
+#include "protocol/http/http_response.h"
+#include "tools/backup/s3/proxy.h"
+#include "tools/backup/s3/xml.h"
 
 #include <stdlib.h>
 

@@ -5,16 +5,9 @@ fuzz_targets = []
 decoders = {
     'fuzz_gateway': files(
         '../../src/front/etcd/gateway/from_json.c', '../../src/front/etcd/gateway/schema.c',
-        '../../src/front/etcd/gateway/to_json.c', '../../src/front/http/http_body.c',
+        '../../src/front/etcd/gateway/to_json.c',
     ),
-    'fuzz_grpc': files('../../src/client/links/grpc_client.c'),
-    'fuzz_http': files('../../src/front/http/http_request.c'),
     'fuzz_resp_reply': files('../../src/client/links/redis_result.c'),
-    'fuzz_migrate': files('../../src/app/migrate/url.c'),
-    'fuzz_rdb': files('../../src/app/transfer/import_lz4.c'),
-    'fuzz_streams': files(
-        '../../src/front/etcd/gateway/websocket_frames.c', '../../src/front/etcd/grpc/gzip.c',
-    ),
 }
 foreach name : [
     'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',
@@ -24,10 +17,10 @@ foreach name : [
         get_option('fuzz') ? name : name + '_replay',
         get_option('fuzz') ? files(name + '.c') : files(name + '.c', 'replay.c'),
         decoders.get(name, []),
-        include_directories: include_directories('../wire'),
-        link_with: name == 'fuzz_resp' ? [] : [wire_messages, cli_lib],
+        include_directories: include_directories('../protocol/native'),
+        link_with: name == 'fuzz_resp' ? [] : [wire_messages, tools_lib, config_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
-        dependencies: [wire, redis, kv, lz4, nghttp2, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
+        dependencies: [protocol, redis, kv, lz4, nghttp2, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
     )
 endforeach
 
@@ -39,7 +32,7 @@ tiny_state = static_library(
     'tiny_state',
     base_sources, access_sources, tree_sources, values_sources, rdb_sources, etcd_sources,
     commands_sources, kv_sources,
-    '../../src/redis/resp_write.c', '../../src/redis/syntax.c', '../../src/redis/translate.c',
+    '../../src/protocol/resp/resp_write.c', '../../src/state/redis/syntax.c', '../../src/state/redis/translate.c',
     '../../src/sim/generated/arguments.c', '../../src/sim/generated/requests.c',
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
     'state/mirror.c', 'state/squeeze.c', 'state/steps.c', 'state/streamed.c',

@@ -1,6 +1,6 @@
 """
-Writes the first inputs of a fuzzer, from the recorded messages of test/wire, test/redis and
-test/http.
+Writes the first inputs of a fuzzer, from the recorded messages of test/protocol/native,
+test/protocol/resp and test/front/web.
 
 Usage: seeds.py TARGET FOLDER
 """
@@ -35,19 +35,19 @@ def requests_of(name):
 
 def resp():
     """The recorded requests, and one for each command about connections or the server."""
-    yield from requests_of("redis/protocol/resp.txt")
+    yield from requests_of("protocol/resp/resp.txt")
     for path in sorted(glob.glob(TESTS + "/../src/front/redis/**/*.c", recursive=True)):
         for name in re.findall(r'\.name = "([a-z._|-]+)",\s+\.arity', text_of(path)):
             yield name.replace("|", " ").encode() + b" 1 a\r\n"
 
 
 def http():
-    return requests_of("http/requests.txt")
+    return requests_of("front/web/requests.txt")
 
 
 def native():
     """Each frame, and its type with its payload alone."""
-    for name in "wire/client.txt", "wire/peer.txt":
+    for name in "protocol/native/client.txt", "protocol/native/peer.txt":
         for dump in text_of(name).split("\n\n"):
             lines = re.findall("^[0-9a-f]{4}  ((?:[0-9a-f]{2} )+)", dump, re.MULTILINE)
             frame = bytes.fromhex("".join(lines))
@@ -57,7 +57,7 @@ def native():
 
 
 def config():
-    """Lines as people write them; test/unit/cli/test_cli_config.c says what they mean."""
+    """Lines as people write them; test/config/test_cli_config.c says what they mean."""
     yield (b"\xef\xbb\xbf# Comment\r\n\r\n  data-dir = \"/srv/a b\"  # here\r\n"
            b"KVAPP_BIND='127.0.0.1:8080'\r\nMemory_Max=512M ; there")
     yield b"[server]\ndata-dri = x\nverbose\nverbose = maybe\nbind = a:1\nbind = b:1\n= 3\n"
@@ -71,9 +71,9 @@ def config():
 
 def rdb():
     """Files of many versions, values of DUMP, and types that no sample has."""
-    for path in sorted(glob.glob(os.path.join(TESTS, "rdb", "*.txt"))):
+    for path in sorted(glob.glob(os.path.join(TESTS, "state/rdb/*.txt"))):
         yield bytes.fromhex("".join(re.findall("^< (.*)$", text_of(path), re.MULTILINE)))
-    for value in re.findall(r'^    "([0-9a-f]+)",$', text_of("redis/commands_dump.py"),
+    for value in re.findall(r'^    "([0-9a-f]+)",$', text_of("front/redis/commands_dump.py"),
                             re.MULTILINE):
         yield bytes.fromhex(value)[:-10]
     yield b"\x09\x0b\x02\x01a\x01\x00b\x01c\x01\x01de\xff"  # a zipmap

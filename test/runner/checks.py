@@ -14,8 +14,8 @@ from suite import ROOT
 BUILD = os.path.join(ROOT, "build")
 # At idle priority, a job may have to wait for the end of the tests.
 TIMEOUT_S = 2 * 3600
-SHELL_SCRIPTS = ["dev", ".ci/run", "deploy/static.sh", "debian/kvapp.p*", "src/pages/embed.sh",
-                 "debian/folders/kvapp-folders"]
+SHELL_SCRIPTS = ["dev", ".ci/run", "deploy/static.sh", "debian/kvapp.p*",
+                 "src/front/web/pages/embed.sh", "debian/folders/kvapp-folders"]
 # A change to one of these can produce findings in any file.
 CONFIGURATION = re.compile(r"\.clang-.*|test/tidy/.*\.(cfg|json|txt)|test/runner/checks\.py")
 CPPCHECK = ["cppcheck", "-q", "--std=c11", "-D_GNU_SOURCE", '-DKVAPP_VERSION="0"', "-I", "include",
@@ -98,10 +98,11 @@ def plan(only_changed: bool, is_ci: bool) -> list[Job]:
     python = chosen(files("test/**/*.py", "deploy/**/*.py"))
     sources = chosen(files("src/**/*.c"))
     # In CI, gcc has already compiled the tests for the sanitizers, with warnings as errors.
-    targets = "src/manual/kvapp" if is_ci else "all"
+    completion = "src/tools/manual/kvapp"
+    targets = completion if is_ci else "all"
     jobs = [
-        job("gcc", ["sh", "-c", "ninja --quiet -k 0 %s && shellcheck --shell=bash src/manual/kvapp"
-                    % targets], directory=BUILD),
+        job("gcc", ["sh", "-c", "ninja --quiet -k 0 %s && shellcheck --shell=bash %s"
+                    % (targets, completion)], directory=BUILD),
         job("house rules", [sys.executable, "test/tidy/tidy.py", "--brief"]),
     ]
     jobs += [job(group, command + paths) for group, command, paths in [
@@ -112,7 +113,8 @@ def plan(only_changed: bool, is_ci: bool) -> list[Job]:
         ("shellcheck", ["shellcheck", "--external-sources"], chosen(files(*SHELL_SCRIPTS))),
         ("eslint", ESLINT + ["test/tidy/eslint.json"],
          chosen(files("test/**/*.js", "test/**/*.[cm]js"))),
-        ("eslint", ESLINT + ["test/tidy/eslint-pages.json"], chosen(files("src/pages/**/*.js"))),
+        ("eslint", ESLINT + ["test/tidy/eslint-pages.json"],
+         chosen(files("src/front/web/pages/**/*.js"))),
     ] if paths]
     jobs += [job("cppcheck", CPPCHECK + [path], path) for path in sources]
     flags = compiler_flags()
@@ -122,7 +124,7 @@ def plan(only_changed: bool, is_ci: bool) -> list[Job]:
              for path in chosen(sorted(flags)) for words in flags[path][int(path in sources):]]
     # One file at a time: with several, version 14 takes a va_list for uninitialized.
     jobs += [job("clang-tidy", ["clang-tidy-14", "--quiet", "../" + path, "--",
-                                *flags.get(path, flags["src/app/main.c"])[0],
+                                *flags.get(path, flags["src/main.c"])[0],
                                 *(CI_ANALYZER if is_ci else [])], path, BUILD)
              for path in sources]
     return jobs

@@ -30,15 +30,19 @@ SEED_LAST = 10**9
 SLOW = ["ignore_sync_error", "keep_conflicting_log", "no_step_down", "stop_at_once", "void_unasked"]
 # What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {
-    "watch_misses_deletes": ("etcd/test_services.py", "watches_of_one_stream_get_their_own_events"),
-    "watch_keeps_permission": ("etcd/test_auth.py", "a_watch_ends_with_its_permission"),
+    "watch_misses_deletes": (
+        "front/etcd/test_services.py", "watches_of_one_stream_get_their_own_events"),
+    "watch_keeps_permission": ("front/etcd/test_auth.py", "a_watch_ends_with_its_permission"),
     "write_without_permission": (
-        "etcd/test_auth.py", "requests_need_permissions_for_all_their_keys"),
+        "front/etcd/test_auth.py", "requests_need_permissions_for_all_their_keys"),
     "keep_old_login": (
-        "etcd/test_restart.py", "a_login_without_a_leader_ends_if_its_password_had_been_changed"),
+        "front/etcd/test_restart.py",
+        "a_login_without_a_leader_ends_if_its_password_had_been_changed"),
     "messages_overtake": (
-        "redis/test_pubsub.py", "messages_of_scripts_keep_their_order_after_a_pause_of_the_server"),
-    "lease_ends_early": ("etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
+        "front/redis/test_pubsub.py",
+        "messages_of_scripts_keep_their_order_after_a_pause_of_the_server"),
+    "lease_ends_early": (
+        "front/etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
 }
 
 

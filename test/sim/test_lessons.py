@@ -42,7 +42,7 @@ def trace_events():
 def lessons():
     """(pattern, function, file) of each row, in their order."""
     row = r"\n    \{((?:\s*%s,?)+)\s*(?:true|false)\}," % STRING
-    rows = re.findall(row, read("src/watch/lessons.c"))
+    rows = re.findall(row, read("src/sim/viewer/lessons.c"))
     for row in rows:
         pattern, _, function, file, *_ = re.findall(STRING, row[0])
         yield pattern, function, file

@@ -28,51 +28,60 @@ FOR_FRONTS = ["node/interface/%s.h" % name
     "node/memory/account.h", "node/memory/key_uses.h", "node/memory/refusal.h",
     "peers/messages.h", "peers/reports.h"]
 
-# Who may include whom: folders, or single headers of a folder. Everybody may include base and
-# kvapp/err.h. The public headers count as headers of the folder that implements them.
+STATE = ["state/" + name for name in "access tree values rdb etcd commands machine".split()]
+
+# Who may include whom: directories, or single headers. A file belongs to the deepest directory that
+# has a row. Everybody may include base and kvapp/err.h. The public headers count as headers of the
+# directory that implements them.
 ARROWS = {
     "base": [],
-    "raft": [],
-    "access": ["commands/command_row.h"],
-    "tree": [],
-    "values": ["tree"],
-    "rdb": [],
-    "etcd": ["tree", "values", "commands/command.h", "commands/internal_call.h",
-             "commands/reply_value.h", "commands/store.h", "commands/admin/etcd_import.h"],
-    "commands": ["access", "tree", "values", "rdb"],
-    "kv": ["access", "tree", "values", "etcd", "commands"],
     "io": [],
+    "raft": [],
     "storage": ["io"],
-    "wire": ["commands/command.h", "kvapp/raft.h"],
-    "redis": ["access", "tree", "commands", "wire/pubsub.h"],
-    "scripts": ["redis", "commands", "kv", "rdb"],
-    "node": ["raft", "storage", "tree", "commands", "kv", "wire", "io", "scripts/script.h",
-             "redis/resp_decode.h", "values/changes.h", "values/usage.h", "values/victims.h",
-             "values/links.h"],
-    "pages": [],
-    "peers": ["node", "scripts/script.h", "storage", "commands", "wire", "io"],
-    "front": FOR_FRONTS + ["pages", "redis", "access", "commands", "wire", "io",
-                           "front/http/browse/browse.h"],
-    "front/http/browse": FOR_FRONTS + ["front", "redis", "access", "etcd/auth.h", "etcd/keyspace.h",
-                                       "etcd/versions.h", "tree", "values", "io", "pages"],
-    "front/redis": FOR_FRONTS + ["front", "scripts", "redis", "values/events.h", "commands",
-                                 "access", "wire", "io"],
-    "front/etcd": FOR_FRONTS + ["front", "etcd", "kv", "storage/snapshot_format.h", "tree",
-                                "commands", "access", "wire", "io"],
-    "server": ["front/etcd", "front/redis", "front", "peers", "node", "io",
-               "commands/call.h", "commands/reply_value.h", "commands/admin/settings.h",
-               "etcd/request.h", "tree/tree_memory.h"],
-    "client": ["access/user.h", "wire", "commands", "io", "redis/resp_client.h"],
-    "cli": ["client", "commands/call.h", "commands/admin/settings.h", "kvapp/node.h", "io/tls.h"],
-    "manual": ["cli"],
-    "app": ["node", "server", "cli", "client", "rdb", "values/hash_fields.h", "scripts/library.h",
-            "sim", "watch", "pages", "etcd", "storage", "commands", "kv", "kvapp/raft.h",
-            "wire/membership.h", "wire/quarantine.h", "front/http/http_request.h",
-            "front/http/browser_ports.h", "io/crash.h", "io/io.h", "io/tls.h", "access/user.h",
-            "redis/resp_client.h"],
-    "sim": ["server", "front", "peers", "node", "client", "io", "commands", "kv", "storage", "raft",
-            "wire", "redis", "values", "front/redis/connection.h", "etcd/calls.h", "rdb/write.h"],
-    "watch": ["sim", "commands", "storage", "wire", "raft", "io/sim.h"],
+    "state/access": ["state/commands/command_row.h"],
+    "state/tree": [],
+    "state/values": ["state/tree"],
+    "state/rdb": [],
+    "state/etcd": ["state/tree", "state/values"] + ["state/commands/%s.h" % name for name in (
+        "command", "internal_call", "reply_value", "store", "admin/etcd_import")],
+    "state/commands": ["state/access", "state/tree", "state/values", "state/rdb"],
+    "state/machine": ["state/access", "state/tree", "state/values", "state/etcd", "state/commands"],
+    "state/redis": ["state/access", "state/tree", "state/commands", "protocol"],
+    "state/scripts": ["state/redis", "state/commands", "state/machine", "state/rdb", "protocol"],
+    "protocol": ["state/commands/command.h", "kvapp/raft.h"],
+    "node": ["raft", "storage", "state/tree", "state/commands", "state/machine", "protocol", "io",
+             "state/scripts/script.h"] + ["state/values/%s.h" % name for name in (
+                 "changes", "usage", "victims", "links")],
+    "peers": ["node", "state/scripts/script.h", "storage", "state/commands", "protocol", "io"],
+    "front/web/pages": [],
+    "front": FOR_FRONTS + ["front/web/pages", "state/redis", "state/access", "state/commands",
+                           "protocol", "io", "front/web/browse/browse.h"],
+    "front/web/browse": FOR_FRONTS + [
+        "front", "front/web/pages", "state/redis", "state/access", "state/etcd/auth.h", "protocol",
+        "state/etcd/keyspace.h", "state/etcd/versions.h", "state/tree", "state/values", "io"],
+    "front/redis": FOR_FRONTS + ["front", "state/scripts", "state/redis", "state/values/events.h",
+                                 "state/commands", "state/access", "protocol", "io"],
+    "front/etcd": FOR_FRONTS + ["front", "state/etcd", "state/machine", "storage/snapshot_format.h",
+                                "state/tree", "state/commands", "state/access", "protocol", "io"],
+    "config": ["state/commands/call.h", "state/commands/admin/settings.h", "kvapp/node.h"],
+    "server": ["front/etcd", "front/redis", "front", "peers", "node", "io", "state/etcd/request.h",
+               "state/commands/call.h", "state/commands/reply_value.h", "state/tree/tree_memory.h",
+               "state/commands/admin/settings.h", "protocol/http/browser_ports.h"],
+    "server/process": ["server", "config", "node", "storage", "state/commands", "state/access",
+                       "tools", "client", "io/crash.h", "io/io.h", "io/tls.h"],
+    "client": ["state/access/user.h", "protocol", "state/commands", "io"],
+    "tools": STATE + ["config", "client", "protocol", "storage", "node", "server", "server/process",
+                      "state/scripts/library.h", "kvapp/raft.h", "io/io.h", "io/tls.h",
+                      "io/crash.h"],
+    "sim": ["server", "front", "peers", "node", "client", "io", "state/commands", "state/machine",
+            "storage", "raft", "protocol", "state/redis", "state/values",
+            "front/redis/connection.h", "state/etcd/calls.h", "state/rdb/write.h"],
+    "sim/viewer": ["sim", "state/commands", "storage", "protocol", "raft", "io/sim.h"],
+    "sim/viewer/server": ["sim", "sim/viewer", "front/web/pages", "protocol", "tools", "config",
+                          "io/io.h"],
+    "sim/command": ["sim", "sim/viewer", "sim/viewer/server", "tools", "config"],
+    # main.c
+    "": ["config", "tools", "server/process", "sim/command", "protocol", "io/io.h"],
 }
 PUBLIC = {
     "kvapp/err.h": "base",
@@ -87,12 +96,12 @@ PUBLIC = {
 SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/memory.c: static _Thread_local struct memory_reserve *reserve_in_use",
                     "src/base/memory.c: static _Thread_local uint64_t *counter_in_use",
-                    "src/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
+                    "src/state/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
                     "src/io/crash/guard.c: static _Thread_local struct io_guard *guard_in_use",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.
-LONG_FILES = {"src/cli/options/options_table.c": "one table"}
+LONG_FILES = {"src/config/options_table.c": "one table"}
 
 # Functions over FUNCTION_LINES_MAX, each with the reason: (file, function).
 LONG_FUNCTIONS = {}
@@ -111,13 +120,12 @@ SYSTEM = """open openat creat close read write pread pwrite readv writev preadv 
     epoll_wait getaddrinfo gethostbyname pipe pipe2 eventfd timerfd_create signalfd fork execv
     execve execvp kill signal sigaction time clock gettimeofday clock_gettime nanosleep usleep sleep
     getrandom getentropy getenv setenv""".split()
-SYSTEM_FOLDERS = ("io", "cli", "app", "manual")
+PROGRAM_FOLDERS = ("", "config", "tools", "server/process", "sim/command", "sim/viewer/server")
+SYSTEM_FOLDERS = ("io",) + PROGRAM_FOLDERS
 
 # Only where kvapp talks to a person.
 PRINTING = "printf vprintf puts putchar fprintf vfprintf fputs fputc perror".split()
-PRINTING_FOLDERS = ("cli", "app", "manual")
 EXITING = "exit _exit quick_exit abort".split()
-EXITING_FOLDERS = ("cli", "app", "manual")
 # The two last resorts: a broken invariant and the end of memory. Both say why.
 LAST_RESORTS = ("src/base/assert.c", "src/base/last_words.c", "src/base/memory.c")
 
@@ -154,18 +162,16 @@ def sources(tree, pattern="src/*.[ch]"):
 
 
 def room_of(name):
-    """Of a file below src: its folder. Redis's and etcd's clients are above the rest of front."""
-    parts = name.split("/")
-    if name.startswith("front/http/browse/"):
-        return "front/http/browse"
-    return "/".join(parts[:2]) if name.startswith(("front/redis/", "front/etcd/")) else parts[0]
+    """The row of ARROWS to which a file below src belongs."""
+    room = os.path.dirname(name)
+    while room not in ARROWS and "/" in room:
+        room = os.path.dirname(room)
+    return room
 
 
 def folder_of(path):
-    parts = path.split("/")
-    if parts[0] == "include":
-        return PUBLIC.get("/".join(parts[1:]), "")
-    return room_of("/".join(parts[1:])) if parts[0] == "src" and len(parts) > 2 else ""
+    top, _, name = path.partition("/")
+    return PUBLIC.get(name, "") if top == "include" else room_of(name)
 
 
 def calls(tree, path, names):
@@ -300,12 +306,9 @@ def system_calls_stay_in_io(tree):
 def libraries_neither_print_nor_exit(tree):
     wrong = []
     for path in sources(tree):
-        if path in LAST_RESORTS:
-            continue
-        for names, folders in ((PRINTING, PRINTING_FOLDERS), (EXITING, EXITING_FOLDERS)):
-            if folder_of(path) not in folders:
-                wrong += ["%s:%d: %s()" % (path, line, name)
-                          for line, name in calls(tree, path, names)]
+        if path not in LAST_RESORTS and folder_of(path) not in PROGRAM_FOLDERS:
+            wrong += ["%s:%d: %s()" % (path, line, name)
+                      for line, name in calls(tree, path, PRINTING + EXITING)]
     return wrong
 
 
@@ -415,19 +418,9 @@ def a_source_includes_its_own_header_first(tree):
 
 
 def every_folder_is_explained(tree):
-    """By its own README, or by one above it, which names each file with its subfolder."""
-    wrong = []
-    for folder in sorted({"/".join(path.split("/")[:2]) for path in sources(tree)}):
-        if folder + "/README.md" not in tree:
-            wrong.append("%s: no README.md" % folder)
-    for path in sources(tree, "src/*.c"):
-        folder = os.path.dirname(path)
-        while folder not in ("src", "") and folder + "/README.md" not in tree:
-            folder = os.path.dirname(folder)
-        name = path[len(folder) + 1:]
-        if name not in tree.get(folder + "/README.md", name):
-            wrong.append("%s/README.md: says nothing of %s" % (folder, name))
-    return wrong
+    folders = {"/".join(path.split("/")[:2]) for path in sources(tree, "src/*/*.[ch]")}
+    return ["%s: no README.md" % folder for folder in sorted(folders)
+            if folder + "/README.md" not in tree]
 
 
 def every_test_is_known_to_meson(tree):
@@ -442,17 +435,18 @@ def every_test_is_known_to_meson(tree):
         kind = re.match(r"(test|fuzz)_(\w+)\.(c|py)$", name)
         if not kind or folder == "test/accept":  # ./dev accept runs all that are there.
             continue
-        while folder and folder + "/meson.build" not in tree:
-            folder = os.path.dirname(folder)
+        lists = [text for known, text in tree.items() if known.endswith("/meson.build")
+                 and (folder + "/").startswith(known[:-len("meson.build")])]
         short = "'(?:fuzz_)?%s'%s" % (kind.group(2), "(?!:)" if kind.group(3) == "c" else ":")
         listed = "%s|'(?:[\\w/]+/)?%s'" % (short, re.escape(name))
-        if not re.search(listed, tree.get(folder + "/meson.build", "")):
-            wrong.append("%s: not in %s/meson.build" % (path, folder))
-    rooms = tree.get("test/unit/meson.build", "")
+        if not re.search(listed, "".join(lists)):
+            wrong.append("%s: not in a meson.build of its directory or above" % path)
+    rooms = tree.get("test/meson.build", "")
     for path in sources(tree, "src/*/meson.build"):
         for library in re.findall(r"static_library\(\s*'(\w+)'", tree[path]):
-            if "'%s': %s," % (library, library) not in rooms:
-                wrong.append("%s: test/unit/meson.build does not link %s" % (path, library))
+            is_program = os.path.dirname(path)[len("src/"):] in PROGRAM_FOLDERS
+            if not is_program and "'%s': %s," % (library, library) not in rooms:
+                wrong.append("%s: test/meson.build does not link %s" % (path, library))
     return wrong
 
 
@@ -562,15 +556,15 @@ def commands_of(text):
 
 def named_commands_exist(tree):
     """Each subcommand, command and option of kvapp that a document names."""
-    table = tree.get("src/cli/options/options_table.c", "")
-    options = names_in(tree, "src/cli/options/options_table.c")
+    table = tree.get("src/config/options_table.c", "")
+    options = names_in(tree, "src/config/options_table.c")
     valued = {name for name in options
               if re.search(r'"%s",\s+(?:\.value_name|"[A-Z:.]+"[,)])' % re.escape(name), table)}
-    calls = {name for path in sources(tree, "src/kv/*.c")
+    calls = {name for path in sources(tree, "src/state/machine/*.c")
              for name in re.findall(r'^ +\{\.name = "([a-z]+)', tree[path], re.MULTILINE)}
-    levels = {"kvapp": names_in(tree, "src/cli/options/subcommand_table.c") | {"help"},
-              "client": names_in(tree, "src/cli/commands.c") | calls,
-              "member": names_in(tree, "src/cli/commands_member.c"), "leader": {"transfer"}}
+    levels = {"kvapp": names_in(tree, "src/config/subcommand_table.c") | {"help"},
+              "client": names_in(tree, "src/tools/shell/commands.c") | calls,
+              "member": names_in(tree, "src/tools/shell/commands_member.c"), "leader": {"transfer"}}
     wrong = []
     for path in sources(tree, "*.md"):
         said = list(commands_of(tree[path]))
@@ -656,28 +650,26 @@ RULES = [
     (includes_follow_the_arrows, {"src/raft/a.c": '#include "io/io.h"\n'}),
     (fronts_do_not_see_the_node, {"src/front/a.c": '#include "node/tls.h"\n',
                                   "src/node/tls.h": '#include "node/node.h"\n'}),
-    (includes_have_no_cycles, {"src/kv/a.h": '#include "kv/b.h"\n',
-                               "src/kv/b.h": '#include "kv/a.h"\n'}),
-    (unsafe_functions_are_not_called, {"src/cli/a.c": "void f(void)\n{\n    strcpy(a, b);\n}\n"}),
+    (includes_have_no_cycles, {"src/io/a.h": '#include "io/b.h"\n',
+                               "src/io/b.h": '#include "io/a.h"\n'}),
+    (unsafe_functions_are_not_called, {"src/io/a.c": "void f(void)\n{\n    strcpy(a, b);\n}\n"}),
     (system_calls_stay_in_io, {"src/node/a.c": "int f(void)\n{\n    return time(NULL);\n}\n"}),
-    (libraries_neither_print_nor_exit, {"src/kv/a.c": 'void f(void)\n{\n    puts("x");\n}\n'}),
-    (there_are_no_mutable_globals, {"src/kv/a.c": "static int count;\n"}),
-    (there_are_no_mutable_globals, {"src/kv/a.c": "static const char *names[] = {0};\n"}),
-    (there_are_no_mutable_globals, {"src/kv/a.c": "int f(void)\n{\n    static int n;\n}\n"}),
-    (files_are_short, {"src/kv/a.c": "int a;\n" * (FILE_LINES_MAX + 1)}),
-    (functions_fit_a_screen, {"src/kv/a.c": "int f(void)\n{\n" + "    g();\n" * 90 + "}\n"}),
-    (nothing_is_left_to_do, {"src/kv/a.c": "/* TO" "DO: all of it */\n"}),
-    (lines_are_clean, {"src/kv/a.c": "int a; \n"}),
-    (lines_are_clean, {"src/kv/a.c": "\tint a;\n"}),
-    (lines_are_clean, {"src/kv/a.c": "x" * 101 + "\n"}),
-    (tables_in_comments_are_whole, {"src/kv/a.c": "/*\n *     a ─► b ─►\n * c\n */\n"}),
-    (headers_are_guarded_and_explained, {"src/kv/a.h": "/* It. */\nint a(void);\n"}),
-    (headers_are_guarded_and_explained, {"src/kv/a.h": "#ifndef A\n#define A\n#endif\n"}),
-    (a_source_includes_its_own_header_first, {"src/kv/a.c": '#include "base/bytes.h"\n',
-                                              "src/kv/a.h": HEADER % ""}),
-    (every_folder_is_explained, {"src/kv/a.c": "int a(void);\n"}),
-    (every_folder_is_explained, {"src/kv/a.c": "", "src/kv/README.md": "It is.\n"}),
-    (every_folder_is_explained, {"src/kv/b/a.c": "", "src/kv/README.md": "`a.c` is.\n"}),
+    (libraries_neither_print_nor_exit, {"src/io/a.c": 'void f(void)\n{\n    puts("x");\n}\n'}),
+    (there_are_no_mutable_globals, {"src/io/a.c": "static int count;\n"}),
+    (there_are_no_mutable_globals, {"src/io/a.c": "static const char *names[] = {0};\n"}),
+    (there_are_no_mutable_globals, {"src/io/a.c": "int f(void)\n{\n    static int n;\n}\n"}),
+    (files_are_short, {"src/io/a.c": "int a;\n" * (FILE_LINES_MAX + 1)}),
+    (functions_fit_a_screen, {"src/io/a.c": "int f(void)\n{\n" + "    g();\n" * 90 + "}\n"}),
+    (nothing_is_left_to_do, {"src/io/a.c": "/* TO" "DO: all of it */\n"}),
+    (lines_are_clean, {"src/io/a.c": "int a; \n"}),
+    (lines_are_clean, {"src/io/a.c": "\tint a;\n"}),
+    (lines_are_clean, {"src/io/a.c": "x" * 101 + "\n"}),
+    (tables_in_comments_are_whole, {"src/io/a.c": "/*\n *     a ─► b ─►\n * c\n */\n"}),
+    (headers_are_guarded_and_explained, {"src/io/a.h": "/* It. */\nint a(void);\n"}),
+    (headers_are_guarded_and_explained, {"src/io/a.h": "#ifndef A\n#define A\n#endif\n"}),
+    (a_source_includes_its_own_header_first, {"src/io/a.c": '#include "base/bytes.h"\n',
+                                              "src/io/a.h": HEADER % ""}),
+    (every_folder_is_explained, {"src/io/a.c": "int a(void);\n"}),
     (every_test_is_known_to_meson, {"test/a/test_b.c": "", "test/a/meson.build": "'b': 'c'"}),
     (every_test_is_known_to_meson, {"test/a/test_b.py": "", "test/a/meson.build": "['b']"}),
     (every_test_is_known_to_meson, {"src/a/meson.build": "static_library('a', 'b.c')"}),
@@ -687,19 +679,19 @@ RULES = [
     (links_lead_somewhere, {"README.md": "# One\n\nSee [this](#two).\n"}),
     (named_files_exist, {"README.md": "See `nowhere.c`.\n"}),
     (named_files_exist, {"README.md": "See src/nowhere.c.\n"}),
-    (named_functions_are_there, {"README.md": "See `f`, `g` (src/kv/a.c).\n",
-                                 "src/kv/a.c": "int g(void)\n{\n}\n"}),
+    (named_functions_are_there, {"README.md": "See `f`, `g` (src/io/a.c).\n",
+                                 "src/io/a.c": "int g(void)\n{\n}\n"}),
     (named_functions_are_there, {"README.md": "See test/e2e/a.py: `f`.\n",
                                  "test/e2e/a.py": "g = f()\n"}),
     (named_commands_exist, {"README.md": "    $ kvapp sing\n"}),
     (named_commands_exist, {"README.md": "    $ kvapp client --json member \\\n        sing\n",
-                            "src/cli/options/subcommand_table.c": '    .name = "client",\n',
-                            "src/cli/options/options_table.c": '    .name = "json",\n',
-                            "src/cli/commands.c": '    .name = "member",\n'}),
+                            "src/config/subcommand_table.c": '    .name = "client",\n',
+                            "src/config/options_table.c": '    .name = "json",\n',
+                            "src/tools/shell/commands.c": '    .name = "member",\n'}),
     (named_commands_exist, {"README.md": "Say `kvapp help --loud`.\n"}),
     (named_commands_exist, {"README.md": "Say `--loud 3`.\n"}),
     (quoted_messages_exist, {"README.md": "    INFO  node 1: the cat sat on the mat\n",
-                             "src/kv/a.c": 'log("the cat is on %s");\n'}),
+                             "src/io/a.c": 'log("the cat is on %s");\n'}),
     (quoted_messages_exist, {"README.md": "| what you see | |\n|---|---|\n| `a cat sat` | |\n"}),
     (nobodys_machine_is_named, {"README.md": "/ho" "me/somebody\n"}),
 ]

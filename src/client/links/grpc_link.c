@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
-#include "client/links/grpc_client.h"
 #include "client/links/link.h"
+#include "protocol/grpc/grpc_client.h"
 
 #include <stdlib.h>
 

@@ -2,8 +2,8 @@
 #include "client/links/link.h"
 #include "client/links/links.h"
 #include "client/links/redis_result.h"
-#include "commands/reply_value.h"
-#include "redis/resp_client.h"
+#include "protocol/resp/resp_client.h"
+#include "state/commands/reply_value.h"
 
 #include <stdio.h>
 #include <stdlib.h>

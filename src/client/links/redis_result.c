@@ -1,8 +1,8 @@
 #include "client/links/redis_result.h"
 
 #include "base/number.h"
-#include "commands/reply_value.h"
-#include "redis/resp_client.h"
+#include "protocol/resp/resp_client.h"
+#include "state/commands/reply_value.h"
 
 /* Text such as INFO's becomes an array of lines, because the shell escapes a newline in a value. */
 static void put_lines(struct slice text, struct buf *result)

@@ -1,4 +1,5 @@
-/* Converts a RESP3 reply, as it arrives, into a call's result (commands/reply_value.h). Pure. */
+/* Converts a RESP3 reply, as it arrives, into a call's result (state/commands/reply_value.h). Pure.
+ */
 #ifndef CLIENT_LINKS_REDIS_RESULT_H
 #define CLIENT_LINKS_REDIS_RESULT_H
 

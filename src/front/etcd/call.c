@@ -9,11 +9,11 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
-#include "etcd/errors.h"
 #include "front/etcd/etcd_front.h"
 #include "front/etcd/submit.h"
 #include "front/etcd/transport.h"
 #include "front/front.h"
+#include "state/etcd/errors.h"
 
 #include <stdalign.h>
 #include <stdio.h>

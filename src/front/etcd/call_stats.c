@@ -4,8 +4,8 @@
 #include "base/metrics_text.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
-#include "front/http/metrics.h"
-#include "wire/activity.h"
+#include "front/web/metrics.h"
+#include "protocol/native/activity.h"
 
 #include <stdio.h>
 #include <stdlib.h>

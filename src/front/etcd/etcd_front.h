@@ -6,7 +6,7 @@
 #include "front/etcd/cluster/client_urls.h"
 #include "front/etcd/leader/duties.h"
 #include "front/etcd/transport.h"
-#include "tree/items.h"
+#include "state/tree/items.h"
 
 struct etcd_services;
 struct front;

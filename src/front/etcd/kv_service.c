@@ -1,15 +1,15 @@
 /*
  * The service KV. Writes and transactions are commands of the state machine. A Range reads the
- * state directly, piece by piece while its client takes the answer (etcd/range.h).
+ * state directly, piece by piece while its client takes the answer (state/etcd/range.h).
  */
 #include "front/etcd/services.h"
 
 #include "base/protobuf.h"
-#include "etcd/keyspace.h"
-#include "etcd/range.h"
 #include "front/etcd/notes.h"
 #include "front/etcd/rights.h"
 #include "front/front.h"
+#include "state/etcd/keyspace.h"
+#include "state/etcd/range.h"
 
 enum {
     PIECE_SIZE = 256 * 1024,

@@ -5,10 +5,10 @@
 #include "front/etcd/services.h"
 
 #include "base/protobuf.h"
-#include "etcd/keyspace.h"
 #include "front/etcd/etcd_front.h"
 #include "front/etcd/rights.h"
 #include "front/front.h"
+#include "state/etcd/keyspace.h"
 
 enum { LISTED_PER_STEP = 5000, RESTART_HEARTBEATS_MAX = 40 };
 

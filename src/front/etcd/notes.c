@@ -2,10 +2,10 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
-#include "etcd/calls.h"
 #include "front/activity.h"
 #include "front/etcd/rights.h"
 #include "front/front.h"
+#include "state/etcd/calls.h"
 
 #include <stdlib.h>
 

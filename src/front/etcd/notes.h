@@ -2,8 +2,8 @@
 #ifndef FRONT_ETCD_NOTES_H
 #define FRONT_ETCD_NOTES_H
 
-#include "etcd/request.h"
 #include "front/etcd/call.h"
+#include "state/etcd/request.h"
 
 struct etcd_audited;
 struct etcd_client;

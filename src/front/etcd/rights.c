@@ -1,6 +1,5 @@
 #include "front/etcd/rights.h"
 
-#include "access/user.h"
 #include "base/protobuf.h"
 #include "front/etcd/auth/token.h"
 #include "front/etcd/auth/token_expiry.h"
@@ -8,6 +7,7 @@
 #include "front/front.h"
 #include "front/users/login_etcd.h"
 #include "io/tls.h"
+#include "state/access/user.h"
 
 #include <stdio.h>
 

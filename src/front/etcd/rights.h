@@ -7,13 +7,13 @@
  *
  * Most functions return ETCD_OK or the reason for a refusal. They look at this server's state,
  * which may be old. So calls of the state machine are checked again when they are executed
- * (etcd/auth.h), and other requests when the server has caught up (etcd_rights_since).
+ * (state/etcd/auth.h), and other requests when the server has caught up (etcd_rights_since).
  */
 #ifndef FRONT_ETCD_RIGHTS_H
 #define FRONT_ETCD_RIGHTS_H
 
-#include "etcd/auth.h"
 #include "front/etcd/call.h"
+#include "state/etcd/auth.h"
 
 /* It points into itself and into the state, so it must be neither copied nor kept. */
 struct etcd_client {

@@ -2,12 +2,12 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
-#include "commands/large/uploads.h"
 #include "front/etcd/etcd_front.h"
 #include "front/etcd/notes.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
+#include "state/commands/large/uploads.h"
 
 #include <stdlib.h>
 

@@ -6,10 +6,10 @@
 #ifndef FRONT_ETCD_SUBMIT_H
 #define FRONT_ETCD_SUBMIT_H
 
-#include "etcd/calls.h"
 #include "front/etcd/call.h"
 #include "front/etcd/status.h"
 #include "node/request.h"
+#include "state/etcd/calls.h"
 
 struct etcd_client;
 

@@ -5,7 +5,7 @@
 #include "io/io.h"
 #include "node/interface/snapshot_reader.h"
 #include "node/request.h"
-#include "wire/backup.h"
+#include "protocol/native/backup.h"
 
 struct client_connection;
 struct front;

@@ -3,7 +3,7 @@
 #include "base/memory.h"
 #include "front/audit.h"
 #include "front/front.h"
-#include "wire/config.h"
+#include "protocol/native/config.h"
 
 #include <stdio.h>
 #include <stdlib.h>

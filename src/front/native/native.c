@@ -6,13 +6,13 @@
 
 #include "base/memory.h"
 #include "base/version.h"
-#include "commands/call.h"
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/native/config.h"
 #include "front/users/login_native.h"
-#include "wire/frame_reader.h"
-#include "wire/native.h"
+#include "protocol/native/frame_reader.h"
+#include "protocol/native/native.h"
+#include "state/commands/call.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -414,7 +414,7 @@ static int refuse_large_frame(struct client_connection *connection)
     struct native_connection *native = connection->state;
     struct reader reader = reader_of(buf_slice(&native->reader.unread));
     struct login_refusal refusal;
-    (void)reader_u16(&reader); /* the header: wire/frame.h */
+    (void)reader_u16(&reader); /* the header: protocol/native/frame.h */
     struct frame frame = {.type = reader_u8(&reader)};
     (void)reader_u8(&reader);
     const uint64_t size = FRAME_HEADER_SIZE + (uint64_t)reader_u32(&reader);

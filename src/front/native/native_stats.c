@@ -1,8 +1,8 @@
 #include "front/native/native_stats.h"
 
 #include "front/front.h"
-#include "front/http/metrics.h"
-#include "wire/activity.h"
+#include "front/web/metrics.h"
+#include "protocol/native/activity.h"
 
 #include <stdlib.h>
 

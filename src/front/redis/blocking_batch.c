@@ -1,6 +1,6 @@
 #include "front/redis/blocking_batch.h"
 
-#include "commands/rendering.h"
+#include "state/commands/rendering.h"
 
 static uint64_t shared_max(const struct redis_connection *redis)
 {

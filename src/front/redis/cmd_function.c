@@ -1,9 +1,9 @@
 /*
- * FUNCTION, as far as it is not a command of the store (commands/functions.c). FUNCTION LOAD runs
- * the text of a library here, to learn its functions before it is logged. FUNCTION STATS knows the
- * running function only on the leader.
+ * FUNCTION, as far as it is not a command of the store (state/commands/functions.c). FUNCTION LOAD
+ * runs the text of a library here, to learn its functions before it is logged. FUNCTION STATS knows
+ * the running function only on the leader.
  */
-#include "commands/functions.h"
+#include "state/commands/functions.h"
 
 #include "front/front.h"
 #include "front/redis/execute.h"

@@ -1,4 +1,4 @@
-/* MEMORY, except MEMORY USAGE, which looks at a key: src/commands/keys.c. */
+/* MEMORY, except MEMORY USAGE, which looks at a key: src/state/commands/keys.c. */
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"

@@ -9,11 +9,11 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "commands/call.h"
-#include "commands/functions.h"
 #include "node/interface/script_host.h"
-#include "redis/secrets.h"
-#include "scripts/script.h"
+#include "state/commands/call.h"
+#include "state/commands/functions.h"
+#include "state/redis/secrets.h"
+#include "state/scripts/script.h"
 
 #include <stdlib.h>
 

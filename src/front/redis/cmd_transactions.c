@@ -14,13 +14,13 @@
  * did not exist at WATCH, and was created and deleted since: it is again as it was.
  */
 #include "base/amounts.h"
-#include "commands/admin/follow.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
 #include "front/redis/request_job.h"
-#include "redis/message_limit.h"
-#include "scripts/script.h"
+#include "state/commands/admin/follow.h"
+#include "state/redis/message_limit.h"
+#include "state/scripts/script.h"
 
 enum {
     /* EXEC cannot pause between administrative commands, and holds all their replies. */

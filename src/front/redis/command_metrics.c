@@ -4,9 +4,9 @@
 #include "base/json.h"
 #include "base/metrics_text.h"
 #include "front/front.h"
-#include "front/http/metrics.h"
 #include "front/redis/replication/replication.h"
-#include "wire/activity.h"
+#include "front/web/metrics.h"
+#include "protocol/native/activity.h"
 
 #include <stdlib.h>
 

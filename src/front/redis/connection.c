@@ -23,7 +23,7 @@
 #include "front/redis/large/large.h"
 #include "front/redis/pubsub/large_publish.h"
 #include "front/redis/request_job.h"
-#include "wire/frame_reader.h"
+#include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
 

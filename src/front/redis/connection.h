@@ -18,12 +18,12 @@
 #include "front/redis/sentinel.h"
 #include "front/redis/server/kept_parameters.h"
 #include "front/redis/server_stats.h"
+#include "front/redis/slowlog.h"
 #include "front/users/login.h"
-#include "redis/command_stats.h"
-#include "redis/slowlog.h"
-#include "scripts/lua_interpreter.h"
-#include "scripts/script_cache.h"
-#include "wire/timeline.h"
+#include "protocol/native/timeline.h"
+#include "state/redis/command_stats.h"
+#include "state/scripts/lua_interpreter.h"
+#include "state/scripts/script_cache.h"
 
 struct front;
 

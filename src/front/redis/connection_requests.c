@@ -5,16 +5,16 @@
  */
 #include "front/redis/connection.h"
 
-#include "commands/call.h"
 #include "front/front.h"
+#include "state/commands/call.h"
 
 #include "front/redis/blocking_batch.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
 #include "front/redis/pubsub/large_publish.h"
 #include "front/redis/request_job.h"
-#include "redis/message_limit.h"
-#include "scripts/script.h"
+#include "state/redis/message_limit.h"
+#include "state/scripts/script.h"
 
 enum { STRANGER_BATCH_BYTES_MAX = 4096 }; /* in a batch of a client that must log in */
 

@@ -2,8 +2,8 @@
 #ifndef FRONT_REDIS_INFO_H
 #define FRONT_REDIS_INFO_H
 
-#include "redis/resp_decode.h"
-#include "redis/resp_write.h"
+#include "protocol/resp/resp_decode.h"
+#include "protocol/resp/resp_write.h"
 
 struct front;
 

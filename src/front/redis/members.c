@@ -4,7 +4,7 @@
 #include "front/redis/members.h"
 
 #include "front/front.h"
-#include "redis/command_table.h"
+#include "state/redis/command_table.h"
 
 #include <inttypes.h>
 #include <stdio.h>

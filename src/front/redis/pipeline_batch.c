@@ -1,6 +1,6 @@
 #include "front/redis/pipeline_batch.h"
 
-#include "scripts/script.h"
+#include "state/scripts/script.h"
 
 enum {
     IDLE_CAPACITY = 16 * 1024, /* bytes that an empty buffer may keep */

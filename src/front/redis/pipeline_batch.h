@@ -12,7 +12,7 @@
 #define FRONT_REDIS_PIPELINE_BATCH_H
 
 #include "base/limits.h"
-#include "redis/translate.h"
+#include "state/redis/translate.h"
 
 enum {
     /* A batch takes no more requests beyond these limits. A single request may be larger. */

@@ -3,12 +3,12 @@
  * from as many of the store's replies as the request has commands. Each reply uses the protocol
  * version that the connection spoke when the request came.
  */
-#include "commands/executor/continuation.h"
 #include "front/front.h"
 #include "front/redis/blocking_batch.h"
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/reply_stream.h"
+#include "state/commands/executor/continuation.h"
 
 /* Requests of a batch that followed each other and ended alike. */
 struct counted {

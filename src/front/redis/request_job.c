@@ -3,14 +3,14 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/prefault.h"
-#include "commands/call.h"
-#include "commands/functions.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/large/large.h"
 #include "io/fiber.h"
-#include "scripts/library.h"
-#include "scripts/script.h"
+#include "state/commands/call.h"
+#include "state/commands/functions.h"
+#include "state/scripts/library.h"
+#include "state/scripts/script.h"
 
 #include <stdlib.h>
 

@@ -6,8 +6,8 @@
 #ifndef FRONT_REDIS_SERVER_STATS_H
 #define FRONT_REDIS_SERVER_STATS_H
 
-#include "redis/command_stats.h"
-#include "scripts/script_calls.h"
+#include "state/redis/command_stats.h"
+#include "state/scripts/script_calls.h"
 
 struct front;
 

@@ -13,14 +13,14 @@
  */
 #include "front/redis/connection.h"
 
-#include "commands/call.h"
-#include "commands/executor/continuation.h"
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/redis/blocking_batch.h"
 #include "front/redis/large/large.h"
 #include "peers/messages.h"
-#include "scripts/script.h"
+#include "state/commands/call.h"
+#include "state/commands/executor/continuation.h"
+#include "state/scripts/script.h"
 
 STATIC_CHECK((int)FORWARDED_MAX >= (int)CLIENTS_MAX, "each client forwards one batch at a time");
 

@@ -2,10 +2,10 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "commands/admin/users.h"
 #include "front/front.h"
 #include "io/tls.h"
 #include "peers/messages.h"
+#include "state/commands/admin/users.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -6,10 +6,10 @@
 #ifndef FRONT_USERS_LOGIN_H
 #define FRONT_USERS_LOGIN_H
 
-#include "access/guesses.h"
 #include "front/connections.h"
-#include "redis/accounts.h"
-#include "redis/acl_log.h"
+#include "state/access/login_throttle.h"
+#include "state/redis/accounts.h"
+#include "state/redis/acl_log.h"
 
 struct redis_index;
 

@@ -3,18 +3,18 @@
  * the same, so one set of rules holds for both.
  */
 #include "front/users/login_native.h"
-#include "commands/admin/backups.h"
-#include "commands/call.h"
-#include "commands/operations.h"
 #include "front/front.h"
 #include "front/users/login.h"
-#include "redis/command_table.h"
-#include "redis/translate.h"
-#include "wire/admin.h"
-#include "wire/backup.h"
-#include "wire/config.h"
-#include "wire/frame_reader.h"
-#include "wire/native.h"
+#include "protocol/native/admin.h"
+#include "protocol/native/backup.h"
+#include "protocol/native/config.h"
+#include "protocol/native/frame_reader.h"
+#include "protocol/native/native.h"
+#include "state/commands/admin/backups.h"
+#include "state/commands/call.h"
+#include "state/commands/operations.h"
+#include "state/redis/command_table.h"
+#include "state/redis/translate.h"
 
 #include <stdio.h>
 

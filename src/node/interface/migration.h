@@ -1,12 +1,12 @@
 /*
- * A running migration (values/links.h), for health, INFO, the metrics and the web page. Their
+ * A running migration (state/values/links.h), for health, INFO, the metrics and the web page. Their
  * readers may have no access to keys, so links are redacted: a source has no credentials, and an
  * error has only the command and the error code. KV.FOLLOWING returns the full texts.
  */
 #ifndef NODE_INTERFACE_MIGRATION_H
 #define NODE_INTERFACE_MIGRATION_H
 
-#include "values/links.h"
+#include "state/values/links.h"
 
 struct kvapp_node;
 

@@ -7,7 +7,7 @@
 #ifndef NODE_INTERFACE_OBSERVE_H
 #define NODE_INTERFACE_OBSERVE_H
 
-#include "commands/command.h"
+#include "state/commands/command.h"
 
 struct caller;
 struct effects;
@@ -46,8 +46,8 @@ void observe_entries(struct kvapp_node *node, const struct observer *observer);
 /* Sets whether entries list the keys that they write. Loading a snapshot turns this off. */
 void observe_written_keys(struct kvapp_node *node, bool are_listed);
 
-/* Lets entries have up to `limit` bytes of effects (commands/effects/effects.h). A limit of 0 turns
- * them off, as does loading a snapshot. view_map must not be NULL. */
+/* Lets entries have up to `limit` bytes of effects (state/commands/effects/effects.h). A limit of 0
+ * turns them off, as does loading a snapshot. view_map must not be NULL. */
 void observe_effects(struct kvapp_node *node, size_t limit);
 
 #endif

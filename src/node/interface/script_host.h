@@ -3,7 +3,7 @@
 #define NODE_INTERFACE_SCRIPT_HOST_H
 
 #include "node/request.h"
-#include "scripts/script.h"
+#include "state/scripts/script.h"
 
 struct script_host {
     const struct redis_index *index;

@@ -5,10 +5,10 @@
 #ifndef NODE_INTERFACE_VIEW_H
 #define NODE_INTERFACE_VIEW_H
 
-#include "kv/kv.h"
 #include "kvapp/raft.h"
 #include "node/level.h"
 #include "node/write_phases.h"
+#include "state/machine/kv.h"
 #include "storage/storage.h"
 
 struct histogram;

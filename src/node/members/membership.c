@@ -14,7 +14,7 @@
 #include "node/node.h"
 
 #include "base/memory.h"
-#include "wire/membership.h"
+#include "protocol/peer/membership.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #define NODE_MEMBERSHIP_H
 
 #include "kvapp/raft.h"
+#include "protocol/peer/peer.h"
 #include "storage/storage.h"
-#include "wire/peer.h"
 
 struct core;
 struct kvapp_node;

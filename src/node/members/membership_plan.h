@@ -5,7 +5,7 @@
 #ifndef NODE_MEMBERSHIP_PLAN_H
 #define NODE_MEMBERSHIP_PLAN_H
 
-#include "wire/admin.h"
+#include "protocol/native/admin.h"
 
 enum { PLAN_SENTENCE_SIZE = 512 };
 

@@ -2,7 +2,7 @@
 
 #include "base/memory.h"
 #include "node/node.h"
-#include "values/changes.h"
+#include "state/values/changes.h"
 
 enum {
     KEPT_MAX = 32 * 1024 * 1024,

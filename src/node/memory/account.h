@@ -37,7 +37,7 @@ enum memory_pressure {
 enum memory_consumer {
     MEMORY_KEYS,          /* the state without the next two; includes etcd's current keys */
     MEMORY_ETCD_HISTORY,  /* older revisions, which a compaction frees */
-    MEMORY_CHANGE_STREAM, /* values/changes.h */
+    MEMORY_CHANGE_STREAM, /* state/values/changes.h */
     MEMORY_CLIENTS,       /* the only consumer that differs between servers */
     MEMORY_CONSUMERS,
 };
@@ -62,7 +62,7 @@ struct state_peak {
 struct memory_account {
     struct kvapp_node *node;
     uint64_t allocated; /* by the main thread since the last reading; frees do not count */
-    uint64_t trees;     /* all trees of this server: tree/tree_memory.h */
+    uint64_t trees;     /* all trees of this server: state/tree/tree_memory.h */
 
     /* The last reading: */
     struct io_memory system;

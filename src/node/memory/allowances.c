@@ -1,9 +1,9 @@
 /* What requests, replies and connections may take. The functions are declared in account.h. */
 #include "node/memory/account.h"
 
-#include "commands/store.h"
 #include "node/node.h"
-#include "redis/resp_decode.h"
+#include "protocol/resp/resp_decode.h"
+#include "state/commands/store.h"
 
 enum {
     TIGHT_SPARE = 512 * 1024 * 1024,

@@ -2,9 +2,9 @@
 #include "node/memory/account.h"
 
 #include "base/memory.h"
-#include "commands/large/uploads.h"
 #include "node/node.h"
-#include "values/victims.h"
+#include "state/commands/large/uploads.h"
+#include "state/values/victims.h"
 
 enum {
     UNTOUCHED_PARTS = 4, /* of the reserve, which the state never uses */

@@ -1,9 +1,9 @@
 #include "node/memory/entry_budget.h"
 
 #include "base/amounts.h"
-#include "commands/executor/executor.h"
-#include "commands/internal_call.h"
 #include "node/node.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/internal_call.h"
 
 #include <inttypes.h>
 #include <stdio.h>

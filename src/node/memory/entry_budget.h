@@ -1,6 +1,6 @@
 /*
  * The leader cannot predict how much memory a write like SORT ... STORE needs, so it logs a memory
- * budget with the write, and every server enforces that (commands/executor/executor.h).
+ * budget with the write, and every server enforces that (state/commands/executor/executor.h).
  *
  *     memory that is left ──► budget in the entry ──exceeded──► OOM
  *                                     ▲                └─in a cache─► evict
@@ -9,7 +9,7 @@
 #ifndef NODE_MEMORY_ENTRY_BUDGET_H
 #define NODE_MEMORY_ENTRY_BUDGET_H
 
-#include "commands/command.h"
+#include "state/commands/command.h"
 
 struct kvapp_node;
 struct request;

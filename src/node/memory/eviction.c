@@ -2,12 +2,12 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
-#include "commands/call.h"
-#include "commands/executor/executor.h"
-#include "commands/string/growth.h"
 #include "node/node.h"
-#include "values/changes.h"
-#include "values/victims.h"
+#include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/string/growth.h"
+#include "state/values/changes.h"
+#include "state/values/victims.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /*
- * A cache makes room instead of refusing writes. The leader chooses keys (values/victims.h) and
- * logs their deletion, so all servers lose the same ones. Sizes are shares of what the member with
- * the least memory can hold (memory/account.h):
+ * A cache makes room instead of refusing writes. The leader chooses keys (state/values/victims.h)
+ * and logs their deletion, so all servers lose the same ones. Sizes are shares of what the member
+ * with the least memory can hold (memory/account.h):
  *
  *     0                                  95 %                           98 %     100 %
  *     ├── keys, and requests that wait ───┼── held by snapshots, and ────┼─────────┤

@@ -1,9 +1,9 @@
 #include "node/memory/key_uses.h"
 
 #include "base/amounts.h"
-#include "commands/call.h"
-#include "commands/operations.h"
 #include "node/node.h"
+#include "state/commands/call.h"
+#include "state/commands/operations.h"
 
 enum {
     TABLE_SHARES = 2, /* of memory_share: a fortieth of the limit */

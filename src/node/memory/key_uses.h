@@ -1,5 +1,5 @@
 /*
- * Keeps this server's table of used keys (values/usage.h) while the cluster is a cache. Every
+ * Keeps this server's table of used keys (state/values/usage.h) while the cluster is a cache. Every
  * server may lead next, so every server learns what is used anywhere:
  *
  *     writes                      from the log
@@ -13,7 +13,7 @@
 #define NODE_MEMORY_KEY_USES_H
 
 #include "base/limits.h"
-#include "values/usage.h"
+#include "state/values/usage.h"
 
 struct command_row;
 struct kvapp_node;

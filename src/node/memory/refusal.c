@@ -1,9 +1,9 @@
 #include "node/memory/refusal.h"
 
 #include "base/mutation.h"
-#include "commands/large/uploads.h"
 #include "node/node.h"
-#include "values/victims.h"
+#include "state/commands/large/uploads.h"
+#include "state/values/victims.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@
 
 #include "base/limits.h"
 #include "kvapp/raft.h"
-#include "wire/peer.h"
+#include "protocol/peer/peer.h"
 
 struct kvapp_node;
 struct send_buffer;

@@ -1,8 +1,8 @@
 #include "node/memory/starved_reads.h"
 
 #include "base/amounts.h"
-#include "commands/internal_call.h"
 #include "node/node.h"
+#include "state/commands/internal_call.h"
 
 #include <inttypes.h>
 #include <stdio.h>

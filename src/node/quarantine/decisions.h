@@ -9,8 +9,8 @@
 #ifndef NODE_QUARANTINE_DECISIONS_H
 #define NODE_QUARANTINE_DECISIONS_H
 
+#include "protocol/peer/quarantine.h"
 #include "storage/storage.h"
-#include "wire/quarantine.h"
 
 struct logged_decision {
     uint64_t index; /* of its own entry */

@@ -1,8 +1,8 @@
 #include "node/quarantine/fingerprint.h"
 
 #include "base/hash.h"
-#include "commands/call.h"
-#include "commands/large/uploads.h"
+#include "state/commands/call.h"
+#include "state/commands/large/uploads.h"
 
 #include <stdio.h>
 

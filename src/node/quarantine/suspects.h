@@ -7,7 +7,7 @@
 #define NODE_QUARANTINE_SUSPECTS_H
 
 #include "node/quarantine/fingerprint.h"
-#include "wire/quarantine.h"
+#include "protocol/peer/quarantine.h"
 
 enum { SUSPECT_MINUTES = 15, SUSPECT_MS = SUSPECT_MINUTES * 60 * 1000 };
 

@@ -12,7 +12,7 @@
  */
 #include "node/node.h"
 
-#include "wire/membership.h"
+#include "protocol/peer/membership.h"
 
 #include <inttypes.h>
 

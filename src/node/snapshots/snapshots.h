@@ -5,7 +5,7 @@
 #define NODE_SNAPSHOTS_SNAPSHOTS_H
 
 #include "io/io.h"
-#include "kv/kv.h"
+#include "state/machine/kv.h"
 #include "storage/snapshot.h"
 #include "storage/storage.h"
 

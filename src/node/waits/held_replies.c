@@ -1,8 +1,8 @@
 #include "node/waits/held_replies.h"
 
 #include "base/memory.h"
-#include "commands/call.h"
 #include "node/node.h"
+#include "state/commands/call.h"
 
 #include <stdlib.h>
 

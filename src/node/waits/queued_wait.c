@@ -3,8 +3,8 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/mutation.h"
-#include "commands/call.h"
-#include "tree/item.h"
+#include "state/commands/call.h"
+#include "state/tree/item.h"
 
 #include <stdlib.h>
 

@@ -4,8 +4,8 @@
 #ifndef NODE_WAITS_QUEUED_WAIT_H
 #define NODE_WAITS_QUEUED_WAIT_H
 
-#include "commands/waits.h"
 #include "node/node.h"
+#include "state/commands/waits.h"
 
 #define NO_CAUSE UINT64_MAX /* No reply is held for the wait (held_replies.h). */
 

@@ -1,9 +1,9 @@
 /* The commands of waiting clients, and what follows from their answers: see waits.h. */
-#include "commands/call.h"
-#include "commands/reply_value.h"
-#include "commands/waits.h"
 #include "node/waits/own_wait.h"
-#include "tree/item.h"
+#include "state/commands/call.h"
+#include "state/commands/reply_value.h"
+#include "state/commands/waits.h"
+#include "state/tree/item.h"
 
 enum { LEADER_TIME_MS = 1000 /* how long a client whose time is up waits for a leader's answer */ };
 

@@ -1,7 +1,7 @@
 /* What servers tell each other about waits: see waits.h. */
 #include "base/mutation.h"
-#include "commands/call.h"
 #include "node/waits/own_wait.h"
+#include "state/commands/call.h"
 
 /* Returns the server that has the queue: the leader, or this one. */
 static uint64_t queue_server(const struct waits *waits)

@@ -21,7 +21,7 @@
 #include "node/request.h"
 #include "node/waits/held_replies.h"
 #include "node/waits/served_waits.h"
-#include "wire/waits.h"
+#include "protocol/peer/waits.h"
 
 struct core;
 struct shared;

@@ -1,8 +1,8 @@
 /* Decides which wait gets which element: see wait_queue.h. */
-#include "commands/call.h"
-#include "commands/waits.h"
 #include "node/waits/queued_wait.h"
-#include "tree/item.h"
+#include "state/commands/call.h"
+#include "state/commands/waits.h"
+#include "state/tree/item.h"
 
 /* A server that has sent nothing for this many heartbeats may hang. On a busy machine it may only
  * be slow. */

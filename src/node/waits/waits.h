@@ -28,7 +28,7 @@
 #include "node/request.h"
 #include "node/waits/stream_waits.h"
 #include "node/waits/wait_queue.h"
-#include "wire/waits.h"
+#include "protocol/peer/waits.h"
 
 struct waits {
     struct shared *shared;

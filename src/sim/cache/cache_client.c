@@ -1,12 +1,12 @@
 #include "sim/cache/cache_client.h"
 
 #include "base/memory.h"
-#include "commands/call.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/redis_link.h"
-#include "sim/redis_replies.h"
-#include "sim/reference_log.h"
-#include "sim/workload.h"
+#include "state/commands/call.h"
 
 #include <inttypes.h>
 #include <stdio.h>

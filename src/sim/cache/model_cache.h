@@ -2,7 +2,7 @@
 #ifndef SIM_CACHE_MODEL_CACHE_H
 #define SIM_CACHE_MODEL_CACHE_H
 
-#include "sim/model.h"
+#include "sim/model/model.h"
 
 struct model_cache {
     struct slice policy; /* empty: none was set */

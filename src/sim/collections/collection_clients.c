@@ -1,10 +1,10 @@
 #include "sim/collections/collection_clients.h"
 
 #include "base/memory.h"
+#include "sim/checks/quorums.h"
+#include "sim/clients/redis_link.h"
 #include "sim/cluster.h"
-#include "sim/faults.h"
-#include "sim/quorums.h"
-#include "sim/redis_link.h"
+#include "sim/faults/faults.h"
 
 #include <stdlib.h>
 

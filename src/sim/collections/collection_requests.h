@@ -15,7 +15,7 @@
 #ifndef SIM_COLLECTIONS_COLLECTION_REQUESTS_H
 #define SIM_COLLECTIONS_COLLECTION_REQUESTS_H
 
-#include "sim/workload.h"
+#include "sim/clients/workload.h"
 
 enum request_kind { REQUEST_PUSH, REQUEST_WAIT, REQUEST_TRANSACTION };
 

@@ -6,7 +6,7 @@
 #ifndef SIM_COLLECTIONS_MODEL_COLLECTIONS_H
 #define SIM_COLLECTIONS_MODEL_COLLECTIONS_H
 
-#include "commands/command.h"
+#include "state/commands/command.h"
 
 struct model_collection;
 
@@ -21,8 +21,8 @@ struct model_collections {
 
 void model_collections_done(struct model_collections *collections);
 
-/* Executes a call and returns its value (commands/reply_value.h), which is valid until the next
- * one. Returns false for an unknown command. */
+/* Executes a call and returns its value (state/commands/reply_value.h), which is valid until the
+ * next one. Returns false for an unknown command. */
 bool model_collections_call(struct model_collections *collections, const struct command *command,
                             struct slice *ret_value);
 

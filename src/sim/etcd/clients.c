@@ -1,10 +1,10 @@
 #include "sim/etcd/clients.h"
 
 #include "base/memory.h"
-#include "etcd/calls.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/etcd/watcher.h"
-#include "sim/workload.h"
+#include "state/etcd/calls.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

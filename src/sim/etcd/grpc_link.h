@@ -6,7 +6,7 @@
 #define SIM_ETCD_GRPC_LINK_H
 
 #include "base/list.h"
-#include "sim/redis_link.h"
+#include "sim/clients/redis_link.h"
 
 struct nghttp2_session;
 struct workload;

@@ -1,11 +1,11 @@
 #include "sim/etcd/lock_clients.h"
 
 #include "base/memory.h"
-#include "etcd/calls.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/etcd/api.h"
 #include "sim/etcd/grpc_link.h"
-#include "sim/workload.h"
+#include "state/etcd/calls.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "sim/etcd/model.h"
 
 #include "base/memory.h"
-#include "sim/reference_log.h"
+#include "sim/checks/reference_log.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /*
  * The correct behaviour of etcd's keyspace, written from etcd's description. It uses no code of
- * src/etcd. It keeps all keys at every revision and forgets nothing, so that an answer can be
+ * src/state/etcd. It keeps all keys at every revision and forgets nothing, so that an answer can be
  * checked at any moment. A moment is the state after a committed entry that has one of etcd's
  * calls; moment 0 is the empty keyspace.
  */

@@ -2,13 +2,13 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "commands/call.h"
-#include "kv/kv.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
 #include "sim/generated/requests.h"
-#include "sim/redis_link.h"
-#include "sim/redis_replies.h"
-#include "sim/reference_log.h"
-#include "sim/unmodelled.h"
+#include "sim/model/unmodelled.h"
+#include "state/commands/call.h"
+#include "state/machine/kv.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -10,7 +10,7 @@
 #ifndef SIM_GENERATED_GENERATED_CLIENT_H
 #define SIM_GENERATED_GENERATED_CLIENT_H
 
-#include "sim/workload.h"
+#include "sim/clients/workload.h"
 
 /* Returns NULL if the run has no such client. The other functions take that, too. */
 struct generated_client *generated_client_new(struct simulation *simulation);

@@ -1,7 +1,7 @@
 #include "sim/generated/requests.h"
 
 #include "base/limits.h"
-#include "redis/syntax.h"
+#include "state/redis/syntax.h"
 
 /* Beyond this size, a request gets no more repeated arguments. */
 enum { REQUEST_SIZE_MAX = 3 * COMMAND_SIZE_MAX };

@@ -1,7 +1,7 @@
 /*
  * Generates random requests from the rows of commands, so that a new command is tested without
- * further work. The structure of a request follows from the row's syntax (redis/syntax.h), and each
- * value from its name or type (arguments.c).
+ * further work. The structure of a request follows from the row's syntax (state/redis/syntax.h),
+ * and each value from its name or type (arguments.c).
  *
  * Most requests are valid and use the same few keys and elements. Sizes and numbers are often close
  * to a limit, so the generator is meant for builds with tiny limits (base/limits.h).
@@ -10,7 +10,7 @@
 #define SIM_GENERATED_REQUESTS_H
 
 #include "base/prng.h"
-#include "commands/command_row.h"
+#include "state/commands/command_row.h"
 
 struct generator {
     struct prng *random;

@@ -3,9 +3,9 @@
 #include "base/memory.h"
 #include "io/fiber.h"
 #include "node/quarantine/voiding.h"
+#include "sim/checks/liveness.h"
+#include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
-#include "sim/liveness.h"
-#include "sim/reference_log.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -3,10 +3,10 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "front/redis/connection.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/redis_link.h"
-#include "sim/redis_replies.h"
-#include "sim/workload.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

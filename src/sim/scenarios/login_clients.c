@@ -1,10 +1,10 @@
 #include "sim/scenarios/login_clients.h"
 
 #include "base/memory.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/redis_link.h"
-#include "sim/redis_replies.h"
-#include "sim/workload.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,16 +2,16 @@
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "commands/call.h"
-#include "kv/kv.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
+#include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/memory_faults.h"
-#include "sim/redis_link.h"
-#include "sim/redis_replies.h"
-#include "sim/reference_log.h"
+#include "sim/faults/memory_faults.h"
 #include "sim/scenarios/crash_faults.h"
-#include "sim/workload.h"
-#include "values/links.h"
+#include "state/commands/call.h"
+#include "state/machine/kv.h"
+#include "state/values/links.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,14 +1,14 @@
 #include "sim/scenarios/replica_client.h"
 
 #include "base/memory.h"
-#include "commands/admin/source.h"
-#include "commands/call.h"
-#include "kv/kv.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
-#include "sim/redis_link.h"
-#include "sim/redis_replies.h"
-#include "sim/reference_log.h"
 #include "sim/scenarios/crash_faults.h"
+#include "state/commands/admin/source.h"
+#include "state/commands/call.h"
+#include "state/machine/kv.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "sim/checks/quorums.h"
+#include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
-#include "sim/operator.h"
-#include "sim/quorums.h"
-#include "sim/reference_log.h"
+#include "sim/faults/operator.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,11 +1,11 @@
 #include "sim/uploads/job_client.h"
 
 #include "base/memory.h"
-#include "commands/call.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
-#include "sim/redis_link.h"
-#include "sim/redis_replies.h"
-#include "sim/unmodelled.h"
+#include "sim/model/unmodelled.h"
+#include "state/commands/call.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

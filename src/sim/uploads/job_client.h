@@ -9,8 +9,8 @@
 #ifndef SIM_UPLOADS_JOB_CLIENT_H
 #define SIM_UPLOADS_JOB_CLIENT_H
 
-#include "commands/command.h"
-#include "sim/workload.h"
+#include "sim/clients/workload.h"
+#include "state/commands/command.h"
 
 /* Returns NULL in most runs. The other functions take that, too. */
 struct job_client *job_client_new(struct simulation *simulation);

@@ -1,9 +1,9 @@
 /* The part of the model that knows uploads, written from the description in
- * commands/large/uploads.h. */
+ * state/commands/large/uploads.h. */
 #ifndef SIM_UPLOADS_MODEL_UPLOADS_H
 #define SIM_UPLOADS_MODEL_UPLOADS_H
 
-#include "sim/model.h"
+#include "sim/model/model.h"
 
 struct model_upload {
     uint64_t id;

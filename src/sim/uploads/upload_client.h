@@ -7,8 +7,8 @@
 #ifndef SIM_UPLOADS_UPLOAD_CLIENT_H
 #define SIM_UPLOADS_UPLOAD_CLIENT_H
 
-#include "sim/model.h"
-#include "sim/workload.h"
+#include "sim/clients/workload.h"
+#include "sim/model/model.h"
 
 /* Returns NULL in most runs. The other functions take that, too. */
 struct upload_client *upload_client_new(struct workload *workload);

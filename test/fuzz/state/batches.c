@@ -2,10 +2,10 @@
 #include "state.h"
 
 #include "base/memory.h"
-#include "commands/call.h"
-#include "commands/large/large_elements.h"
-#include "commands/large/uploads.h"
-#include "redis/translate.h"
+#include "state/commands/call.h"
+#include "state/commands/large/large_elements.h"
+#include "state/commands/large/uploads.h"
+#include "state/redis/translate.h"
 
 #include <stdio.h>
 #include <stdlib.h>

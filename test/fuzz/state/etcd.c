@@ -2,13 +2,13 @@
 #include "state.h"
 
 #include "base/protobuf.h"
-#include "commands/admin/etcd_import.h"
-#include "etcd/auth.h"
-#include "etcd/calls.h"
-#include "etcd/import.h"
-#include "etcd/keyspace.h"
-#include "etcd/messages.h"
-#include "etcd/range.h"
+#include "state/commands/admin/etcd_import.h"
+#include "state/etcd/auth.h"
+#include "state/etcd/calls.h"
+#include "state/etcd/import.h"
+#include "state/etcd/keyspace.h"
+#include "state/etcd/messages.h"
+#include "state/etcd/range.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,22 +1,22 @@
 /*
  * The mirror stands for a Redis replica: it executes the effects of each entry, and must then have
  * the leader's keys. Like a replica, it sees expired keys and purges nothing. Function libraries
- * need Lua, so test/migration/test_effects.py covers them.
+ * need Lua, so test/tools/migrate/test_effects.py covers them.
  */
 #include "state.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "commands/call.h"
-#include "commands/dump/dump.h"
-#include "commands/effects/effects.h"
-#include "commands/effects/emitter.h"
-#include "commands/operations.h"
-#include "commands/reply_value.h"
-#include "values/element_value.h"
-#include "values/stream_groups.h"
-#include "wire/peer.h"
+#include "protocol/peer/peer.h"
+#include "state/commands/call.h"
+#include "state/commands/dump/dump.h"
+#include "state/commands/effects/effects.h"
+#include "state/commands/effects/emitter.h"
+#include "state/commands/operations.h"
+#include "state/commands/reply_value.h"
+#include "state/values/element_value.h"
+#include "state/values/stream_groups.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,10 +2,10 @@
 #include "state.h"
 
 #include "base/relocation.h"
-#include "commands/call.h"
-#include "commands/large/uploads.h"
-#include "etcd/calls.h"
-#include "tree/tree_memory.h"
+#include "state/commands/call.h"
+#include "state/commands/large/uploads.h"
+#include "state/etcd/calls.h"
+#include "state/tree/tree_memory.h"
 
 #include <inttypes.h>
 #include <stdio.h>

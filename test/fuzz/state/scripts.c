@@ -5,10 +5,10 @@
  */
 #include "state.h"
 
-#include "commands/call.h"
-#include "commands/dump/dump.h"
-#include "commands/large/uploads.h"
-#include "values/hash_fields.h"
+#include "state/commands/call.h"
+#include "state/commands/dump/dump.h"
+#include "state/commands/large/uploads.h"
+#include "state/values/hash_fields.h"
 
 #include <stdio.h>
 
@@ -82,7 +82,7 @@ static uint64_t settings_digest(const struct map *map)
     return map->databases[SETTINGS_DATABASE].items_digest;
 }
 
-/* ---- logging the effects, as scripts/script.c does ---- */
+/* ---- logging the effects, as state/scripts/script.c does ---- */
 
 static bool fits_series(struct slice effects)
 {

@@ -5,9 +5,9 @@
 #ifndef FUZZ_STATE_H
 #define FUZZ_STATE_H
 
-#include "commands/translation.h"
-#include "kv/kv.h"
 #include "sim/generated/requests.h"
+#include "state/commands/translation.h"
+#include "state/machine/kv.h"
 
 /* Limits and rare cases that the seeded test must reach. */
 #define STATE_EVENTS(X)                                                                            \

@@ -2,9 +2,9 @@
  */
 #include "state.h"
 
-#include "commands/call.h"
-#include "commands/operations.h"
-#include "wire/peer.h"
+#include "protocol/peer/peer.h"
+#include "state/commands/call.h"
+#include "state/commands/operations.h"
 
 #include <stdio.h>
 

@@ -2,11 +2,11 @@
  */
 #include "state.h"
 
-#include "commands/executor/continuation.h"
-#include "commands/executor/drain.h"
-#include "commands/executor/fork_notes.h"
-#include "commands/operations.h"
-#include "redis/translate.h"
+#include "state/commands/executor/continuation.h"
+#include "state/commands/executor/drain.h"
+#include "state/commands/executor/fork_notes.h"
+#include "state/commands/operations.h"
+#include "state/redis/translate.h"
 
 enum { REQUESTS_MAX = 6 };
 

@@ -8,8 +8,8 @@
 #include "state.h"
 
 #include "base/number.h"
-#include "commands/operations.h"
-#include "etcd/calls.h"
+#include "state/commands/operations.h"
+#include "state/etcd/calls.h"
 
 #include <inttypes.h>
 #include <stdio.h>

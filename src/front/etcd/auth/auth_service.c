@@ -1,16 +1,16 @@
 /*
- * The service Auth. Changes are calls of the state machine (etcd/auth.h), which get the hash of a
- * password and never the password. Logins and questions wait until this server has caught up.
+ * The service Auth. Changes are calls of the state machine (state/etcd/auth.h), which get the hash
+ * of a password and never the password. Logins and questions wait until this server has caught up.
  */
-#include "access/user.h"
 #include "base/protobuf.h"
-#include "etcd/keyspace.h"
 #include "front/etcd/auth/token.h"
 #include "front/etcd/auth/token_expiry.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
 #include "front/users/login_etcd.h"
+#include "state/access/user.h"
+#include "state/etcd/keyspace.h"
 
 /* the fields of requests and responses */
 enum { ASKED_NAME = 1, ASKED_ARGUMENT };

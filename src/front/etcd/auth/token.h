@@ -11,7 +11,7 @@
 #ifndef FRONT_ETCD_AUTH_TOKEN_H
 #define FRONT_ETCD_AUTH_TOKEN_H
 
-#include "etcd/auth.h"
+#include "state/etcd/auth.h"
 
 struct token_claim {
     struct auth_facts facts; /* the secret, and when auth was enabled */

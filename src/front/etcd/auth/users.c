@@ -1,8 +1,8 @@
 #include "front/etcd/auth/users.h"
 
-#include "etcd/auth.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
+#include "state/etcd/auth.h"
 
 void etcd_users_done(struct front *front)
 {

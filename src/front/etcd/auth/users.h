@@ -2,12 +2,12 @@
 #ifndef FRONT_ETCD_AUTH_USERS_H
 #define FRONT_ETCD_AUTH_USERS_H
 
-#include "tree/items.h"
+#include "state/tree/items.h"
 
 struct front;
 
-/* Returns the users (etcd/auth.h), also while an entry has paused or a snapshot is loaded. They are
- * valid until the next entry is applied. */
+/* Returns the users (state/etcd/auth.h), also while an entry has paused or a snapshot is loaded.
+ * They are valid until the next entry is applied. */
 const struct items *etcd_users(struct front *front);
 
 void etcd_users_done(struct front *front);

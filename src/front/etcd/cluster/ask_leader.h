@@ -4,7 +4,7 @@
 
 #include "front/etcd/call.h"
 #include "node/request.h"
-#include "wire/admin.h"
+#include "protocol/native/admin.h"
 
 /* Gets the leader's response, of which an error has only the status and the text. It is not called
  * if the call is over. */

@@ -13,7 +13,7 @@
 #include "front/etcd/rights.h"
 #include "front/etcd/submit.h"
 #include "front/front.h"
-#include "wire/membership.h"
+#include "protocol/peer/membership.h"
 
 #include <inttypes.h>
 

@@ -1,12 +1,12 @@
 /* The service Maintenance, except for Snapshot (snapshot_service.c). */
 #include "base/protobuf.h"
-#include "etcd/keyspace.h"
-#include "etcd/range.h"
 #include "front/etcd/cluster/ask_leader.h"
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/submit.h"
 #include "front/front.h"
+#include "state/etcd/keyspace.h"
+#include "state/etcd/range.h"
 
 enum {
     STATUS_VERSION = 2,

@@ -1,13 +1,13 @@
 /* Figures under the names that dashboards and alerts for etcd look for. */
 #include "base/json.h"
 #include "base/metrics_text.h"
-#include "etcd/keyspace.h"
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/etcd_front.h"
 #include "front/etcd/services.h"
 #include "front/etcd/submit.h"
 #include "front/etcd/watch/stream.h"
 #include "front/front.h"
+#include "state/etcd/keyspace.h"
 
 #include <inttypes.h>
 #include <stdio.h>

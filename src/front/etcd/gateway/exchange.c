@@ -4,8 +4,8 @@
 #include "front/etcd/gateway/pages.h"
 #include "front/etcd/services.h"
 #include "front/etcd/transport.h"
-#include "front/http/http_host.h"
-#include "wire/grpc.h"
+#include "front/web/http_host.h"
+#include "protocol/grpc/grpc.h"
 
 #include <strings.h>
 

@@ -11,7 +11,7 @@
 #define FRONT_ETCD_GATEWAY_EXCHANGE_H
 
 #include "front/etcd/gateway/response.h"
-#include "front/http/http_request.h"
+#include "protocol/http/http_request.h"
 
 struct client_connection;
 struct etcd_call;

@@ -8,8 +8,8 @@
 #include "front/etcd/gateway/websocket.h"
 #include "front/etcd/transport.h"
 #include "front/front.h"
-#include "front/http/http_body.h"
-#include "wire/frame_reader.h"
+#include "protocol/http/http_body.h"
+#include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
 

@@ -3,8 +3,8 @@
 #ifndef FRONT_ETCD_GATEWAY_PAGES_H
 #define FRONT_ETCD_GATEWAY_PAGES_H
 
-#include "front/http/http_pages.h"
-#include "front/http/http_request.h"
+#include "front/web/http_pages.h"
+#include "protocol/http/http_request.h"
 
 /* Returns false, and writes nothing, if there is no page at the request's path. */
 bool gateway_page_write(struct front *front, const struct http_request *request,

@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "front/etcd/status.h"
-#include "front/http/http_request.h"
+#include "protocol/http/http_request.h"
 
 enum { CHUNK_SIZE = 64 * 1024 }; /* of the text of a large message */
 

@@ -3,8 +3,8 @@
 #include "base/base64.h"
 #include "base/memory.h"
 #include "front/connections.h"
-#include "front/etcd/gateway/websocket_frames.h"
 #include "front/etcd/status.h"
+#include "protocol/http/websocket_frames.h"
 
 #include <openssl/sha.h>
 

@@ -10,12 +10,12 @@
 #include "front/etcd/cluster/ask_leader.h"
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/gateway/gateway.h"
-#include "front/etcd/grpc/grpc.h"
+#include "front/etcd/grpc.h"
 #include "front/etcd/http2/headers.h"
 #include "front/etcd/http2/http2.h"
 #include "front/etcd/http2/stream.h"
 #include "front/front.h"
-#include "wire/frame_reader.h"
+#include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
 

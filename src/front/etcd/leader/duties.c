@@ -2,11 +2,11 @@
 
 #include "base/amounts.h"
 #include "base/protobuf.h"
-#include "etcd/calls.h"
-#include "etcd/keyspace.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
 #include "node/memory/refusal.h"
+#include "state/etcd/calls.h"
+#include "state/etcd/keyspace.h"
 
 #include <inttypes.h>
 

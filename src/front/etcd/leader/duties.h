@@ -8,7 +8,7 @@
  *     history takes much memory, and some is old     ─► Compact
  *     deletions are using up the memory reserve      ─► Compact, and sweep before more leases end
  *
- * While the keyspace follows an etcd (etcd/import.h), leases are left alone.
+ * While the keyspace follows an etcd (state/etcd/import.h), leases are left alone.
  *
  * The state machine decides what a call ends or removes. So a leader whose state is behind, or that
  * has been deposed, does no harm.

@@ -2,8 +2,8 @@
 
 #include "base/mutation.h"
 #include "base/protobuf.h"
-#include "etcd/messages.h"
 #include "front/front.h"
+#include "state/etcd/messages.h"
 
 #include <inttypes.h>
 

@@ -7,7 +7,7 @@
 
 #include "base/mutation.h"
 #include "base/protobuf.h"
-#include "etcd/range_changes.h"
+#include "state/etcd/range_changes.h"
 
 enum {
     PIECE_SIZE = 1024 * 1024, /* A piece ends with the event that reaches this size. */

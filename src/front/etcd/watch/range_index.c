@@ -2,7 +2,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "etcd/request.h"
+#include "state/etcd/request.h"
 
 #include <stdlib.h>
 

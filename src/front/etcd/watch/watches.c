@@ -1,10 +1,10 @@
 #include "front/etcd/watch/watches.h"
 
 #include "base/memory.h"
-#include "etcd/range_changes.h"
 #include "front/etcd/rights.h"
 #include "front/etcd/watch/stream.h"
 #include "front/front.h"
+#include "state/etcd/range_changes.h"
 
 #include <stdlib.h>
 

@@ -10,8 +10,8 @@
 #ifndef FRONT_ETCD_WATCH_WATCHES_H
 #define FRONT_ETCD_WATCH_WATCHES_H
 
-#include "etcd/keyspace.h"
 #include "front/etcd/watch/range_index.h"
+#include "state/etcd/keyspace.h"
 
 struct encoded_event;
 struct front;

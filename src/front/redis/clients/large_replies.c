@@ -1,7 +1,7 @@
 /*
  * Sends the large strings of replies. A reply has a gap for each one, and a loan that stands for it
- * (commands/large/loans.h). The connection holds back what follows the gap, and takes no requests
- * until all gaps are filled:
+ * (state/commands/large/loans.h). The connection holds back what follows the gap, and takes no
+ * requests until all gaps are filled:
  *
  *     the client has read enough ─┬─ this server has the loan ──────────────────► next piece
  *                                 └─ the leader has it ─► question ─► response ─► next piece
@@ -11,14 +11,14 @@
  * uses its own loans where it can: see large_replies_expected and peers/forward_loans.c.
  */
 #include "base/memory.h"
-#include "commands/call.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/large/reply_stream.h"
 #include "peers/messages.h"
-#include "redis/translate.h"
-#include "scripts/script.h"
-#include "wire/forward.h"
+#include "protocol/peer/forward.h"
+#include "state/commands/call.h"
+#include "state/redis/translate.h"
+#include "state/scripts/script.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -11,7 +11,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/users/login.h"
-#include "redis/secrets.h"
+#include "state/redis/secrets.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -1,9 +1,9 @@
 #include "front/redis/clients/pause.h"
 
-#include "commands/functions.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "scripts/script_header.h"
+#include "state/commands/functions.h"
+#include "state/scripts/script_header.h"
 
 #include "base/number.h"
 

@@ -26,11 +26,11 @@
 #ifndef FRONT_REDIS_CLIENTS_TRACKING_H
 #define FRONT_REDIS_CLIENTS_TRACKING_H
 
+#include "front/redis/clients/tracked_keys.h"
 #include "front/redis/clients/tracked_prefixes.h"
 #include "front/redis/feature.h"
 #include "node/request.h"
-#include "redis/command_table.h"
-#include "redis/tracked_keys.h"
+#include "state/redis/command_table.h"
 
 struct client_connection;
 struct kv;

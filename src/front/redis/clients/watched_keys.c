@@ -3,7 +3,7 @@
 #include "base/hash.h"
 #include "base/list.h"
 #include "base/memory.h"
-#include "commands/command.h"
+#include "state/commands/command.h"
 
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 /*
  * Requests that do not fit one log entry. Their bytes go to the store as uploads, in parts
- * (commands/large/uploads.h). There are two cases:
+ * (state/commands/large/uploads.h). There are two cases:
  *
  *     large_value.c     A string or an element is uploaded while it arrives, and is never here as a
  *                       whole. The request then has a short stand-in in its place.
@@ -14,8 +14,8 @@
 #ifndef FRONT_REDIS_LARGE_LARGE_H
 #define FRONT_REDIS_LARGE_LARGE_H
 
-#include "commands/large/uploads.h"
 #include "front/redis/connection.h"
+#include "state/commands/large/uploads.h"
 
 /* Bytes of the commands of a request or transaction. That leaves room for their batch's header. */
 enum { LARGE_COMMANDS_SIZE_MAX = STRING_SIZE_MAX - 1024 };

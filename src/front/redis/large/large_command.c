@@ -4,11 +4,11 @@
  */
 #include "front/redis/large/large.h"
 
-#include "commands/call.h"
-#include "commands/executor/executor.h"
-#include "commands/string/growth.h"
 #include "front/front.h"
-#include "scripts/script.h"
+#include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/string/growth.h"
+#include "state/scripts/script.h"
 
 bool large_command_needs_upload(const struct client_connection *connection)
 {

@@ -14,10 +14,10 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "commands/large/large_elements.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/users/login.h"
+#include "state/commands/large/large_elements.h"
 
 #include <stdlib.h>
 

@@ -2,10 +2,10 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
-#include "commands/executor/continuation.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "io/fiber.h"
+#include "state/commands/executor/continuation.h"
 
 #include <stdlib.h>
 

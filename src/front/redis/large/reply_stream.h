@@ -1,14 +1,14 @@
 /*
- * Sends the replies of a continuation (commands/executor/continuation.h). They are rendered on a
- * fiber, which pauses whenever the client has enough to read or the turn has done enough work. The
- * connection executes no further request until the stream has ended.
+ * Sends the replies of a continuation (state/commands/executor/continuation.h). They are rendered
+ * on a fiber, which pauses whenever the client has enough to read or the turn has done enough work.
+ * The connection executes no further request until the stream has ended.
  *
  *     reply_stream_new ──► for each request: reply_stream_add ──► reply_stream_start
  */
 #ifndef FRONT_REDIS_REPLY_STREAM_H
 #define FRONT_REDIS_REPLY_STREAM_H
 
-#include "redis/translate.h"
+#include "state/redis/translate.h"
 
 struct client_connection;
 struct continuation;

@@ -11,7 +11,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/pubsub/large_publish.h"
-#include "redis/message_limit.h"
+#include "state/redis/message_limit.h"
 
 enum { CONFIRMATION_MS = 1000 };
 

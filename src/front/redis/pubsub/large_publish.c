@@ -2,7 +2,7 @@
 
 #include "base/amounts.h"
 #include "front/front.h"
-#include "redis/message_limit.h"
+#include "state/redis/message_limit.h"
 
 enum { SHOWN_SIZE = 64 }; /* bytes of the message in its stand-in */
 

@@ -9,7 +9,7 @@
 
 #include "base/limits.h"
 #include "base/shared_bytes.h"
-#include "wire/pubsub.h"
+#include "protocol/peer/pubsub.h"
 
 enum { MESSAGE_COPIED_MAX = LIMIT(64 * 1024, 2048) }; /* bytes; larger messages get an owner */
 

@@ -7,7 +7,7 @@
 
 #include "front/redis/pubsub/script_messages.h"
 #include "peers/messages.h"
-#include "redis/subscriptions.h"
+#include "state/redis/subscriptions.h"
 
 struct client_connection;
 struct front;

@@ -12,7 +12,7 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "values/events.h"
+#include "state/values/events.h"
 
 static void publish(struct front *front, const char *kind, unsigned database, struct slice name,
                     struct slice message)

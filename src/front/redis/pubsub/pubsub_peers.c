@@ -19,7 +19,7 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "redis/message_limit.h"
+#include "state/redis/message_limit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

@@ -2,11 +2,11 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
-#include "commands/dump/dump.h"
-#include "commands/dump/dump_file.h"
 #include "front/front.h"
 #include "front/redis/replication/stream.h"
 #include "io/fiber.h"
+#include "state/commands/dump/dump.h"
+#include "state/commands/dump/dump_file.h"
 
 #include <inttypes.h>
 #include <stdio.h>

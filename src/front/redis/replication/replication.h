@@ -31,7 +31,7 @@ uint64_t replication_lag(const struct front *front);
 
 void replication_write_metrics(const struct front *front, struct buf *out);
 
-/* Appends "replicas": see front/http/panels.h. */
+/* Appends "replicas": see front/web/panels.h. */
 void replication_put_panel(const struct front *front, struct buf *out);
 
 #endif

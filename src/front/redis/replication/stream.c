@@ -1,8 +1,8 @@
 #include "front/redis/replication/stream.h"
 
 #include "base/amounts.h"
-#include "commands/effects/effects.h"
 #include "front/redis/replication/replica.h"
+#include "state/commands/effects/effects.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,7 @@
 /*
  * This server's copy of the replication stream: the effects of all entries since KV.SOURCE START
- * (commands/admin/source.h). Every server has the same bytes, so a replica can resume at any one.
+ * (state/commands/admin/source.h). Every server has the same bytes, so a replica can resume at any
+ * one.
  *
  *     OFF ── START, TAKEOVER ──► IN_STEP ── a checkpoint has another offset ──► DIVERGED
  *                                  ▲  │ a snapshot is loaded, or effects exceed their limit
@@ -13,9 +14,9 @@
 #ifndef FRONT_REDIS_REPLICATION_STREAM_H
 #define FRONT_REDIS_REPLICATION_STREAM_H
 
-#include "commands/admin/source.h"
 #include "front/redis/replication/backlog.h"
 #include "node/request.h"
+#include "state/commands/admin/source.h"
 
 struct front;
 

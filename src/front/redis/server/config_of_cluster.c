@@ -1,5 +1,5 @@
 /*
- * Some parameters hold for the whole cluster: the settings of values/settings.h,
+ * Some parameters hold for the whole cluster: the settings of state/values/settings.h,
  * notify-keyspace-events and requirepass. A CONFIG SET of them becomes one write of the store,
  * before the request is queued or executed. The request's other parameters are set at once.
  *
@@ -9,9 +9,9 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 
-#include "commands/admin/settings.h"
-#include "commands/call.h"
-#include "values/events.h"
+#include "state/commands/admin/settings.h"
+#include "state/commands/call.h"
+#include "state/values/events.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #include "front/redis/large/large.h"
 
 #include "base/number.h"
-#include "values/events.h"
+#include "state/values/events.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,1 +1,0 @@
-app_sources += files('compare.c', 'cut_over.c', 'etcd.c', 'follower.c', 'grpc_channel.c', 'source.c', 'users.c')

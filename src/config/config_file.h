@@ -1,0 +1,73 @@
+/*
+ * A configuration file: options of the server, which the environment and the command line override.
+ * Its names are those of the option table.
+ */
+#ifndef CONFIG_CONFIG_FILE_H
+#define CONFIG_CONFIG_FILE_H
+
+#include "config/options.h"
+
+enum { CONFIG_FILE_SIZE_MAX = 1024 * 1024 };
+
+struct config_setting {
+    size_t line;       /* 0: the file does not have this option */
+    struct slice text; /* followed by a zero byte */
+    uint64_t number;
+    bool is_wrong; /* a mistake concerns this option, so its value is not known */
+};
+
+struct config_file {
+    char *path;
+    struct buf text;   /* the contents, as UTF-8 */
+    struct buf values; /* a copy in which a zero byte follows each value */
+    struct option_texts texts;
+    struct config_setting settings[OPTION_COUNT];
+    struct slice service_data; /* the default of data-dir if a service reads the file, or empty */
+};
+
+/* Receives a mistake, with its cure. `line` is 0 if the whole file is meant. */
+typedef void (*config_mistake_fn)(void *context, size_t line, const char *sentence);
+
+/*
+ * Reads a file and reports every mistake in it. Returns the number of mistakes. *ret_file is set in
+ * any case, to NULL if the file is not text, and config_file_free releases it. A file with mistakes
+ * is only good for finding more of them.
+ */
+size_t config_file_read(const char *path, config_mistake_fn mistake, void *context,
+                        struct config_file **ret_file);
+
+/* Does the same, but only keeps the first mistake, with its place: "kvapp.conf:3: ...". */
+size_t config_file_read_first(const char *path, char *error, size_t error_size,
+                              struct config_file **ret_file);
+
+/* Does the same as config_file_read with the contents of a file. */
+size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn mistake,
+                         void *context, struct config_file **ret_file);
+
+void config_file_free(struct config_file *file);
+
+enum { CONFIG_PLACE_SIZE = 320 }; /* room for a place and the name of an option */
+
+/* Writes where the file sets the option: "kvapp.conf:3: ". Only names the file if it does not. */
+void config_file_place(const struct config_file *file, enum option_id id, char *place, size_t size);
+
+/* Whether a configuration file may set the option. */
+bool config_file_has(const struct option *option);
+
+/* Returns the option that a name in a configuration file means: data-dir, DATA_DIR and
+ * KVAPP_DATA_DIR are the same. Returns NULL if there is none. */
+const struct option *config_file_option(struct slice name);
+
+/* ---- config_edit.c ---- */
+
+struct config_change {
+    const struct option *option;
+    struct slice value;
+};
+
+/* Appends the text of a configuration file without mistakes, but with other values. Comments, order
+ * and spelling stay as they are. Options that the file does not have follow at its end. */
+void config_edit(struct slice text, const struct config_change *changes, size_t count,
+                 struct buf *out);
+
+#endif

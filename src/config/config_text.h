@@ -1,0 +1,48 @@
+/*
+ * The text of a configuration file, line by line, and the values in it. People write such files
+ * with many editors and copy lines from other places, so the reader accepts several forms:
+ *
+ *     # A comment. So is a line that begins with a semicolon.
+ *     data-dir = /var/lib/kvapp
+ *       data-dir="/srv/my data"     # Quotes keep blanks and hash signs.
+ *     KVAPP_DATA_DIR='/srv/a"b'     ; Single quotes work, too.
+ *
+ * Nothing in a value is an escape. Lines end with LF, CR LF or CR, and the file may begin with a
+ * byte order mark. No-break spaces and the like (lookalike.h) count as blanks.
+ */
+#ifndef CONFIG_CONFIG_TEXT_H
+#define CONFIG_CONFIG_TEXT_H
+
+#include "base/bytes.h"
+
+struct config_text {
+    struct slice rest; /* what has not been read yet */
+    size_t line_number;
+};
+
+struct config_line {
+    size_t number;       /* from 1 on */
+    struct slice whole;  /* without the end of the line */
+    struct slice name;   /* as it stands there; empty: the line sets nothing */
+    struct slice value;  /* without quotes and comment */
+    struct slice raw;    /* everything behind the "=" */
+    const char *mistake; /* what is wrong with the line and what to write; NULL: nothing */
+};
+
+/* Begins to read a text. All slices of lines borrow from it. */
+struct config_text config_text_of(struct slice bytes);
+
+/* Reads the next line. Returns false at the end of the text. */
+bool config_text_next(struct config_text *text, struct config_line *ret_line);
+
+/* Where a value comes from. */
+enum config_place {
+    CONFIG_IN_FILE,        /* A comment may follow. */
+    CONFIG_IN_OLD_FILE,    /* The same, but a no-break space is a letter, as in earlier versions. */
+    CONFIG_IN_ENVIRONMENT, /* There are no comments. */
+};
+
+/* Removes blanks, quotes and a comment around a value. Returns NULL, or what is wrong with it. */
+const char *config_value_read(struct slice raw, enum config_place place, struct slice *ret_value);
+
+#endif

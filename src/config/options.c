@@ -1,0 +1,537 @@
+/*
+ * The parser of options. It goes over the words twice. First it finds the subcommand, which may
+ * come after some options. Then it reads the options, which must belong to that subcommand.
+ *
+ *     subcommand ─► defaults ─► environment ─► command line ─► configuration file ─► ports
+ *
+ * The environment or the command line names the configuration file, so it is read last. It sets
+ * only what they do not.
+ */
+#include "config/config_file.h"
+#include "config/lookalike.h"
+#include "config/options_internal.h"
+#include "config/other_tools.h"
+#include "config/redis_conf.h"
+
+#include "base/address_list.h"
+#include "base/assert.h"
+#include "base/memory.h"
+#include "base/secret.h"
+#include "state/commands/call.h"
+
+#include <stdio.h>
+
+/* The command line of `kvapp client` may also contain the options of its commands. */
+static unsigned subcommand_owners(const struct subcommand *subcommand)
+{
+    unsigned owners = subcommand->owner;
+    return subcommand->owner == OWNER_CLIENT ? owners | OWNERS_OF_COMMANDS : owners;
+}
+
+int parser_set(const struct parser *parser, const struct option *option, const char *name,
+               struct slice text, enum option_source source)
+{
+    struct option_value value = {.source = source};
+    int err = option_read(option, name, text, &parser->options->texts, &value, parser->error,
+                          parser->error_size);
+    if (err == 0) {
+        parser->options->values[option - option_table] = value;
+    }
+    return err;
+}
+
+/* ---- words ---- */
+
+/* A single dash and negative numbers are arguments. One of these is -inf, the lowest score. */
+static bool looks_like_option(struct slice word)
+{
+    return !slice_equal(word, slice_of_string("-inf")) && word.size > 1 && word.data[0] == '-' &&
+           (word.data[1] < '0' || word.data[1] > '9');
+}
+
+/* Returns the option for a word such as --name, --name=value or -v, or NULL. */
+static const struct option *find_option(struct slice word, struct slice *ret_value)
+{
+    *ret_value = slice_of(NULL, 0);
+    bool is_long = word.size > 2 && word.data[1] == '-';
+    struct slice name = slice_of(word.data + 2, is_long ? word.size - 2 : 0);
+    const uint8_t *equals = is_long ? memchr(name.data, '=', name.size) : NULL;
+    if (equals != NULL) {
+        *ret_value = slice_of(equals + 1, (size_t)(name.data + name.size - equals) - 1);
+        name.size = (size_t)(equals - name.data);
+    }
+    for (size_t i = 0; i < OPTION_COUNT && !is_long && word.size == 2; i++) {
+        if (word.data[1] == (uint8_t)option_table[i].letter) {
+            return &option_table[i];
+        }
+    }
+    return is_long ? option_find(name) : NULL;
+}
+
+static bool takes_value(const struct option *option)
+{
+    return option->type != OPTION_FLAG && option->type != OPTION_SHORT_FORM;
+}
+
+/* Whether the word after an option is its value. If the option can stand alone, only a valid value
+ * is one. */
+static bool takes_next(const struct option *option, const struct slice *words, size_t count,
+                       size_t at)
+{
+    uint64_t number;
+    char error[OPTIONS_ERROR_SIZE];
+    return takes_value(option) &&
+           (option->alone == NULL ||
+            (at + 1 < count &&
+             option_check(option, "", words[at + 1], &number, error, sizeof error) == 0));
+}
+
+/*
+ * Returns the position of the first word that is not an option, or `count` if there is none. Also
+ * returns `count` if an unknown option comes first, since the next word may be its value.
+ */
+static size_t find_first_word(const struct slice *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (!looks_like_option(words[i])) {
+            return i;
+        }
+        struct slice value;
+        const struct option *option = find_option(words[i], &value);
+        if (option == NULL) {
+            return count;
+        }
+        i += value.data == NULL && takes_next(option, words, count, i);
+    }
+    return count;
+}
+
+/* Reports an option that belongs to other subcommands. The message names these subcommands. */
+static int refuse_option(const struct parser *parser, const struct option *option)
+{
+    if (parser->options->subcommand == NULL) {
+        (void)snprintf(parser->error, parser->error_size, "--%s is not an option of this command%s",
+                       option->name,
+                       (option->owners & OWNER_CLIENT) == 0
+                           ? ""
+                           : ", but one of kvapp client outside the shell; write -- before words "
+                             "that begin with a dash");
+        return KV_ERR_INVALID;
+    }
+    int used = snprintf(parser->error, parser->error_size, "--%s is an option of", option->name);
+    const char *joint = "";
+    for (const struct subcommand *at = subcommand_table; at->name != NULL; at++) {
+        if ((option->owners & subcommand_owners(at)) != 0) {
+            used += snprintf(parser->error + used, parser->error_size - (size_t)used, "%s kvapp %s",
+                             joint, at->name);
+            joint = " and";
+        }
+    }
+    (void)snprintf(parser->error + used, parser->error_size - (size_t)used, ", not of kvapp %s",
+                   parser->options->subcommand->name);
+    return KV_ERR_INVALID;
+}
+
+/* Returns the option that a mistyped word such as --data-dri or --data-dri=x means, or NULL. */
+static const struct option *find_nearest(const struct parser *parser, struct slice word)
+{
+    const size_t dashes = word.size > 1 && word.data[1] == '-' ? 2 : 1; /* -data-dir is one, too */
+    if (word.size < 3) {
+        return NULL;
+    }
+    const uint8_t *equals = memchr(word.data, '=', word.size);
+    const size_t size = equals == NULL ? word.size : (size_t)(equals - word.data);
+    return option_nearest(slice_of(word.data + dashes, size - dashes), parser->owners, NULL);
+}
+
+/* Names characters of the word that only look right, such as the dash that a word processor makes
+ * of two. */
+static void explain_word(const struct parser *parser, struct slice word)
+{
+    char clause[LOOKALIKE_SENTENCE_SIZE];
+    const size_t used = strlen(parser->error);
+    if (!secret_is_in(word) && lookalike_explain(word, clause)) {
+        (void)snprintf(parser->error + used, parser->error_size - used, "; %s", clause);
+    }
+}
+
+static int refuse_unknown(const struct parser *parser, struct slice word)
+{
+    const struct subcommand *subcommand = parser->options->subcommand;
+    const struct option *nearest = find_nearest(parser, word);
+    const bool of_client = subcommand == NULL || subcommand->owner == OWNER_CLIENT;
+    char clause[256];
+    if (of_client && other_tools_option(word, subcommand == NULL ? "" : "kvapp client ", clause,
+                                        sizeof clause)) {
+        /* A value such as -a is more likely than a mistyped long option. */
+        (void)snprintf(parser->error, parser->error_size, "unknown option %.*s; %s%s", shown(word),
+                       (const char *)word.data, clause,
+                       word.size == 2 ? "; -- goes before words that begin with a dash" : "");
+    } else if (nearest != NULL) {
+        (void)snprintf(parser->error, parser->error_size, "unknown option %.*s; did you mean --%s?",
+                       shown(word), (const char *)word.data, nearest->name);
+    } else if (subcommand == NULL) {
+        (void)snprintf(parser->error, parser->error_size,
+                       "unknown option %.*s; write -- before words that begin with a dash",
+                       shown(word), (const char *)word.data);
+    } else {
+        (void)snprintf(
+            parser->error, parser->error_size,
+            "unknown option %.*s; \"kvapp %s --help\" lists the options%s", shown(word),
+            (const char *)word.data, subcommand->name,
+            subcommand->takes_arguments ? ", and -- goes before words that begin with a dash" : "");
+    }
+    return KV_ERR_INVALID;
+}
+
+/* Reports an argument of redis-server that is no option of kvapp's server. */
+static bool refuses_directive(const struct parser *parser, struct slice word,
+                              const struct option *option)
+{
+    char clause[REDIS_CLAUSE_SIZE];
+    const char *name = (const char *)word.data + 2;
+    if (parser->owners != OWNER_SERVER || !slice_has_prefix(word, slice_of_string("--")) ||
+        (option != NULL && (option->owners & OWNER_SERVER) != 0) ||
+        !redis_conf_explain(slice_of(name, strcspn(name, "=")), "--", clause)) {
+        return false;
+    }
+    (void)snprintf(parser->error, parser->error_size, "%s", clause);
+    return true;
+}
+
+/* Sets the option in words[*at]. If its value is the next word, moves *at there. */
+static int read_option(const struct parser *parser, const struct slice *words, size_t count,
+                       size_t *at)
+{
+    struct slice value;
+    const struct option *option = find_option(words[*at], &value);
+    if (refuses_directive(parser, words[*at], option)) {
+        return KV_ERR_INVALID;
+    }
+    if (option == NULL) {
+        int err = refuse_unknown(parser, words[*at]);
+        explain_word(parser, words[*at]);
+        return err;
+    }
+    if ((option->owners & parser->owners) == 0) {
+        return refuse_option(parser, option);
+    }
+    char name[64];
+    (void)snprintf(name, sizeof name, "--%s", option->name);
+    if (!takes_value(option)) {
+        if (value.data != NULL) {
+            (void)snprintf(parser->error, parser->error_size,
+                           "%s takes no value, but was given \"%.*s\"", name, shown(value),
+                           (const char *)value.data);
+            return KV_ERR_INVALID;
+        }
+        bool is_short = option->type == OPTION_SHORT_FORM;
+        return parser_set(parser, is_short ? &option_table[option->means] : option, name,
+                          slice_of_string(is_short ? option->choices : "yes"),
+                          OPTION_FROM_COMMAND_LINE);
+    }
+    if (value.data == NULL && !takes_next(option, words, count, *at)) {
+        value = slice_of_string(option->alone);
+    } else if (value.data == NULL) {
+        if (*at + 1 == count) {
+            (void)snprintf(parser->error, parser->error_size, "%s needs a value: %s %s", name, name,
+                           option->value_name);
+            return KV_ERR_INVALID;
+        }
+        value = words[++*at];
+    }
+    if ((option->gathered & parser->owners) != 0) {
+        struct option_value read;
+        int err = option_read(option, name, value, &parser->options->texts, &read, parser->error,
+                              parser->error_size);
+        if (err == 0) {
+            parser->options->arguments[parser->options->argument_count++] = read.text;
+        }
+        return err;
+    }
+    return parser_set(parser, option, name, value, OPTION_FROM_COMMAND_LINE);
+}
+
+bool options_precede_rules(const struct slice *words, size_t count)
+{
+    const struct command_row *row = count < 2 ? NULL : command_row_of(words[0], words[1]);
+    return row != NULL && (row->flags & ROW_HAS_RULES) != 0;
+}
+
+/* Whether the word is a rule for a user, such as -@dangerous. */
+static bool is_rule(const struct options *options, struct slice word)
+{
+    return options->subcommand != NULL && options->subcommand->owner == OWNER_CLIENT &&
+           word.size > 2 && word.data[1] != '-' &&
+           options_precede_rules(options->arguments, options->argument_count);
+}
+
+/* Sets all options in the words and collects the arguments. words[skipped] is the subcommand. */
+static int read_words(const struct parser *parser, const struct slice *words, size_t count,
+                      size_t skipped)
+{
+    struct options *options = parser->options;
+    bool options_end = false;
+    for (size_t i = 0; i < count; i++) {
+        if (i == skipped) {
+            continue;
+        }
+        if (!options_end && slice_equal(words[i], slice_of("--", 2))) {
+            options_end = true;
+        } else if (!options_end && looks_like_option(words[i]) && !is_rule(options, words[i])) {
+            int err = read_option(parser, words, count, &i);
+            if (err != 0) {
+                return err;
+            }
+        } else if (options->subcommand != NULL && !options->subcommand->takes_arguments) {
+            const bool is_file = parser->owners == OWNER_SERVER &&
+                                 strstr((const char *)words[i].data, ".conf") != NULL;
+            (void)snprintf(parser->error, parser->error_size,
+                           "takes options only, but was given \"%.*s\"%s", shown(words[i]),
+                           (const char *)words[i].data,
+                           is_file ? "; write --config before a configuration file" : "");
+            explain_word(parser, words[i]);
+            return KV_ERR_INVALID;
+        } else {
+            options->arguments[options->argument_count++] = words[i];
+        }
+    }
+    return 0;
+}
+
+/* ---- the command line ---- */
+
+static void set_default(const struct parser *parser, const struct option *option)
+{
+    if (option->initial != NULL && (option->owners & parser->owners) != 0) {
+        CHECK(parser_set(parser, option, option->name, slice_of_string(option->initial),
+                         OPTION_NOT_GIVEN) == 0);
+    }
+}
+
+static void set_defaults(const struct parser *parser)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        set_default(parser, &option_table[i]);
+    }
+}
+
+/* Writes the option's name as it stands where its value comes from: "--bind", "KVAPP_BIND", or
+ * "kvapp.conf:3: bind". */
+static void find_place(const struct options *options, enum option_id id,
+                       char ret_place[CONFIG_PLACE_SIZE])
+{
+    const struct option *option = &option_table[id];
+    const enum option_source source = options->values[id].source;
+    if (source == OPTION_FROM_FILE && options->file != NULL) {
+        config_file_place(options->file, id, ret_place, CONFIG_PLACE_SIZE);
+        const size_t used = strlen(ret_place);
+        (void)snprintf(ret_place + used, CONFIG_PLACE_SIZE - used, "%s", option->name);
+    } else if (source == OPTION_FROM_ENVIRONMENT) {
+        (void)snprintf(ret_place, CONFIG_PLACE_SIZE, "%s", option->environment);
+    } else {
+        (void)snprintf(ret_place, CONFIG_PLACE_SIZE, "--%s", option->name);
+    }
+}
+
+static int check_port(const struct options *options, enum option_id id, const char *address,
+                      char *error, size_t error_size)
+{
+    char client_address[ADDRESS_SIZE_MAX];
+    uint32_t offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
+    if (address == NULL || address_add_port(address, offset, client_address) == 0) {
+        return 0;
+    }
+    char name[CONFIG_PLACE_SIZE];
+    find_place(options, id, name);
+    (void)snprintf(error, error_size,
+                   "%s: the client port of %s would be above 65535, because it is its port plus "
+                   "--client-port-offset, which is %u",
+                   name, address, offset);
+    return KV_ERR_INVALID;
+}
+
+int options_check_ports(const struct options *options, char *error, size_t error_size)
+{
+    int err =
+        check_port(options, OPTION_BIND, options_string(options, OPTION_BIND), error, error_size);
+    if (err == 0) {
+        err = check_port(options, OPTION_LISTEN, options_string(options, OPTION_LISTEN), error,
+                         error_size);
+    }
+    const char *cluster = options_string(options, OPTION_CLUSTER);
+    struct address_list members = {0};
+    if (cluster != NULL) {
+        CHECK(address_list_parse(cluster, &members, error, error_size) == 0);
+    }
+    for (size_t i = 0; i < members.count && err == 0; i++) {
+        err = check_port(options, OPTION_CLUSTER, members.at[i].address, error, error_size);
+    }
+    return err;
+}
+
+/* ---- the configuration file ---- */
+
+/* Whether the file, which describes a server, sets this option for the subcommand, too. An option
+ * with another meaning there is not set. */
+static bool takes_from_file(const struct subcommand *subcommand, const struct option *option)
+{
+    return config_file_has(option) && (option->owners & subcommand->owner) != 0 &&
+           (option->other_owners & subcommand->owner) == 0;
+}
+
+void options_use_file(struct options *options, const struct config_file *file)
+{
+    const struct parser parser = {.options = options, .owners = options->subcommand->owner};
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        struct option_value *value = &options->values[i];
+        if (value->source > OPTION_FROM_FILE ||
+            !takes_from_file(options->subcommand, &option_table[i])) {
+            continue;
+        }
+        const struct config_setting *setting = &file->settings[i];
+        *value = (struct option_value){0};
+        if (setting->line != 0 && !setting->is_wrong) {
+            *value = (struct option_value){
+                .source = OPTION_FROM_FILE, .text = setting->text, .number = setting->number};
+        } else if (i == OPTION_DATA_DIR && file->service_data.size > 0) {
+            value->text = file->service_data;
+        } else {
+            set_default(&parser, &option_table[i]);
+        }
+    }
+}
+
+static int read_file(const struct parser *parser)
+{
+    const char *path = options_string(parser->options, OPTION_CONFIG);
+    if (path == NULL) {
+        return 0;
+    }
+    size_t mistakes =
+        config_file_read_first(path, parser->error, parser->error_size, &parser->options->file);
+    if (mistakes == 0) {
+        options_use_file(parser->options, parser->options->file);
+        return 0;
+    }
+    const size_t used = strlen(parser->error);
+    if (mistakes > 1) {
+        (void)snprintf(parser->error + used, parser->error_size - used,
+                       " (`kvapp config check %.200s` lists all %zu mistakes)", path, mistakes);
+    }
+    return KV_ERR_INVALID;
+}
+
+void options_find_servers(struct options *options, const char *path)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    if (options->subcommand == NULL || options->subcommand->owner != OWNER_CLIENT ||
+        options_given(options, OPTION_CLUSTER) || options_given(options, OPTION_CONFIG) ||
+        !option_path_exists(path)) {
+        return;
+    }
+    struct buf clause = {0};
+    struct option_value before[OPTION_COUNT];
+    memcpy(before, options->values, sizeof before);
+    bool is_right = config_file_read_first(path, error, sizeof error, &file) == 0;
+    if (is_right) {
+        options->file = file;
+        options_use_file(options, file);
+        is_right = options_check_ports(options, error, sizeof error) == 0;
+    }
+    if (is_right) {
+        buf_print(&clause,
+                  "these are the servers of %s, since neither --cluster nor --config says "
+                  "where others are",
+                  path);
+    } else {
+        memcpy(options->values, before, sizeof before);
+        options->file = NULL;
+        config_file_free(file);
+        buf_print(&clause,
+                  "the configuration of this machine's server does not say where it is: %s", error);
+    }
+    options->found = (const char *)option_texts_keep(&options->texts, buf_slice(&clause)).data;
+    buf_done(&clause);
+}
+
+/* Without a subcommand, only --help and --version are allowed. */
+static void read_program_options(struct options *options, const struct slice *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct slice value;
+        const struct option *option =
+            looks_like_option(words[i]) ? find_option(words[i], &value) : NULL;
+        if (option == NULL || (option->owners & OWNER_PROGRAM) == 0) {
+            return;
+        }
+        options->values[option - option_table].number = 1;
+    }
+}
+
+struct slice options_first_word(const struct slice *words, size_t count)
+{
+    size_t first = find_first_word(words, count);
+    return first == count ? slice_of(NULL, 0) : words[first];
+}
+
+const struct subcommand *options_subcommand(const struct slice *words, size_t count)
+{
+    struct slice first = options_first_word(words, count);
+    return first.data == NULL ? NULL : subcommand_find(first);
+}
+
+int options_parse(const struct slice *words, size_t count, environment_fn environment,
+                  void *context, struct options *ret_options, char *error, size_t error_size)
+{
+    CHECK(error_size >= OPTIONS_ERROR_SIZE);
+    struct options options = {0};
+    options.subcommand = options_subcommand(words, count);
+    if (options.subcommand == NULL) {
+        read_program_options(&options, words, count);
+        *ret_options = options;
+        return 0;
+    }
+    struct parser parser = {.options = &options,
+                            .owners = subcommand_owners(options.subcommand),
+                            .error = error,
+                            .error_size = error_size};
+    options.arguments = memory_new(count, sizeof *options.arguments);
+    set_defaults(&parser);
+    int err = parser_read_environment(&parser, environment, context);
+    if (err == 0) {
+        err = read_words(&parser, words, count, find_first_word(words, count));
+    }
+    /* Help is for those whose options are wrong, too. */
+    if (err == 0 && options_number(&options, OPTION_HELP) == 0) {
+        err = read_file(&parser);
+    }
+    if (err == 0) {
+        err = options_check_ports(&options, error, error_size);
+    }
+    if (err != 0) {
+        options_done(&options);
+        return err;
+    }
+    *ret_options = options;
+    return 0;
+}
+
+int options_parse_words(enum option_owner owner, const struct slice *words, size_t count,
+                        struct options *ret_options, char *error, size_t error_size)
+{
+    CHECK(error_size >= OPTIONS_ERROR_SIZE);
+    struct options options = {0};
+    struct parser parser = {
+        .options = &options, .owners = owner, .error = error, .error_size = error_size};
+    options.arguments = memory_new(count + 1, sizeof *options.arguments);
+    set_defaults(&parser);
+    int err = read_words(&parser, words, count, SIZE_MAX);
+    if (err != 0) {
+        options_done(&options);
+        return err;
+    }
+    *ret_options = options;
+    return 0;
+}

@@ -1,0 +1,261 @@
+/* The subcommands and their help. The table of their options is in options_table.c. */
+#include "config/options.h"
+
+const struct subcommand subcommand_table[] = {
+    {
+        .owner = OWNER_SERVER,
+        .name = "server",
+        .usage = "",
+        .summary = "run one server of a cluster",
+        .about =
+            "Runs one server until it receives SIGTERM or SIGINT, and logs to standard error.\n"
+            "Redis, etcd and native clients connect to the port of --bind plus 1000.\n"
+            "SIGHUP makes it reload its configuration file, if it has one (--config). It ignores\n"
+            "SIGUSR1 and SIGUSR2, and keeps running when its terminal closes.\n"
+            "\n"
+            "Exit status: 0 after SIGTERM or SIGINT, or when the server was removed from the\n"
+            "cluster; 1 after a failure; 2 if an option is invalid.\n",
+    },
+    {
+        .owner = OWNER_CLIENT,
+        .name = "client",
+        .usage = " [command ...]",
+        .summary = "read and write keys, once or in an interactive shell",
+        .about =
+            "Executes one command. Without a command, it starts a shell, which also reads "
+            "commands\n"
+            "from a file or a pipe.\n"
+            "\n"
+            "Bytes that are not printable UTF-8 are shown as \\xNN, and a backslash as \\\\. In "
+            "the\n"
+            "shell, an argument may be quoted: \"a b\" with the escapes \\xNN \\n \\r \\t \\\\ "
+            "\\\", or\n"
+            "'a b' without escapes. With --json, a key or value that is not UTF-8 is printed as\n"
+            "key_base64 or value_base64.\n"
+            "\n"
+            "Ctrl-C interrupts a command that is waiting for a reply. If the command was a write,\n"
+            "the client reports whether it may have been applied.\n"
+            "\n"
+            "Exit status: 0 success; 1 the key does not exist, the condition was not met, or the\n"
+            "value is not a number; 2 wrong usage; 3 no reply. A shell that reads a file or a "
+            "pipe\n"
+            "exits with the highest status of its commands.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_CONFIG,
+        .name = "config",
+        .usage = " check FILE",
+        .summary = "check a server's configuration file for errors",
+        .about =
+            "Checks a file for `kvapp server --config FILE` as a server would, and prints each\n"
+            "error with its line number and a suggested fix. It also tests the certificates,\n"
+            "the data directory and the audit log that the file names, and changes nothing. The\n"
+            "command line and the environment of a server can override it. Each line sets one\n"
+            "option, under the name that `kvapp server --help` lists:\n"
+            "\n"
+            "    # A comment.\n"
+            "    bind = 10.0.0.1:8080\n"
+            "    data-dir = \"/srv/kvapp data\"   # Quotes keep spaces and hash signs.\n"
+            "    memory-max = 512M\n"
+            "    verbose = yes\n"
+            "\n"
+            "`kvapp config example` prints a file with every option as a comment.\n"
+            "`kvapp config reload PID` makes the server with this process id reload its file,\n"
+            "and fails if the server has not applied the change.\n"
+            "\n"
+            "Exit status: 0 the file is valid; 1 it has errors; 2 wrong usage.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_CERT,
+        .name = "cert",
+        .usage = "",
+        .summary = "create TLS certificates for servers and clients",
+        .about =
+            "Creates a CA and a certificate for each server, or for a client:\n"
+            "\n"
+            "    kvapp cert --cluster db1:8080,db2:8080,db3:8080\n"
+            "    kvapp cert --user alice\n"
+            "\n"
+            "ca.pem is the CA certificate, which all servers and clients trust. Each certificate\n"
+            "is in NAME.pem, with its key in NAME-key.pem. Run cert again with the same directory\n"
+            "to add servers and clients, and to renew certificates that expire within 60 days.\n"
+            "Other certificates are unchanged. A renewed certificate keeps its key, and running\n"
+            "servers reload it automatically.\n"
+            "\n"
+            "Exit status: 0 success; 1 a file cannot be read or written, or does not match the\n"
+            "other files; 2 wrong usage.\n",
+    },
+    {
+        .owner = OWNER_MIGRATE,
+        .name = "migrate",
+        .usage = " URL",
+        .summary = "move the data of a running Redis, Valkey or etcd into a cluster",
+        .about =
+            "Copies the source's data, and then follows its writes until the cut-over. Meanwhile\n"
+            "the cluster serves reads and refuses other writes. If migrate is interrupted, run it\n"
+            "again to resume. URL is redis://[USER[:PASSWORD]@]HOST[:PORT] or etcd://..., or\n"
+            "rediss:// or etcds:// for TLS.\n"
+            "\n"
+            "    kvapp migrate redis://old:6379 --check\n"
+            "    kvapp migrate redis://old:6379              # keeps running\n"
+            "    kvapp migrate redis://old:6379 --verify     # in another terminal\n"
+            "    kvapp migrate redis://old:6379 --cut-over\n"
+            "\n"
+            "Exit status: 0 success; 1 a failure, or --check or --verify found a problem; 2 wrong\n"
+            "usage.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_IMPORT,
+        .name = "import",
+        .usage = " FILE",
+        .summary = "import a Redis or Valkey RDB file into a cluster",
+        .about =
+            "Reads an RDB file from Redis 2.6 to 8.8 or Valkey (usually dump.rdb; SAVE or BGSAVE\n"
+            "writes it), and creates its keys in a running cluster, with their expiries, in all\n"
+            "databases. FILE may be - for standard input:\n"
+            "\n"
+            "    kvapp import --cluster db1:8080,db2:8080,db3:8080 dump.rdb\n"
+            "    redis-cli -h old --rdb - | kvapp import -\n"
+            "\n"
+            "Existing keys are left unchanged unless --replace is given. Skipped data is listed\n"
+            "and counted. An interrupted import can be run again.\n"
+            "\n"
+            "Exit status: 0 all unexpired keys were imported; 1 some were skipped; 2 wrong\n"
+            "usage, or the file cannot be read; 3 the cluster did not accept a key.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_EXPORT,
+        .name = "export",
+        .usage = " FILE",
+        .summary = "export all keys to an RDB file that Redis can load",
+        .about =
+            "Writes a point-in-time RDB file of all databases, which Redis 7.0 and later and\n"
+            "Valkey can load: stop the target server, replace its dump.rdb with the file, and\n"
+            "start it without an append-only file. FILE may be - for standard output. While it\n"
+            "runs, export needs as much memory as the data uses on a server.\n"
+            "\n"
+            "Hash fields keep their TTLs only with --target redis-7.4 or valkey-9.0.\n"
+            "\n"
+            "A new file is readable only by you. If the target server runs as another user,\n"
+            "change the file's owner:\n"
+            "\n"
+            "    sudo chown redis: dump.rdb\n"
+            "\n"
+            "Exit status: 0 success; 1 the file could not be written; 2 wrong usage; 3 no reply.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_BENCH,
+        .name = "bench",
+        .usage = " put|get|mixed",
+        .summary = "measure throughput and latency of a cluster",
+        .about =
+            "Sends puts, gets or both, checks every reply, and reports throughput and latency.\n"
+            "It overwrites keys that begin with key- and leaves them in the cluster. To delete\n"
+            "them, and all other keys with that prefix: `kvapp client delete-range key-`.\n"
+            "\n"
+            "Exit status: 0 success; 1 a reply was wrong or missing; 2 wrong usage; 3 no reply.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_SIM,
+        .name = "sim",
+        .usage = "",
+        .summary = "test clusters in a simulator that injects faults",
+        .about =
+            "Runs whole clusters with their clients on simulated machines, disks, clocks and\n"
+            "networks. A seed decides which faults happen, and the same seed always gives the "
+            "same\n"
+            "run. After every step, the simulator checks that no acknowledged write is lost and\n"
+            "that every reply is correct. Without --seed, --seeds and --for, it runs random seeds\n"
+            "for ten seconds. The manual is docs/architecture/simulator.md.\n"
+            "\n"
+            "Exit status: 0 no check failed; 1 a check failed; 2 wrong usage.\n",
+    },
+    {
+        .owner = OWNER_INSPECT,
+        .name = "inspect",
+        .usage = " DIR",
+        .summary = "show the contents of a server's data directory",
+        .about =
+            "Shows the identity of the server, its term and vote, its snapshots, and the files "
+            "and\n"
+            "entries of its log, and verifies the checksums of everything it reads. The server\n"
+            "may be running, since inspect changes nothing.\n"
+            "\n"
+            "Exit status: 0 everything that was read is intact; 1 something is damaged; 2 wrong\n"
+            "usage, DIR is not a data directory, or the output could not be written.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_VERIFY,
+        .name = "verify",
+        .usage = " DIR|FILE",
+        .summary = "check every byte of a server's data directory, or of a backup",
+        .about =
+            "Reads all files of a data directory and checks every checksum and the order of the\n"
+            "entries. For each corruption, it reports what a server would do at startup.\n"
+            "The server may be running, since verify changes nothing. FILE is a backup; - stands\n"
+            "for standard input, and s3://BUCKET/PREFIX[/FILE] for one in a bucket, as in "
+            "restore.\n"
+            "In a directory of backups, it checks the newest one.\n"
+            "With --apply, it also loads the data into memory and applies the log, as a server "
+            "would.\n"
+            "\n"
+            "Exit status: 0 everything is intact; 1 something is damaged, which includes an\n"
+            "incomplete last write, or an entry cannot be applied; 2 wrong usage, neither a data\n"
+            "directory nor a backup, or the output could not be written.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_RESTORE,
+        .name = "restore",
+        .usage = " FILE",
+        .summary = "create a new server's data directory from a backup",
+        .about =
+            "Creates the data directory for one server of a new cluster from a file written by\n"
+            "\"kvapp client backup\"; - stands for standard input. Run restore once for\n"
+            "each member, with the same FILE and --cluster but its own --node-id, and then start\n"
+            "the servers with the same options. The new cluster is independent of the old one,\n"
+            "even at the same addresses. The data directory must be empty. If restore is\n"
+            "interrupted, run it again.\n"
+            "\n"
+            "s3://BUCKET/PREFIX/FILE is a backup in a bucket; without FILE, the newest one there.\n"
+            "Given a directory of scheduled backups, restore also uses the newest one.\n"
+            "\"kvapp client backup --help\" lists the environment variables for S3.\n"
+            "\n"
+            "Exit status: 0 success; 1 failure; 2 wrong usage.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_RECOVER,
+        .name = "recover",
+        .usage = " DIR...",
+        .summary = "create a new cluster after losing a majority of the servers",
+        .about =
+            "Use this only if a majority of the servers is permanently lost. Without --yes, it\n"
+            "shows what each data directory contains and which one to continue with. With --yes,\n"
+            "it turns one directory into a single-node cluster and treats everything in its log\n"
+            "as committed. Writes that only the lost servers had are lost. Then start that server\n"
+            "and add others, with empty data directories, as new members. The old files stay in\n"
+            "DIR/before-recovery. If recover is interrupted, run it again.\n"
+            "\n"
+            "Exit status: 0 success; 1 a directory cannot be used; 2 wrong usage.\n",
+        .takes_arguments = true,
+    },
+    {0},
+};
+
+const struct subcommand *subcommand_find(struct slice name)
+{
+    for (const struct subcommand *at = subcommand_table; at->name != NULL; at++) {
+        if (slice_equal(name, slice_of_string(at->name))) {
+            return at;
+        }
+    }
+    return NULL;
+}

@@ -1,0 +1,17 @@
+/* Calls of gRPC, each on a stream of HTTP/2. */
+#ifndef FRONT_ETCD_GRPC_H
+#define FRONT_ETCD_GRPC_H
+
+#include "base/bytes.h"
+
+struct http2_headers;
+struct http2_streams;
+
+/* Creates the stream `id`, and opens its call or refuses it. */
+void grpc_begin_call(struct http2_streams *streams, int32_t id,
+                     const struct http2_headers *headers);
+
+/* Whether the path is that of a health check. */
+bool grpc_is_probe(struct slice path);
+
+#endif

@@ -1,0 +1,56 @@
+/*
+ * The keys that clients may keep copies of (CLIENT TRACKING), and which clients these are. When a
+ * key is written, its clients are told, and it leaves the table. A client that has left stays in
+ * the table until then, so that nobody has to look for its keys.
+ */
+#ifndef FRONT_REDIS_CLIENTS_TRACKED_KEYS_H
+#define FRONT_REDIS_CLIENTS_TRACKED_KEYS_H
+
+#include "base/bytes.h"
+#include "base/hash_table.h"
+#include "base/list.h"
+
+struct tracked_key {
+    struct hash_node node;
+    struct list link;  /* in tracked_keys.all or dropped */
+    uint64_t *clients; /* ids, the smallest first */
+    uint32_t client_count;
+    uint32_t client_capacity;
+    uint32_t size;
+    uint8_t key[];
+};
+
+struct tracked_keys {
+    struct hash_table table;
+    struct list all;     /* struct tracked_key, the one that was added first in front */
+    struct list dropped; /* the same: not in the table any more, and not yet freed */
+    uint64_t item_count; /* clients of all keys */
+    uint64_t size;       /* bytes of memory */
+};
+
+void tracked_keys_init(struct tracked_keys *keys);
+void tracked_keys_done(struct tracked_keys *keys);
+
+static inline struct slice tracked_key_name(const struct tracked_key *key)
+{
+    return slice_of(key->key, key->size);
+}
+
+/* Notes that a client has the key. */
+void tracked_keys_add(struct tracked_keys *keys, struct slice key, uint64_t client);
+
+struct tracked_key *tracked_keys_find(const struct tracked_keys *keys, struct slice key);
+
+/* Returns the key that was added first, or NULL. */
+struct tracked_key *tracked_keys_oldest(const struct tracked_keys *keys);
+
+/* Removes all clients of the key, or all but one. */
+void tracked_keys_remove(struct tracked_keys *keys, struct tracked_key *key);
+void tracked_keys_keep_one(struct tracked_keys *keys, struct tracked_key *key, uint64_t client);
+
+/* Removes all keys. tracked_keys_free_step frees up to `count` of them, and returns whether none is
+ * left to free. */
+void tracked_keys_clear(struct tracked_keys *keys);
+bool tracked_keys_free_step(struct tracked_keys *keys, size_t count);
+
+#endif

@@ -1,0 +1,202 @@
+#include "front/web/browse/admission.h"
+
+#include "base/protobuf.h"
+#include "front/front.h"
+#include "front/users/login_native.h"
+#include "front/web/browse/ticket.h"
+#include "front/web/http_host.h"
+#include "io/address.h"
+#include "protocol/http/http_request.h"
+
+#include <stdio.h>
+
+#define OPTION_REMEDY "--http-browse anywhere, which trusts everybody who reaches the HTTP port"
+#define TICKET_REMEDY "forward both ports with ssh -L, or set " OPTION_REMEDY
+
+static bool refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
+{
+    *ret_refusal = (struct http_refusal){.status = status, .sentence = sentence};
+    return false;
+}
+
+/* ---- where a request comes from ---- */
+
+bool admission_looks_local(const struct client_connection *connection,
+                           const struct http_request *request)
+{
+    char peer[ADDRESS_SIZE_MAX];
+    io_stream_peer(connection->stream, peer);
+    return address_is_loopback(peer) && http_host_is_loopback(request->host);
+}
+
+static bool is_open_anywhere(const struct front *front)
+{
+    return front->options->http_browse == KVAPP_BROWSE_ANYWHERE;
+}
+
+enum ticket_state { TICKET_ABSENT, TICKET_WRONG, TICKET_VALID };
+
+static enum ticket_state ticket_of(const struct client_connection *connection,
+                                   const struct http_request *request)
+{
+    struct buf ticket = {0};
+    const enum ticket_state state =
+        !admission_looks_local(connection, request) ||
+                !http_query_find(request->browse_login, "ticket", &ticket)
+            ? TICKET_ABSENT
+        : ticket_is_valid(connection->front, buf_slice(&ticket)) ? TICKET_VALID
+                                                                 : TICKET_WRONG;
+    buf_done(&ticket);
+    return state;
+}
+
+/* Returns why a password alone does not open the client port, or NULL if it does. */
+static const char *why_password_is_not_enough(const struct front *front)
+{
+    const bool requires_tls = front->tls->mode == KVAPP_TLS_REQUIRE;
+    if (requires_tls && front->tls->clients == IO_TLS_CLIENTS_REQUIRED) {
+        return "the client port needs a certificate, and the one sent here may be a proxy's. To "
+               "accept it, set " OPTION_REMEDY;
+    }
+    if (!address_is_loopback(front->config->client_listen)) {
+        return NULL;
+    }
+    if (requires_tls) {
+        return "the client port listens only on loopback, and with --tls require a browser cannot "
+               "prove that it reaches that port. Set " OPTION_REMEDY;
+    }
+    return "the client port listens only on loopback, so keys are shown only to a browser that "
+           "reaches that port too. Open this page on the server's machine without a "
+           "proxy, " TICKET_REMEDY;
+}
+
+bool admission_check(const struct client_connection *connection, const struct http_request *request,
+                     struct http_refusal *ret_refusal)
+{
+    const struct front *front = connection->front;
+    const enum ticket_state ticket = ticket_of(connection, request);
+    if (is_open_anywhere(front) || ticket == TICKET_VALID) {
+        return true;
+    }
+    if (ticket == TICKET_WRONG) {
+        return refuse(409, "the ticket is wrong, or from before a restart; fetch a new one",
+                      ret_refusal);
+    }
+    const char *sentence = why_password_is_not_enough(front);
+    return sentence == NULL || refuse(403, sentence, ret_refusal);
+}
+
+/* ---- logins ---- */
+
+struct credentials {
+    struct slice name;
+    struct slice password;
+    bool is_given;         /* There is a name or a password. */
+    const char *certified; /* the name in a certificate that counts; "": none */
+    bool is_client;        /* The viewer reaches the client port, or counts as if it did. */
+};
+
+static void set_name(struct viewer *viewer, struct slice name)
+{
+    (void)snprintf(viewer->name, sizeof viewer->name, "%.*s", (int)name.size,
+                   (const char *)name.data);
+}
+
+static bool etcd_accepts(struct slice user, struct slice password)
+{
+    char hash[PASSWORD_HASH_SIZE + 1];
+    password_hash(password, hash);
+    const struct slice stored = protobuf_bytes(user, AUTH_USER_HASH);
+    unsigned difference = stored.size != PASSWORD_HASH_SIZE;
+    for (size_t i = 0; i < stored.size && i < PASSWORD_HASH_SIZE; i++) {
+        difference |= stored.data[i] ^ (unsigned)hash[i];
+    }
+    return difference == 0;
+}
+
+static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,
+                           const struct credentials *given, struct http_refusal *ret_refusal)
+{
+    struct client_connection *connection = viewer->connection;
+    const struct slice name = given->is_given ? given->name : slice_of_string(given->certified);
+    const uint64_t delay_ms = given->is_given ? login_delay_ms(connection) : 0;
+    struct slice user = {0};
+    connection->user = NULL; /* The audit log must not name an ACL user. */
+    if (delay_ms > 0 && connection->login_due_ms == 0) {
+        connection->login_due_ms = front_now_ms(connection->front) + delay_ms;
+        return refuse(0, NULL, ret_refusal);
+    }
+    connection->login_due_ms = 0;
+    const bool exists = name.size > 0 && auth_find(auth, AUTH_USER, name, &user);
+    if (given->is_given && (given->password.size == 0 || !etcd_accepts(user, given->password))) {
+        login_note_wrong(connection, name);
+        return refuse(401, "no etcd user has this name and password", ret_refusal);
+    }
+    if (!exists) {
+        return refuse(401, "etcd authentication is enabled: log in as an etcd user", ret_refusal);
+    }
+    set_name(viewer, name);
+    connection->user = viewer->name;
+    return true;
+}
+
+static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given,
+                          struct http_refusal *ret_refusal)
+{
+    struct client_connection *connection = viewer->connection;
+    const struct slice default_name = slice_of_string(user_default_name);
+    const bool is_certified = connection->has_logged_in && given->certified[0] != '\0';
+    if (given->is_given) {
+        const char *accepted;
+        if (!login_native(connection, given->name.size > 0 ? given->name : default_name,
+                          given->password, &accepted)) {
+            return refuse(0, NULL, ret_refusal);
+        }
+        if (accepted == NULL) {
+            return refuse(401, "the user name or the password is wrong", ret_refusal);
+        }
+    } else if (!is_certified && !login_try(connection, default_name, slice_of(NULL, 0))) {
+        return refuse(401,
+                      connection->has_logged_in
+                          ? "log in with a password. Client certificates count only with "
+                            "--http-browse anywhere, because a proxy may have one"
+                          : "log in to browse keys",
+                      ret_refusal);
+    }
+    if (!given->is_client &&
+        (given->password.size == 0 || user_is_open(connection->account->user))) {
+        return refuse(401,
+                      "without a password, keys are shown only to a browser on loopback that also "
+                      "reaches the client port, in plaintext. Log in as a user who has a "
+                      "password, " TICKET_REMEDY,
+                      ret_refusal);
+    }
+    set_name(viewer, slice_of_string(connection->account->name));
+    return true;
+}
+
+bool admission_log_in(struct viewer *viewer, const struct map *map,
+                      const struct http_request *request, struct http_refusal *ret_refusal)
+{
+    struct client_connection *connection = viewer->connection;
+    const bool is_anywhere = is_open_anywhere(connection->front);
+    struct buf name = {0};
+    struct buf password = {0};
+    (void)http_query_find(request->browse_login, "user", &name);
+    (void)http_query_find(request->browse_login, "password", &password);
+    const struct credentials given = {
+        .name = buf_slice(&name),
+        .password = buf_slice(&password),
+        .is_given = name.size > 0 || password.size > 0,
+        .certified = is_anywhere ? io_tls_peer(connection->stream) : "",
+        .is_client = is_anywhere || ticket_of(connection, request) == TICKET_VALID,
+    };
+    login_reset(connection); /* A proxy may send requests of several users on one connection. */
+    viewer_begin(viewer, map);
+    const bool is_in = viewer->has_etcd_login
+                           ? log_in_to_etcd(viewer, auth_items(map), &given, ret_refusal)
+                           : log_in_by_acl(viewer, &given, ret_refusal);
+    buf_done(&name);
+    buf_done(&password);
+    return is_in;
+}

@@ -1,0 +1,80 @@
+/* A request of the key browser as its route sees it, and the routes. */
+#ifndef FRONT_WEB_BROWSE_QUERY_H
+#define FRONT_WEB_BROWSE_QUERY_H
+
+#include "front/web/browse/viewer.h"
+#include "state/values/map.h"
+
+enum {
+    PAGE_ITEMS_MAX = 100,
+    PAGE_SIZE_MAX = 64 * 1024, /* A page ends after the item with which it exceeds this size. */
+    PREVIEW_SIZE_MAX = 1024,   /* bytes of a value that is one of many on a page */
+    RANGE_SIZE_MAX = 64 * 1024 /* bytes of a single value */
+};
+
+enum parameter {
+    PARAMETER_DB,
+    PARAMETER_KEY,
+    PARAMETER_PREFIX,
+    PARAMETER_MATCH,
+    PARAMETER_GROUP,
+    PARAMETER_ITEM,
+    PARAMETER_FIELD,
+    PARAMETER_FROM,
+    PARAMETERS,
+};
+
+extern const char *const parameter_names[PARAMETERS];
+
+/* What a listing keeps between its steps. */
+struct key_scan {
+    struct buf position; /* No key before it is left to visit. It may be a hidden key. */
+    struct glob *glob;   /* NULL: it lists a level of the tree */
+    uint64_t report_us;  /* when to respond with the progress so far; 0: before the first step */
+    unsigned entries;
+};
+
+struct query {
+    struct buf parameters[PARAMETERS];
+    struct viewer viewer;
+    const struct map *map; /* only during a step */
+    uint64_t now_ms;       /* cluster time */
+    struct key_scan scan;
+    int status;
+    struct buf out; /* a JSON object that is still open; with an error status, a sentence */
+};
+
+static inline struct slice query_text(const struct query *query, enum parameter parameter)
+{
+    return buf_slice(&query->parameters[parameter]);
+}
+
+/* A route appends members to query->out, or calls reply_fail. It returns ROUTE_AGAIN if it
+ * needs another step. */
+enum route_step { ROUTE_DONE, ROUTE_AGAIN };
+typedef enum route_step route_function(struct query *query);
+
+/* key_list.c */
+enum route_step route_keyspaces(struct query *query);
+enum route_step route_keys(struct query *query);
+
+/* values.c */
+enum route_step route_value(struct query *query);
+/* Finds the key of the query in a Redis database, if the user may read its value. Otherwise fails
+ * the query, and returns NULL. */
+const struct item *values_find(struct query *query, struct item *room);
+/* Appends what the user may know of a key besides its value: type, size, TTL and revision. */
+void values_put_facts(struct query *query, const struct item *item);
+
+/* streams.c */
+enum route_step route_groups(struct query *query);
+enum route_step route_pending(struct query *query);
+void streams_put_value(struct query *query, const struct item *item);
+
+/* etcd_keys.c */
+enum route_step route_etcd_value(struct query *query);
+/* Appends a list entry with the newest version of the key, if it has any, even a deleted one. */
+void etcd_keys_put_entry(struct query *query, struct slice key);
+void etcd_keys_put_facts(struct query *query, const struct item *item);
+
+#endif

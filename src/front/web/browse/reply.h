@@ -1,0 +1,46 @@
+/*
+ * Writes the responses of the key browser. Keys and values are arbitrary bytes, which JSON cannot
+ * hold, so their strings are percent-encoded. A response is plain ASCII without markup characters.
+ */
+#ifndef FRONT_WEB_BROWSE_REPLY_H
+#define FRONT_WEB_BROWSE_REPLY_H
+
+#include "front/web/browse/query.h"
+#include "state/values/string_value.h"
+
+/* Replaces the response by an error. Returns ROUTE_DONE. */
+enum route_step reply_fail(struct query *query, int status, const char *sentence);
+
+/* Fails the query because the user may not run this command, and records the refusal. */
+enum route_step reply_lacks(struct query *query, const char *command);
+
+/* Checks a permission of the user. If it is missing, fails the query and records the refusal. */
+bool reply_needs(struct query *query, const char *command, struct slice key);
+
+/* Reads an optional number. Returns false, and fails the query, if the parameter is malformed. */
+bool reply_needs_number(struct query *query, enum parameter parameter, uint64_t absent,
+                        uint64_t *ret_number);
+
+/* An array that is a member of the current object, and an object in it. */
+void reply_begin_array(struct buf *out, const char *name);
+void reply_begin_object(struct buf *out);
+
+/* Whether a page with so many items has room for another one. */
+bool reply_has_room(const struct query *query, size_t count);
+
+void reply_put_bytes(struct buf *out, const char *name, struct slice bytes);
+
+/* Appends the member {"size": ..., "bytes": ...} with the first bytes of a value. */
+void reply_put_preview(struct buf *out, const char *name, struct string_value value);
+
+/* The same for a name, which is complete if it is short enough to be a parameter. */
+void reply_put_name(struct buf *out, const char *name, struct slice bytes);
+
+/* Appends "value" with the bytes from the offset in `from` on, and "next" if more follow. "before"
+ * has the preceding bytes that may belong to the same UTF-8 character. */
+void reply_put_range(struct query *query, struct string_value value);
+
+/* Appends "next": the parameter `from` of the following page. */
+void reply_put_next(struct buf *out, uint64_t from);
+
+#endif

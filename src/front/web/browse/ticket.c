@@ -1,0 +1,154 @@
+/*
+ * A protocol of the client port with one request, which is also its preface:
+ *
+ *     GET /browse/ticket HTTP/1.1
+ *
+ * It is not served over HTTP/2, because a proxy that forwards gRPC would forward this path too.
+ * Over TLS, browsers choose HTTP/2 at the client port, so they get a ticket only in plaintext.
+ */
+#include "front/web/browse/ticket.h"
+
+#include "base/memory.h"
+#include "front/front.h"
+#include "front/web/http_host.h"
+#include "io/address.h"
+#include "protocol/http/http_request.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+bool ticket_origin(const struct front *front, char ret_origin[TICKET_ORIGIN_SIZE_MAX])
+{
+    const char *address = front->config->client_listen;
+    char host[ADDRESS_SIZE_MAX];
+    char port[PORT_TEXT_SIZE_MAX];
+    if (front->options->http_browse != KVAPP_BROWSE_AUTO || front->tls->mode == KVAPP_TLS_REQUIRE ||
+        !address_split(address, host, port)) {
+        return false;
+    }
+    if (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0) {
+        (void)snprintf(ret_origin, TICKET_ORIGIN_SIZE_MAX, "http://127.0.0.1:%s", port);
+    } else {
+        (void)snprintf(ret_origin, TICKET_ORIGIN_SIZE_MAX, "http://%s", address);
+    }
+    return true;
+}
+
+bool ticket_is_valid(const struct front *front, struct slice ticket)
+{
+    const struct slice own = slice_of_string(front->browse_ticket);
+    unsigned difference = ticket.size != own.size;
+    for (size_t i = 0; i < ticket.size && i < own.size; i++) {
+        difference |= ticket.data[i] ^ own.data[i];
+    }
+    return difference == 0;
+}
+
+/* ---- the request ---- */
+
+/* Whether this is the origin of the server's own page, opened on loopback. Other sites cannot claim
+ * it, not even by DNS rebinding. */
+static bool is_own_origin(const struct front *front, struct slice origin)
+{
+    const char *own_port = strrchr(front->http_address, ':');
+    const char *scheme =
+        slice_has_prefix(origin, slice_of_string("https:")) ? "https://" : "http://";
+    if (own_port == NULL || !slice_has_prefix(origin, slice_of_string(scheme))) {
+        return false;
+    }
+    const struct slice host = slice_of(origin.data + strlen(scheme), origin.size - strlen(scheme));
+    const bool is_default = strcmp(own_port, strcmp(scheme, "http://") == 0 ? ":80" : ":443") == 0;
+    return http_host_is_loopback(host) &&
+           slice_equal(http_host_port(host), slice_of_string(is_default ? "" : own_port));
+}
+
+/* Sends the only response of the connection. A page at `reader`, if not empty, may read it. */
+static void respond(struct client_connection *connection, int status, struct slice reader,
+                    const char *line)
+{
+    struct buf *out = connection_reply_begin(connection);
+    if (out == NULL) {
+        return;
+    }
+    buf_print(out, "HTTP/1.1 %d %s\r\n", status, http_reason(status));
+    if (reader.size > 0) {
+        buf_print(out, "Access-Control-Allow-Origin: %.*s\r\n", (int)reader.size,
+                  (const char *)reader.data);
+    }
+    buf_print(out,
+              "Content-Type: text/plain\r\nContent-Length: %zu\r\nConnection: close\r\n"
+              "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n\r\n%s\n",
+              strlen(line) + 1, line);
+    connection_reply_end(connection);
+    connection_end(connection);
+}
+
+static void refuse(struct client_connection *connection, const char *sentence)
+{
+    respond(connection, 403, slice_of(NULL, 0), sentence);
+}
+
+static int take(struct client_connection *connection, struct slice bytes)
+{
+    const struct front *front = connection->front;
+    struct buf *unread = connection->state;
+    struct http_request request;
+    struct http_refusal refusal;
+    size_t size;
+    buf_append_slice(unread, bytes);
+    const int err = http_request_decode(buf_slice(unread), &request, &size, &refusal);
+    if (err == KV_ERR_INCOMPLETE) {
+        return 0;
+    }
+    if (err != 0) {
+        respond(connection, refusal.status, slice_of(NULL, 0), refusal.sentence);
+    } else if (front->options->http_browse != KVAPP_BROWSE_AUTO) {
+        refuse(connection, "tickets exist only with --http-browse auto");
+    } else if (!is_own_origin(front, request.origin)) {
+        refuse(connection, "the Origin header must name this server's HTTP port on loopback");
+    } else {
+        if (connection->spare != NULL) {
+            spare_note_probe(connection);
+        }
+        respond(connection, 200, request.origin, front->browse_ticket);
+    }
+    buf_done(unread);
+    return 0;
+}
+
+/* ---- the protocol ---- */
+
+static void open_state(struct client_connection *connection)
+{
+    connection->state = memory_new(1, sizeof(struct buf));
+}
+
+static void close_state(struct client_connection *connection)
+{
+    buf_done(connection->state);
+    free(connection->state);
+}
+
+static size_t partial_size(const struct client_connection *connection)
+{
+    const struct buf *unread = connection->state;
+    return unread->size;
+}
+
+static const struct protocol ticket_protocol = {
+    .preface = "GET /browse/ticket HTTP/1.1",
+    .has_probes = true, /* The page must work when the server accepts no more clients. */
+    .open = open_state,
+    .close = close_state,
+    .take = take,
+    .refuse = refuse,
+    .partial_size = partial_size,
+};
+
+void ticket_offer(struct front *front)
+{
+    (void)snprintf(front->browse_ticket, sizeof front->browse_ticket, "%016" PRIx64 "%016" PRIx64,
+                   io_random(front->io), io_random(front->io));
+    front->clients->ticket = &ticket_protocol;
+}

@@ -1,0 +1,25 @@
+/*
+ * The ticket proves that a viewer reaches the client port, where it could read the keys anyway. The
+ * HTTP port cannot tell a local browser from a local proxy, so the page fetches the ticket from the
+ * client port and sends it with each request. It is random, and valid until the process exits.
+ */
+#ifndef FRONT_WEB_BROWSE_TICKET_H
+#define FRONT_WEB_BROWSE_TICKET_H
+
+#include "base/bytes.h"
+#include "base/limits.h"
+
+struct front;
+
+enum { TICKET_ORIGIN_SIZE_MAX = ADDRESS_SIZE_MAX + 8 };
+
+/* Creates the ticket, and lets the client port serve it. Call it when the HTTP port opens. */
+void ticket_offer(struct front *front);
+
+/* Writes the client port's origin as a local browser reaches it, such as "http://127.0.0.1:9080".
+ * Returns false if browsers get no ticket from this server. */
+bool ticket_origin(const struct front *front, char ret_origin[TICKET_ORIGIN_SIZE_MAX]);
+
+bool ticket_is_valid(const struct front *front, struct slice ticket);
+
+#endif

@@ -1,0 +1,174 @@
+#include "front/web/history.h"
+
+#include "base/amounts.h"
+#include "base/json.h"
+#include "base/memory.h"
+#include "front/front.h"
+#include "node/interface/migration.h"
+#include "peers/reports.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum column {
+    COLUMN_UPTIME,
+    /* counters since the process started */
+    COLUMN_READS,
+    COLUMN_WRITES,
+    COLUMN_HITS,
+    COLUMN_MISSES,
+    COLUMN_EVICTIONS,
+    COLUMN_LEADER_CHANGES,
+    /* of the writes that this server committed since the previous sample; 0: there were none */
+    COLUMN_WRITE_P50,
+    COLUMN_WRITE_P99,
+    /* gauges */
+    COLUMN_STATE,
+    COLUMN_CLIENTS,
+    COLUMN_MIGRATION_LAG,
+    COLUMNS,
+};
+
+static const char *const names[COLUMNS] = {
+    [COLUMN_UPTIME] = "uptime_ms",
+    [COLUMN_READS] = "client_reads",
+    [COLUMN_WRITES] = "client_writes",
+    [COLUMN_HITS] = "hits",
+    [COLUMN_MISSES] = "misses",
+    [COLUMN_EVICTIONS] = "evictions",
+    [COLUMN_LEADER_CHANGES] = "leader_changes",
+    [COLUMN_WRITE_P50] = "write_p50_us",
+    [COLUMN_WRITE_P99] = "write_p99_us",
+    [COLUMN_STATE] = "state_bytes",
+    [COLUMN_CLIENTS] = "clients",
+    [COLUMN_MIGRATION_LAG] = "migration_lag",
+};
+
+struct sample {
+    uint64_t values[COLUMNS];
+};
+
+struct history {
+    uint64_t due_ms;
+    uint64_t count;           /* samples ever taken; number n is at n % HISTORY_SAMPLES_MAX */
+    struct histogram *writes; /* the write latencies at the time of the newest sample */
+    struct sample samples[HISTORY_SAMPLES_MAX];
+};
+
+/* ---- sampling ---- */
+
+static void measure_latency(const struct front *front, struct sample *sample)
+{
+    const struct histogram *all = view_stats(front->node).write_phases->writes;
+    if (all == NULL || front->history == NULL) {
+        return;
+    }
+    struct histogram *recent = histogram_new(HISTOGRAM_COARSE);
+    histogram_merge(recent, all);
+    histogram_subtract(recent, front->history->writes);
+    sample->values[COLUMN_WRITE_P50] = histogram_percentile(recent, 500);
+    sample->values[COLUMN_WRITE_P99] = histogram_percentile(recent, 990);
+    free(recent);
+}
+
+static struct sample measure(const struct front *front)
+{
+    const struct group_view view = view_of(front->node);
+    const struct key_counts keys = view_stats(front->node).keys;
+    const struct command_counts commands = front_count_commands(front);
+    struct migration migration;
+    struct sample sample = {{
+        [COLUMN_UPTIME] = view.uptime_ms,
+        [COLUMN_READS] = commands.reads,
+        [COLUMN_WRITES] = commands.writes,
+        [COLUMN_HITS] = keys.hits,
+        [COLUMN_MISSES] = keys.misses,
+        [COLUMN_EVICTIONS] = keys.evicted,
+        [COLUMN_LEADER_CHANGES] = view.leader_changes,
+        [COLUMN_STATE] = view.has_keys ? kv_memory(view_keys(front->node)) : 0,
+        [COLUMN_CLIENTS] = port_client_count(front->clients),
+        [COLUMN_MIGRATION_LAG] = view_migration(front->node, &migration) ? migration.lag : 0,
+    }};
+    measure_latency(front, &sample);
+    return sample;
+}
+
+void history_step(struct kvapp_node *node)
+{
+    struct front *front = front_of(node);
+    if (front->history == NULL || front_now_ms(front) >= front->history->due_ms) {
+        history_add_sample(front);
+    }
+}
+
+void history_add_sample(struct front *front)
+{
+    if (front->history == NULL) {
+        front->history = memory_new(1, sizeof *front->history);
+        front->history->writes = histogram_new(HISTOGRAM_COARSE);
+    }
+    struct history *history = front->history;
+    history->due_ms = front_now_ms(front) + HISTORY_PERIOD_MS;
+    history->samples[history->count % HISTORY_SAMPLES_MAX] = measure(front);
+    history->count++;
+    const struct histogram *writes = view_stats(front->node).write_phases->writes;
+    if (writes != NULL) {
+        histogram_clear(history->writes);
+        histogram_merge(history->writes, writes);
+    }
+}
+
+void history_free(struct history *history)
+{
+    if (history != NULL) {
+        free(history->writes);
+        free(history);
+    }
+}
+
+/* ---- JSON ---- */
+
+static void put_sample(const struct sample *sample, struct buf *out)
+{
+    for (size_t i = 0; i < COLUMNS; i++) {
+        buf_print(out, "%c%" PRIu64, i == 0 ? '[' : ',', sample->values[i]);
+    }
+    buf_put_u8(out, ']');
+}
+
+/* Each member names its own columns, because members of different versions may disagree. */
+void history_write_own(struct front *front, struct buf *out)
+{
+    const uint64_t count = front->history == NULL ? 0 : front->history->count;
+    const struct sample now = measure(front);
+    buf_put_u8(out, '{');
+    json_put_number(out, "id", front->config->id);
+    json_put_name(out, "columns");
+    for (size_t i = 0; i < COLUMNS; i++) {
+        buf_print(out, "%c\"%s\"", i == 0 ? '[' : ',', names[i]);
+    }
+    buf_print(out, "],\"samples\":[");
+    for (uint64_t n = minus(count, HISTORY_SAMPLES_MAX); n < count; n++) {
+        put_sample(&front->history->samples[n % HISTORY_SAMPLES_MAX], out);
+        buf_put_u8(out, ',');
+    }
+    put_sample(&now, out);
+    buf_print(out, "]}");
+}
+
+void history_write(struct front *front, struct buf *out)
+{
+    buf_put_u8(out, '{');
+    json_put_number(out, "period_ms", HISTORY_PERIOD_MS);
+    json_put_name(out, "members");
+    buf_put_u8(out, '[');
+    history_write_own(front, out);
+    for (size_t i = 0; i < front->histories->count; i++) {
+        const struct buf *report = &front->histories->members[i].text;
+        if (report->size > 0) {
+            buf_put_u8(out, ',');
+            buf_append_slice(out, buf_slice(report));
+        }
+    }
+    buf_print(out, "]}\n");
+}

@@ -1,0 +1,14 @@
+/* The HTTP port, which only reads: http.c. */
+#ifndef FRONT_WEB_HTTP_H
+#define FRONT_WEB_HTTP_H
+
+#include "io/io.h"
+
+struct kvapp_node;
+
+/* Opens the port. Returns 0, or a negative errno. */
+int http_listen(struct kvapp_node *node, const struct io_addresses *addresses);
+/* After http_listen: serves the same pages at a second port. */
+int http_listen_for_browsers(struct kvapp_node *node, const struct io_addresses *addresses);
+
+#endif

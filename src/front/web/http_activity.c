@@ -1,0 +1,55 @@
+#include "front/web/http_activity.h"
+
+#include "base/json.h"
+#include "base/utf8.h"
+#include "front/activity.h"
+
+#include <inttypes.h>
+
+static const char *const kinds[] = {
+    [ACTIVITY_KEY] = "key",
+    [ACTIVITY_PREFIX] = "prefix",
+    [ACTIVITY_CLIENT] = "client",
+    [ACTIVITY_REDIS_COMMAND] = "command",
+    [ACTIVITY_NATIVE_COMMAND] = "native command",
+    [ACTIVITY_LARGE_KEY] = "large key",
+};
+
+STATIC_CHECK(sizeof kinds / sizeof kinds[0] == ACTIVITY_KINDS, "each kind has a name");
+
+static void put_entry(const struct activity_entry *entry, struct buf *out)
+{
+    buf_put_u8(out, '{');
+    json_put_text(out, "kind", kinds[entry->kind]);
+    json_put_name(out, "name");
+    utf8_put_json_string(entry->name, out);
+    json_put_number(out, "database", entry->database);
+    json_put_name(out, "numbers");
+    buf_print(out, "[%" PRIu64 ",%" PRIu64 "]}", entry->numbers[0], entry->numbers[1]);
+}
+
+void http_activity_write(struct front *front, struct buf *out)
+{
+    struct buf entries = {0};
+    const struct activity_response activity = activity_look(front, &entries);
+    struct reader reader = reader_of(buf_slice(&entries));
+    struct activity_entry entry;
+    buf_put_u8(out, '{');
+    json_put_number(out, "id", activity.id);
+    json_put_number(out, "time_us", activity.time_us);
+    json_put_number(out, "window_us", activity.window_us);
+    json_put_number(out, "reads", activity.reads);
+    json_put_number(out, "writes", activity.writes);
+    json_put_number(out, "keys", activity.keys);
+    json_put_number(out, "visited", activity.visited);
+    json_put_name(out, "entries");
+    buf_put_u8(out, '[');
+    for (bool is_first = true; activity_entry_next(&reader, &entry); is_first = false) {
+        if (!is_first) {
+            buf_put_u8(out, ',');
+        }
+        put_entry(&entry, out);
+    }
+    buf_print(out, "]}\n");
+    buf_done(&entries);
+}

@@ -1,0 +1,182 @@
+#include "front/web/http_cluster.h"
+
+#include "base/json.h"
+#include "front/front.h"
+#include "front/web/http_status.h"
+#include "front/web/panels.h"
+#include "io/process.h"
+#include "node/health.h"
+#include "peers/reports.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* ---- this server ---- */
+
+static void put_http(const struct front *front, struct buf *out)
+{
+    char url[sizeof front->http_address + 16];
+    if (front->http_address[0] == '\0') {
+        json_put_null(out, "http");
+        return;
+    }
+    (void)snprintf(url, sizeof url, "http%s://%s/",
+                   front->tls->mode == KVAPP_TLS_REQUIRE ? "s" : "", front->http_address);
+    json_put_text(out, "http", url);
+}
+
+static void put_role(const struct front *front, struct buf *out)
+{
+    const struct raft_member *own = view_member(front->node, front->config->id);
+    json_put_bool(out, "voter", own != NULL && own->voter);
+    json_put_number(out, "leader_changes", view_of(front->node).leader_changes);
+}
+
+static void put_resources(const struct front *front, struct buf *out)
+{
+    uint64_t disk_free;
+    uint64_t disk_size;
+    struct io_process process;
+    if (view_of(front->node).has_keys) {
+        json_put_number(out, "state_bytes", kv_memory(view_keys(front->node)));
+    }
+    if (front->memory->own.available != UINT64_MAX) {
+        json_put_number(out, "memory_available", front->memory->own.available);
+    }
+    if (front->process == NULL) {
+        return; /* In the simulator, the process and the disk are not those of the server. */
+    }
+    front->process(&process);
+    json_put_number(out, "memory_used", process.memory);
+    if (io_disk_space(front->config->data_dir, &disk_free, &disk_size)) {
+        json_put_number(out, "disk_free", disk_free);
+        json_put_number(out, "disk_size", disk_size);
+    }
+}
+
+/* Writes how many writes this server has committed as the leader, and how long they took: pairs of
+ * a number of microseconds and of the writes that took up to so long, but longer than the pair
+ * before says. */
+static void put_writes(const struct histogram *writes, struct buf *out)
+{
+    size_t position = 0;
+    uint64_t end_us;
+    uint64_t count;
+    json_put_number(out, "writes", writes == NULL ? 0 : writes->count);
+    json_put_name(out, "write_us");
+    buf_put_u8(out, '[');
+    for (bool is_first = true; writes != NULL && histogram_next(writes, &position, &end_us, &count);
+         is_first = false) {
+        buf_print(out, "%s[%" PRIu64 ",%" PRIu64 "]", is_first ? "" : ",", end_us, count);
+    }
+    buf_put_u8(out, ']');
+}
+
+/* Writes how many clients there are, and how many of their commands have read and written keys. */
+static void put_clients(const struct front *front, struct buf *out)
+{
+    const struct command_counts counts = front_count_commands(front);
+    json_put_number(out, "clients", port_client_count(front->clients));
+    json_put_number(out, "client_reads", counts.reads);
+    json_put_number(out, "client_writes", counts.writes);
+}
+
+void http_cluster_write_own(struct front *front, struct buf *out)
+{
+    buf_put_u8(out, '{');
+    http_status_put(front, out);
+    put_http(front, out);
+    if (front->options->etcd_port != 0) {
+        json_put_number(out, "etcd_port",
+                        front->options->etcd_port); /* etcd/cluster/client_urls.c */
+    }
+    if (view_of(front->node).is_recovered) {
+        put_role(front, out);
+    }
+    put_resources(front, out);
+    put_clients(front, out);
+    put_writes(view_stats(front->node).write_phases->writes, out);
+    panels_put_own(front, out);
+    buf_put_u8(out, '}');
+}
+
+/* ---- the others ---- */
+
+/* A member of an older version is reachable, and reports nothing. */
+static void put_silent(const struct front *front, const struct raft_member *member, struct buf *out)
+{
+    buf_put_u8(out, '{');
+    json_put_number(out, "id", member->id);
+    json_put_text(out, "address", member->address);
+    json_put_bool(out, "reachable",
+                  view_of_member(front->node, member->id).takes_part &&
+                      !view_speaks(front->node, member->id, LEVEL_REPORTS));
+    json_put_bool(out, "voter", member->voter);
+    buf_put_u8(out, '}');
+}
+
+static void put_member(struct front *front, const struct raft_member *member, struct buf *out)
+{
+    const struct slice report = reports_of(front->reports, member->id);
+    if (member->id == front->config->id) {
+        http_cluster_write_own(front, out);
+    } else if (report.size > 0) {
+        buf_append_slice(out, report);
+    } else {
+        put_silent(front, member, out);
+    }
+}
+
+static void put_backup(struct front *front, struct buf *out)
+{
+    struct last_backup backup;
+    health_last_backup(front->node, &backup);
+    if (backup.by[0] == '\0') {
+        json_put_null(out, "backup");
+        return;
+    }
+    json_put_name(out, "backup");
+    buf_put_u8(out, '{');
+    json_put_number(out, "age_seconds", backup.age_ms / 1000);
+    json_put_text(out, "by", backup.by);
+    buf_put_u8(out, '}');
+}
+
+/* Writes the ids of the voters. A member that starts or has lost its data does not know that it is
+ * one. */
+static void put_voters(const struct raft_membership *membership, struct buf *out)
+{
+    const char *separator = "";
+    json_put_name(out, "voters");
+    buf_put_u8(out, '[');
+    for (size_t i = 0; membership != NULL && i < membership->count; i++) {
+        if (membership->members[i].voter) {
+            buf_print(out, "%s%" PRIu64, separator, membership->members[i].id);
+            separator = ",";
+        }
+    }
+    buf_put_u8(out, ']');
+}
+
+void http_cluster_write(struct front *front, struct buf *out)
+{
+    const struct raft_membership *membership = view_members(front->node);
+    buf_put_u8(out, '{');
+    json_put_number(out, "id", front->config->id);
+    put_backup(front, out);
+    put_voters(membership, out);
+    json_put_name(out, "members");
+    buf_put_u8(out, '[');
+    if (membership == NULL || raft_find_member(membership, front->config->id) == NULL) {
+        http_cluster_write_own(front, out); /* It still starts, or is no member yet. */
+    }
+    for (size_t i = 0; membership != NULL && i < membership->count; i++) {
+        if (out->data[out->size - 1] == '}') {
+            buf_put_u8(out, ',');
+        }
+        put_member(front, &membership->members[i], out);
+    }
+    buf_put_u8(out, ']');
+    panels_put_migration(front, out);
+    buf_print(out, "}\n");
+}

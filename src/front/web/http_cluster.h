@@ -1,0 +1,15 @@
+/* The path /cluster: how all members are, for the web page at "/". */
+#ifndef FRONT_WEB_HTTP_CLUSTER_H
+#define FRONT_WEB_HTTP_CLUSTER_H
+
+struct buf;
+struct front;
+
+/* Appends one JSON object: the id of this server, and `members`. A member that does not answer has
+ * only its id, address, `voter` and `reachable`. Call it when reports_collect returns true. */
+void http_cluster_write(struct front *front, struct buf *out);
+
+/* Appends this server's element of `members`: what /status says, and more. */
+void http_cluster_write_own(struct front *front, struct buf *out);
+
+#endif

@@ -1,0 +1,39 @@
+/* What the HTTP port shows at each path. */
+#ifndef FRONT_WEB_HTTP_PAGES_H
+#define FRONT_WEB_HTTP_PAGES_H
+
+#include "base/bytes.h"
+#include "protocol/http/http_request.h"
+
+#include <stdbool.h>
+
+struct front;
+struct reports;
+
+struct http_page {
+    int status;
+    const char *type;    /* for Content-Type */
+    bool is_web;         /* Send PAGE_HEADERS (src/front/web/pages/pages.h). */
+    bool is_for_routing; /* A load balancer asks, so a full server counts as healthy. */
+    struct buf body;     /* freed by the caller */
+};
+
+/* Whether a client has to log in to see this page, once the cluster has users. */
+bool http_page_needs_login(struct slice path);
+
+/* Whether the page has names of keys, so that a client must be allowed to read them all. */
+bool http_page_has_keys(struct slice path);
+
+/* Returns the path without the part that a proxy has put before it (--http-url). It is empty if the
+ * path is only that part. */
+struct slice http_page_path(const struct front *front, struct slice path);
+
+/* Requests the reports of other servers that the page lacks, and returns them. Call it again when
+ * their state is no longer REPORTS_ASKING. Returns NULL if the page can be written now. */
+const struct reports *http_page_awaits(struct front *front, struct slice path);
+
+/* Writes the page. If there is none at this path, it is a list of the paths, with status 404. */
+void http_page_write(struct front *front, const struct http_request *request,
+                     struct http_page *ret_page);
+
+#endif

@@ -1,0 +1,15 @@
+/* The page /status. */
+#ifndef FRONT_WEB_HTTP_STATUS_H
+#define FRONT_WEB_HTTP_STATUS_H
+
+struct buf;
+struct front;
+
+/* Appends one JSON object: what `kvapp client status --json` says of this server, and what is wrong
+ * with it. Facts that the server does not know until it has loaded its data are null. */
+void http_status_write(struct front *front, struct buf *out);
+
+/* The same without the braces, for an object that has more members. */
+void http_status_put(struct front *front, struct buf *out);
+
+#endif

@@ -1,0 +1,11 @@
+/* Browsers open no page at the ports of some other protocols. One of these is 10080, the default
+ * HTTP port of a server. */
+#ifndef PROTOCOL_HTTP_BROWSER_PORTS_H
+#define PROTOCOL_HTTP_BROWSER_PORTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+bool browsers_refuse_port(uint32_t port);
+
+#endif

@@ -1,0 +1,28 @@
+/* The body of an HTTP/1.1 request, of known size or in chunks, as it arrives. It has no sockets. */
+#ifndef PROTOCOL_HTTP_HTTP_BODY_H
+#define PROTOCOL_HTTP_HTTP_BODY_H
+
+#include "protocol/http/http_request.h"
+
+enum http_body_state {
+    HTTP_BODY_ENDED,
+    HTTP_BODY_BYTES,     /* of the whole body, or of a chunk */
+    HTTP_BODY_CHUNK_END, /* the empty line behind the bytes of a chunk */
+    HTTP_BODY_CHUNK_SIZE,
+    HTTP_BODY_TRAILERS,
+    HTTP_BODY_MALFORMED,
+};
+
+struct http_body {
+    enum http_body_state state;
+    bool is_chunked;
+    uint64_t left; /* in HTTP_BODY_BYTES */
+};
+
+struct http_body http_body_of(const struct http_request *request);
+
+/* Appends the content of the next bytes to `out`. Returns how many bytes it has used: not those
+ * behind the body, nor those of an incomplete line. */
+size_t http_body_take(struct http_body *body, struct slice bytes, struct buf *out);
+
+#endif

@@ -1,0 +1,51 @@
+/*
+ * What the clients of a server do: the keys that they use most, and how long their commands take.
+ * The byte format is in activity.c and docs/PROTOCOL.md.
+ */
+#ifndef PROTOCOL_NATIVE_ACTIVITY_H
+#define PROTOCOL_NATIVE_ACTIVITY_H
+
+#include "protocol/native/frame.h"
+
+/* What an entry is about, and what its two numbers are. */
+enum activity_kind {
+    ACTIVITY_KEY,           /* reads and writes */
+    ACTIVITY_PREFIX,        /* the same for all keys with this prefix */
+    ACTIVITY_CLIENT,        /* the same; the name is the address, the user and perhaps the name that
+                               the client has set, with blanks between them */
+    ACTIVITY_REDIS_COMMAND, /* requests since the server started, and their sum of microseconds */
+    ACTIVITY_NATIVE_COMMAND, /* the same for clients of the native protocol */
+    ACTIVITY_LARGE_KEY,      /* bytes of the value, and its type: enum value_type */
+    ACTIVITY_KINDS,
+};
+
+struct activity_entry {
+    enum activity_kind kind;
+    uint32_t database; /* of a key or prefix */
+    uint64_t numbers[2];
+    struct slice name;
+};
+
+struct activity_response {
+    uint64_t request_id;
+    uint64_t id;        /* of the server that replies */
+    uint64_t time_us;   /* on the server's own clock */
+    uint64_t window_us; /* how long the reads and writes were counted; 0: the server begins now */
+    uint64_t reads;     /* of keys */
+    uint64_t writes;
+    uint64_t keys;    /* that the server has */
+    uint64_t visited; /* how many of them it has looked at to find the largest */
+    uint32_t count;
+    struct slice entries; /* encoded; activity_entry_next reads them */
+};
+
+/* These follow the rules of native.h. */
+void activity_request_encode(uint64_t request_id, struct buf *out);
+int activity_request_decode(struct slice payload, uint64_t *ret_request_id);
+void activity_entry_encode(const struct activity_entry *entry, struct buf *out);
+/* Reads the next entry of a response that was decoded. Returns false at the end. */
+bool activity_entry_next(struct reader *entries, struct activity_entry *ret_entry);
+void activity_response_encode(const struct activity_response *response, struct buf *out);
+int activity_response_decode(struct slice payload, struct activity_response *ret_response);
+
+#endif

@@ -1,0 +1,107 @@
+/*
+ * Frames: every message on the native client port and on the peer port is the payload of one frame.
+ *
+ * A frame, little-endian:
+ *
+ *     0       1         2      3      4          8                16                24
+ *     ├───────┼─────────┼──────┼──────┼──────────┼────────────────┼─────────────────┼────────────┐
+ *     │ 0xCB  │ version │ type │ zero │ size u32 │ payload's hash │ header's hash   │ payload ...│
+ *     └───────┴─────────┴──────┴──────┴──────────┴────────────────┴─────────────────┴────────────┘
+ *
+ * size: bytes of payload, at most FRAME_SIZE_MAX. Both hashes are XXH3-64. The header's hash covers
+ * bytes 0...15. The payload's hash covers the payload, and its seed is bytes 0...7 read as a
+ * number.
+ *
+ * The header has a hash of its own so that the receiver notices a damaged size at once. Otherwise
+ * it would wait for a payload that never ends and take all later frames for a part of it.
+ *
+ * The first byte is neither a letter nor a type of RESP, so a server recognizes the protocol of a
+ * new connection by it.
+ */
+#ifndef PROTOCOL_NATIVE_FRAME_H
+#define PROTOCOL_NATIVE_FRAME_H
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "kvapp/err.h"
+
+enum { FRAME_MAGIC = 0xCB, FRAME_VERSION = 1, FRAME_HEADER_SIZE = 24 };
+
+/* Numbers 0-3 and 14 are Raft's messages: enum raft_message_type (kvapp/raft.h). */
+enum frame_type {
+    /* Between clients and servers: protocol/native/native.h. */
+    FRAME_CLIENT_REQUEST = 4,
+    FRAME_CLIENT_RESPONSE = 5,
+    FRAME_LEADER_REDIRECT = 6,
+    FRAME_STATUS_REQUEST = 9,
+    FRAME_STATUS_RESPONSE = 10,
+    FRAME_READ_REQUEST = 24,
+    FRAME_STALE_RESPONSE = 25,
+    /* Between clients and servers: protocol/native/admin.h and protocol/native/backup.h. */
+    FRAME_ADMIN_REQUEST = 20,
+    FRAME_ADMIN_RESPONSE = 21,
+    FRAME_BACKUP_REQUEST = 22,
+    FRAME_BACKUP_RESPONSE = 23,
+    FRAME_CONFIG_REQUEST = 28, /* protocol/native/config.h */
+    FRAME_CONFIG_RESPONSE = 29,
+    FRAME_LOGIN_REQUEST = 35, /* protocol/native/native.h */
+    FRAME_TRACE_REQUEST = 39, /* protocol/native/timeline.h */
+    FRAME_TIMELINE = 40,
+    FRAME_ACTIVITY_REQUEST = 41, /* protocol/native/activity.h */
+    FRAME_ACTIVITY_RESPONSE = 42,
+    /* Between servers: protocol/peer/peer.h. */
+    FRAME_PEER_HELLO = 7,
+    FRAME_PEER_WELCOME = 8,
+    FRAME_SNAPSHOT_OFFER = 11,
+    FRAME_SNAPSHOT_BYTES = 12,
+    FRAME_SNAPSHOT_STATUS = 13,
+    FRAME_STATE_DIGEST = 15,
+    FRAME_READ_INDEX_REQUEST = 16,
+    FRAME_READ_INDEX_RESPONSE = 17,
+    FRAME_CLOCK = 18,
+    FRAME_MEMORY = 19,
+    /* Between servers: protocol/peer/forward.h. */
+    FRAME_FORWARD_REQUEST = 26,
+    FRAME_FORWARD_RESPONSE = 27,
+    /* Between servers: protocol/peer/pubsub.h. */
+    FRAME_SUBSCRIPTIONS = 30,
+    FRAME_PUBLICATION = 31,
+    FRAME_PUBSUB_PROGRESS = 32,
+    /* Between servers: protocol/peer/waits.h. */
+    FRAME_WAIT = 33,
+    FRAME_WAIT_END = 34,
+    FRAME_WAIT_OFFER = 36,
+    /* Between servers: protocol/peer/report.h. */
+    FRAME_REPORT_REQUEST = 37,
+    FRAME_REPORT_RESPONSE = 38,
+    /* Between servers: protocol/peer/admission.h. */
+    FRAME_ADMISSION_REQUEST = 43,
+    FRAME_ADMISSION_RESPONSE = 44,
+    FRAME_USERS_APPLIED = 45, /* Between servers: protocol/peer/peer.h. */
+    FRAME_KEY_USES = 46,
+    FRAME_QUARANTINE_REPORT = 47, /* Between servers: protocol/peer/quarantine.h. */
+};
+
+struct frame {
+    uint8_t type;
+    struct slice payload; /* borrowed */
+};
+
+/*
+ * Decodes the frame at the start of `bytes`. Returns 0, the frame and its size with the header;
+ * KV_ERR_INCOMPLETE if more bytes are needed; or an error as soon as the bytes show it:
+ * KV_ERR_MALFORMED (magic, reserved byte, size), KV_ERR_VERSION or KV_ERR_CHECKSUM. After an error
+ * the rest of the connection cannot be decoded.
+ */
+int frame_decode(struct slice bytes, struct frame *ret_frame, size_t *ret_size);
+
+/* Starts a frame at the end of `out` and returns its position, for frame_end. The caller appends
+ * the payload; frame_end then fills in the size and the hashes. */
+size_t frame_begin(struct buf *out, uint8_t type);
+void frame_end(struct buf *out, size_t position);
+
+/* As frame_end, if the payload continues with these parts, which are sent from where they are. */
+enum { FRAME_PARTS_MAX = 4 };
+void frame_end_before(struct buf *out, size_t position, const struct slice *rest, size_t count);
+
+#endif

@@ -1,0 +1,37 @@
+/*
+ * A server with an empty data directory asks another one what it has, and to be admitted in place
+ * of the server that lost its data. docs/PROTOCOL.md has the layouts.
+ */
+#ifndef PROTOCOL_PEER_ADMISSION_H
+#define PROTOCOL_PEER_ADMISSION_H
+
+#include "protocol/native/frame.h"
+
+struct admission_request {
+    uint64_t cluster_id;  /* of the cluster that the sender would begin; not 0 */
+    struct slice address; /* of the sender; a member has the same one */
+};
+
+/* What the asked server has. */
+enum admission_state {
+    ADMISSION_EMPTY = 0,    /* an empty data directory, too */
+    ADMISSION_NEW = 1,      /* the directory of a new cluster, which has had no leader yet */
+    ADMISSION_REFUSED = 2,  /* data; `text` says why it does not admit the sender */
+    ADMISSION_ADMITTED = 3, /* data, and the sender is a member now, with the id `id` */
+    ADMISSION_STATE_COUNT,
+};
+
+struct admission_response {
+    enum admission_state state;
+    uint64_t cluster_id; /* of the asked server's cluster, or of the one that it would begin */
+    uint64_t id;         /* 0 unless the sender is admitted */
+    struct slice text;
+};
+
+/* These follow the rules of native.h. */
+void admission_request_encode(const struct admission_request *request, struct buf *out);
+int admission_request_decode(struct slice payload, struct admission_request *ret_request);
+void admission_response_encode(const struct admission_response *response, struct buf *out);
+int admission_response_decode(struct slice payload, struct admission_response *ret_response);
+
+#endif

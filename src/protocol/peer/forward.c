@@ -1,0 +1,129 @@
+#include "protocol/peer/forward.h"
+
+#include "protocol/native/timeline.h"
+
+enum { FLAG_TRACED = 1 << 0, FLAG_STREAM = 1 << 1 };
+
+void forward_request_encode(const struct forward_request *request, struct buf *out)
+{
+    size_t mark = frame_begin(out, FRAME_FORWARD_REQUEST);
+    buf_put_u64(out, request->tag);
+    buf_put_sized(out, request->command);
+    if (request->term != 0) {
+        buf_put_u64(out, request->term);
+    }
+    if (request->has_users) {
+        buf_put_u64(out, request->users);
+    }
+    const uint32_t flags =
+        (request->is_traced ? FLAG_TRACED : 0) | (request->takes_stream ? FLAG_STREAM : 0);
+    if (request->term != 0 && flags != 0) {
+        buf_put_u32(out, flags);
+    }
+    frame_end(out, mark);
+}
+
+int forward_request_decode(struct slice payload, struct forward_request *ret_request)
+{
+    struct reader reader = reader_of(payload);
+    struct forward_request request = {.tag = reader_u64(&reader)};
+    request.command = reader_sized(&reader);
+    const bool has_term = reader.left > 0;
+    request.term = has_term ? reader_u64(&reader) : 0;
+    request.has_users = reader.left >= sizeof request.users;
+    request.users = request.has_users ? reader_u64(&reader) : 0;
+    const bool has_flags = reader.left > 0;
+    const uint32_t flags = has_flags ? reader_u32(&reader) : 0;
+    const bool is_known = !has_flags || (flags != 0 && flags <= (FLAG_TRACED | FLAG_STREAM));
+    request.is_traced = (flags & FLAG_TRACED) != 0;
+    request.takes_stream = (flags & FLAG_STREAM) != 0;
+    if (!reader_finished(&reader) || !is_known || (has_term && request.term == 0)) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_request = request;
+    return 0;
+}
+
+void forward_response_encode(const struct forward_response *response, struct buf *out)
+{
+    size_t mark = frame_begin(out, FRAME_FORWARD_RESPONSE);
+    buf_put_u64(out, response->tag);
+    size_t at = out->size;
+    buf_put_u32(out, 0); /* the size of the reply, filled in below */
+    reply_encode(&response->reply, out);
+    put_u32(out->data + at, (uint32_t)(out->size - at - 4));
+    buf_put_sized(out, response->sentence);
+    if (response->steps.size > 0) {
+        buf_put_sized(out, response->steps);
+    }
+    frame_end(out, mark);
+}
+
+int forward_response_decode(struct slice payload, struct forward_response *ret_response)
+{
+    struct reader reader = reader_of(payload);
+    struct forward_response response = {.tag = reader_u64(&reader)};
+    struct slice reply = reader_sized(&reader);
+    response.sentence = reader_sized(&reader);
+    const bool has_steps = reader.left > 0;
+    response.steps = has_steps ? reader_sized(&reader) : slice_of(NULL, 0);
+    if (!reader_finished(&reader) ||
+        (has_steps && (response.steps.size == 0 || !steps_are_valid(response.steps)))) {
+        return KV_ERR_MALFORMED;
+    }
+    int err = reply_decode(reply, &response.reply);
+    if (err == 0) {
+        *ret_response = response;
+    }
+    return err;
+}
+
+void loan_question_encode(const struct loan_question *question, struct buf *out)
+{
+    buf_put_u8(out, FORWARD_LOAN);
+    buf_put_u64(out, question->number);
+    buf_put_u64(out, question->last);
+    buf_put_u32(out, question->offset);
+    buf_put_u32(out, question->size);
+}
+
+int loan_question_decode(struct slice command, struct loan_question *ret_question)
+{
+    struct reader reader = reader_of(command);
+    const bool is_question = reader_u8(&reader) == FORWARD_LOAN;
+    struct loan_question question = {.number = reader_u64(&reader)};
+    question.last = reader_u64(&reader);
+    question.offset = reader_u32(&reader);
+    question.size = reader_u32(&reader);
+    if (!is_question || !reader_finished(&reader) || question.size > LOAN_PIECE_MAX) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_question = question;
+    return 0;
+}
+
+bool forward_response_split(struct forward_response *response, struct forward_response *ret_part)
+{
+    const struct slice data = response->reply.data;
+    if (data.size <= REPLY_SIZE_MAX) {
+        return false;
+    }
+    *ret_part = (struct forward_response){
+        .tag = response->tag,
+        .reply = {.status = KV_ERR_REPLY_TOO_LARGE, .data = slice_of(data.data, REPLY_SIZE_MAX)},
+    };
+    response->reply.data = slice_of(data.data + REPLY_SIZE_MAX, data.size - REPLY_SIZE_MAX);
+    return true;
+}
+
+bool forward_response_join(struct forward_response *response, struct buf *parts)
+{
+    struct reply *reply = &response->reply;
+    const bool is_part =
+        reply->status == KV_ERR_REPLY_TOO_LARGE && reply->data.size == REPLY_SIZE_MAX;
+    if (is_part || parts->size > 0) {
+        buf_append_slice(parts, reply->data);
+        reply->data = buf_slice(parts);
+    }
+    return !is_part;
+}

@@ -1,0 +1,79 @@
+/*
+ * Forwards a command of a Redis client from a server that does not lead to the leader. Servers only
+ * send on connections that they opened: the request uses the follower's connection to the leader,
+ * and the response uses the leader's connection to the follower.
+ *
+ *     request    tag u64 │ command (size u32, bytes) │ [term u64] │ [users u64] │ [flags u32]
+ *     response   tag u64 │ reply │ sentence │ [steps]; each of the three: size u32, bytes
+ *
+ * The flags are 1: is_traced, and 2: takes_stream. They are left out if both are unset.
+ *
+ * Data of more than REPLY_SIZE_MAX bytes come in several responses. Each but the last has exactly
+ * that many bytes, and the status KV_ERR_REPLY_TOO_LARGE. A response with tag 0 is a keepalive.
+ *
+ * With the single byte FORWARD_REPLICAS in place of a command, the follower asks which entries the
+ * leader's followers have. The reply has the last index of each as its data, in any order.
+ *
+ * With FORWARD_LOAN a server asks for a piece of a large string that the other one has lent in a
+ * reply (state/commands/large/loans.h). The reply has the bytes as its data, or the status
+ * NOT_FOUND.
+ *
+ *     FORWARD_LOAN u8 │ number u64 │ last u64 │ offset u32 │ size u32
+ *
+ * Behind the byte FORWARD_ADMIN stands the payload of an operator's request (admin.h). A reply
+ * without an error has the payload of the response as its data.
+ */
+#ifndef PROTOCOL_PEER_FORWARD_H
+#define PROTOCOL_PEER_FORWARD_H
+
+#include "base/limits.h"
+#include "protocol/native/frame.h"
+#include "state/commands/command.h"
+
+/* No operation of the store has these numbers, and no script. */
+enum { FORWARD_ADMIN = 240, FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
+
+enum { LOAN_PIECE_MAX = LIMIT(256 * 1024, 2048) };
+
+struct loan_question {
+    uint64_t number;
+    uint64_t last; /* The question also renews the loans from `number` to this one. */
+    uint32_t offset;
+    uint32_t size; /* at most LOAN_PIECE_MAX; may be 0 */
+};
+
+struct forward_request {
+    uint64_t tag; /* chosen by the follower, which never uses a tag twice, even after a restart */
+    struct slice command;
+    uint64_t term;     /* The leader logs the tag with the command, and only in this term. 0: the
+                          cluster is too old for that */
+    bool has_users;    /* The follower has checked the rights of its client. Only with a term. */
+    uint64_t users;    /* the users_digest of the users that it knew then */
+    bool is_traced;    /* The response should have the leader's steps. Only with a term. */
+    bool takes_stream; /* The follower can stream a large reply itself. Only with a term. */
+};
+
+struct forward_response {
+    uint64_t tag;
+    struct reply reply;
+    struct slice sentence; /* details of an error; may be empty */
+    struct slice steps;    /* of the leader, by its clock: timeline.h. Empty unless traced. */
+};
+
+/* These follow the rules of native.h. */
+void forward_request_encode(const struct forward_request *request, struct buf *out);
+int forward_request_decode(struct slice payload, struct forward_request *ret_request);
+void forward_response_encode(const struct forward_response *response, struct buf *out);
+int forward_response_decode(struct slice payload, struct forward_response *ret_response);
+
+void loan_question_encode(const struct loan_question *question, struct buf *out);
+int loan_question_decode(struct slice command, struct loan_question *ret_question);
+
+/* Takes the first part off a response that does not fit a frame. Returns false if it fits. */
+bool forward_response_split(struct forward_response *response, struct forward_response *ret_part);
+
+/* Collects the parts of a response in `parts`. Returns false if more will come. Otherwise the
+ * response has all data, which may be in `parts`. */
+bool forward_response_join(struct forward_response *response, struct buf *parts);
+
+#endif

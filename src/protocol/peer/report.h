@@ -1,0 +1,21 @@
+/*
+ * What servers tell each other about themselves for the web page of the cluster.
+ * docs/PROTOCOL.md has the layouts.
+ */
+#ifndef PROTOCOL_PEER_REPORT_H
+#define PROTOCOL_PEER_REPORT_H
+
+#include "protocol/native/frame.h"
+
+struct report_response {
+    uint64_t tag;        /* of the request */
+    struct slice report; /* an object in JSON, never empty */
+};
+
+/* These follow the rules of native.h. The tag is not 0. */
+void report_request_encode(uint64_t tag, struct buf *out);
+int report_request_decode(struct slice payload, uint64_t *ret_tag);
+void report_response_encode(const struct report_response *response, struct buf *out);
+int report_response_decode(struct slice payload, struct report_response *ret_response);
+
+#endif

@@ -1,0 +1,221 @@
+#include "server/process/server.h"
+
+#include "base/last_words.h"
+#include "base/memory.h"
+#include "base/secret.h"
+#include "config/config_file.h"
+#include "io/io.h"
+#include "server/process/audit.h"
+#include "server/process/cluster_options.h"
+#include "server/process/log.h"
+#include "server/process/server_check.h"
+#include "server/process/service_manager.h"
+#include "server/process/settings.h"
+#include "tools/probe/probe.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { SERVER_DONE = 0, SERVER_FAILED = 1, SERVER_USAGE = 2, SERVER_RESTARTS = 3 };
+
+/* Says why the server does not start. Programs that collect logs get a log line. */
+static void complain(struct log_style *style, const char *program, const char *sentence)
+{
+    struct buf text = {0};
+    buf_print(&text, "%s%s", style->json ? "" : program, sentence);
+    buf_put_u8(&text, '\0');
+    log_sentence(style, (const char *)text.data);
+    buf_done(&text);
+}
+
+static void tune_heap(void)
+{
+    struct io_memory memory;
+    io_memory(NULL, &memory);
+    memory_tune_heap(io_memory_smallest(&memory));
+}
+
+/*
+ * Ignores signals that would end the server without a leadership transfer. A closing terminal sends
+ * SIGHUP, which makes the node read its configuration file again from when it has started. Service
+ * managers and logrotate send SIGUSR1 or SIGUSR2 to servers that reopen their log, which this
+ * server never needs. SIGXFSZ reports a limit on file sizes, which the failing write reports, too.
+ * SIGCHLD reports the end of a process that has lost its parent, if this is the first process of a
+ * container. Ignored, it also keeps the system from waiting for somebody who asks how it ended.
+ */
+static void ignore_signals(void)
+{
+    static const int numbers[] = {SIGHUP, SIGUSR1, SIGUSR2, SIGXFSZ, SIGCHLD};
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        (void)signal(numbers[i], SIG_IGN);
+    }
+}
+
+/* ---- remarks about options and the environment ---- */
+
+/* Says in one line that variables such as `name` come from Kubernetes. */
+static void explain_kubernetes(struct log_style *style, struct slice name)
+{
+    char line[256];
+    (void)snprintf(
+        line, sizeof line,
+        "%.*s and variables like it were set by Kubernetes for one of its services: they "
+        "are no options, and this server ignores them",
+        (int)name.size, (const char *)name.data);
+    log_line(style, KVAPP_LOG_INFO, line);
+}
+
+static void warn_of_variable(struct log_style *style, struct slice name)
+{
+    const struct option *meant = options_mistyped_variable(name, OWNER_SERVER);
+    char line[512];
+    const int used = snprintf(line, sizeof line, "%.*s in the environment is not an option; ",
+                              secret_shown(name), (const char *)name.data);
+    if (meant != NULL) {
+        (void)snprintf(line + used, sizeof line - (size_t)used, "did you mean %s?",
+                       meant->environment);
+    } else {
+        (void)snprintf(line + used, sizeof line - (size_t)used,
+                       "the server ignores it, and `kvapp server --help` lists the variables");
+    }
+    log_line(style, KVAPP_LOG_WARN, line);
+}
+
+/* Explains variables that look like options. */
+static void explain_variables(struct log_style *style, enum kvapp_log_level level)
+{
+    struct slice of_kubernetes = {0};
+    for (char **at = environ; *at != NULL; at++) {
+        const struct slice name = slice_of(*at, strcspn(*at, "="));
+        const char *value = *at + name.size;
+        if (options_is_of_kubernetes(name, slice_of_string(value + (*value == '=')))) {
+            const struct option *same = config_file_option(name);
+            of_kubernetes = of_kubernetes.data == NULL || same != NULL ? name : of_kubernetes;
+            continue;
+        }
+        if (options_is_unknown_variable(name)) {
+            warn_of_variable(style, name);
+        }
+    }
+    if (of_kubernetes.data != NULL && level >= KVAPP_LOG_INFO) {
+        explain_kubernetes(style, of_kubernetes);
+    }
+}
+
+static void log_warnings(const struct option_texts *texts, struct log_style *style)
+{
+    for (const struct option_text *at = texts->warnings; at != NULL; at = at->next) {
+        log_line(style, KVAPP_LOG_WARN, at->text);
+    }
+}
+
+static void explain_options(const struct options *options, enum kvapp_log_level level,
+                            struct log_style *style)
+{
+    if (level < KVAPP_LOG_WARN) {
+        return;
+    }
+    log_warnings(&options->texts, style);
+    if (options->file != NULL) {
+        log_warnings(&options->file->texts, style);
+    }
+    if (server_allows_tls_in_vain(options)) {
+        log_line(style, KVAPP_LOG_WARN,
+                 "--tls allow has no effect without --tls-cert: nothing is encrypted");
+    }
+    explain_variables(style, level);
+}
+
+static int run_node(const struct kvapp_node_options *node_options, struct log_style *style,
+                    struct settings *settings)
+{
+    char error[OPTIONS_ERROR_SIZE] = "";
+    struct kvapp_node *node = NULL;
+    int err = kvapp_node_new(node_options, error, sizeof error, &node);
+    if (err != 0) {
+        complain(style, "kvapp server: ", error);
+        return err == KV_ERR_INVALID ? SERVER_USAGE : SERVER_FAILED;
+    }
+    settings_set_node(settings, node);
+    /* The log says why the node ends. The operator wanted a removed server to end, so that is no
+     * failure. */
+    err = service_run(node);
+    kvapp_node_free(node);
+    if (err == KV_ERR_NO_MEMORY) {
+        return SERVER_RESTARTS;
+    }
+    return err == 0 || err == KV_ERR_REMOVED ? SERVER_DONE : SERVER_FAILED;
+}
+
+/* Runs the server, with an audit log if --audit asks for one. */
+static int run_with_audit(const struct options *options, struct kvapp_node_options *node_options,
+                          struct log_style *style)
+{
+    char error[OPTIONS_ERROR_SIZE] = "";
+    struct line_writer *audit = NULL;
+    const char *where = options_string(options, OPTION_AUDIT);
+    if (where != NULL) {
+        if (audit_log_new(where, error, sizeof error, &audit) != 0) {
+            complain(style, "kvapp server: ", error);
+            return SERVER_FAILED;
+        }
+        node_options->audit = audit_log_line;
+        node_options->audit_unwritten = audit_log_unwritten;
+        node_options->audit_context = audit;
+    }
+    struct settings *settings = settings_new(options, node_options->log_level, style);
+    node_options->settings = settings_functions(settings);
+    const int status = run_node(node_options, style, settings);
+    settings_free(settings);
+    const uint64_t lost = audit == NULL ? 0 : line_writer_free(audit);
+    if (lost > 0) {
+        (void)snprintf(error, sizeof error,
+                       "%" PRIu64 " lines of the audit log (%.400s) were not written", lost, where);
+        log_line(style, KVAPP_LOG_ERROR, error);
+    }
+    return status;
+}
+
+static int run(const struct options *options, struct log_style *style)
+{
+    char error[SERVER_MISTAKE_SIZE] = "";
+    struct kvapp_node_options node_options;
+    struct cluster_options of_cluster;
+    kvapp_node_options_init(&node_options);
+    if (!server_check_first(options, error, sizeof error) ||
+        server_options_fill(options, &node_options, error, sizeof error) != 0 ||
+        cluster_options_fill(options, &of_cluster, &node_options, error, sizeof error) != 0) {
+        complain(style, "kvapp server: ", error);
+        return SERVER_USAGE;
+    }
+    explain_options(options, node_options.log_level, style);
+    node_options.log = log_line;
+    node_options.log_unwritten = log_unwritten;
+    node_options.log_context = style;
+    node_options.handle_signals = true;
+    return run_with_audit(options, &node_options, style);
+}
+
+int server_main(const struct options *options)
+{
+    if (options_given(options, OPTION_PROBE)) {
+        return probe_main(options);
+    }
+    ignore_signals();
+    tune_heap();
+    struct log_style style = {
+        .colour = log_wants_colour(STDERR_FILENO),
+        .json = options_number(options, OPTION_LOG_FORMAT) != 0,
+        .has_priority = journal_reads(STDERR_FILENO),
+    };
+    log_begin(&style, STDERR_FILENO);
+    const int status = run(options, &style);
+    log_end(&style);
+    if (status == SERVER_RESTARTS) {
+        abort(); /* systemd restarts a server after a signal, but not after an exit status. */
+    }
+    return status;
+}

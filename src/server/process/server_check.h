@@ -1,0 +1,38 @@
+/*
+ * Judges the options of a server together, for a server that starts, a server that reads its
+ * configuration file again, and `kvapp config check`. It looks at nothing but the options: not at
+ * files, addresses or names.
+ */
+#ifndef SERVER_PROCESS_SERVER_CHECK_H
+#define SERVER_PROCESS_SERVER_CHECK_H
+
+#include "config/options.h"
+
+enum { SERVER_MISTAKE_SIZE = 2 * OPTIONS_ERROR_SIZE };
+
+/* One mistake. */
+struct server_mistake {
+    char sentence[SERVER_MISTAKE_SIZE]; /* with the file and the line, if the mistake is there */
+    bool concerns[OPTION_COUNT];        /* the options that it is about */
+};
+
+typedef void (*server_mistake_fn)(void *context, const struct server_mistake *mistake);
+
+/* Reports every mistake. Returns their number. */
+size_t server_check_options(const struct options *options, server_mistake_fn mistake,
+                            void *context);
+
+/* Returns whether the options are right. Otherwise `error` has the first mistake, and where the
+ * options come from that it is about. */
+bool server_check_first(const struct options *options, char *error, size_t error_size);
+
+/* Adds to an error which of these options come from variables, since the user may have forgotten a
+ * variable. */
+void server_check_name_variables(const struct options *options, const bool concerns[OPTION_COUNT],
+                                 char *error, size_t error_size);
+
+/* Whether --tls is allow without a certificate. That opens no port which the options do not open,
+ * so it only deserves a warning. */
+bool server_allows_tls_in_vain(const struct options *options);
+
+#endif

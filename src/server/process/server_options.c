@@ -1,0 +1,200 @@
+#include "server/process/server.h"
+
+#include <stdio.h>
+
+static void override_ms(const struct options *options, enum option_id id, uint32_t *ms)
+{
+    if (options_given(options, id)) {
+        *ms = (uint32_t)options_number(options, id);
+    }
+}
+
+/* Starts with the values of the timing mode. Single options override them, wherever they are on the
+ * command line. */
+static int fill_timing(const struct options *options, struct kvapp_timing *ret_timing, char *error,
+                       size_t error_size)
+{
+    struct kvapp_timing timing;
+    const char *mode = options_string(options, OPTION_TIMING_MODE);
+    int err = kvapp_timing_mode(mode, &timing);
+    if (err != 0) {
+        (void)snprintf(error, error_size, "there is no timing mode \"%s\"", mode);
+        return err;
+    }
+    override_ms(options, OPTION_EVENT_LOOP_DELAY, &timing.event_loop_ms);
+    override_ms(options, OPTION_HEARTBEAT_INTERVAL, &timing.heartbeat_ms);
+    override_ms(options, OPTION_ELECTION_TIMEOUT_MIN, &timing.election_min_ms);
+    override_ms(options, OPTION_ELECTION_TIMEOUT_MAX, &timing.election_max_ms);
+    override_ms(options, OPTION_NETWORK_DELAY, &timing.network_delay_ms);
+    override_ms(options, OPTION_CLIENT_DELAY, &timing.client_delay_ms);
+    *ret_timing = timing;
+    return 0;
+}
+
+size_t server_options_check_timing(const struct options *options, server_sentence_fn mistake,
+                                   void *context)
+{
+    char sentence[OPTIONS_ERROR_SIZE];
+    struct kvapp_timing timing;
+    if (fill_timing(options, &timing, sentence, sizeof sentence) != 0) {
+        mistake(context, sentence);
+        return 1;
+    }
+    const struct {
+        enum option_id small, large;
+        uint32_t small_ms, large_ms;
+    } pairs[] = {
+        {OPTION_ELECTION_TIMEOUT_MIN, OPTION_ELECTION_TIMEOUT_MAX, timing.election_min_ms,
+         timing.election_max_ms},
+        {OPTION_HEARTBEAT_INTERVAL, OPTION_ELECTION_TIMEOUT_MIN, timing.heartbeat_ms,
+         timing.election_min_ms},
+    };
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
+        if (pairs[i].small_ms < pairs[i].large_ms) {
+            continue;
+        }
+        (void)snprintf(sentence, sizeof sentence,
+                       "--%s (%u ms) must be less than --%s (%u ms); what you do not set comes "
+                       "from the %s timing mode",
+                       option_table[pairs[i].small].name, pairs[i].small_ms,
+                       option_table[pairs[i].large].name, pairs[i].large_ms,
+                       options_string(options, OPTION_TIMING_MODE));
+        mistake(context, sentence);
+        count++;
+    }
+    return count;
+}
+
+static enum kvapp_io io_kind(uint64_t choice)
+{
+    switch ((enum option_io)choice) {
+    case OPTION_IO_URING:
+        return KVAPP_IO_URING;
+    case OPTION_IO_PORTABLE:
+        return KVAPP_IO_PORTABLE;
+    case OPTION_IO_AUTO:
+        break;
+    }
+    return KVAPP_IO_AUTO;
+}
+
+/* With --join, KVAPP_CLUSTER is meant for clients in the same shell, and --cluster in a shared
+ * configuration file for the first members. */
+static bool cluster_is_for_others(const struct options *options)
+{
+    const enum option_source source = options->values[OPTION_CLUSTER].source;
+    return source == OPTION_FROM_ENVIRONMENT ||
+           (source == OPTION_FROM_FILE && options->values[OPTION_JOIN].source > OPTION_FROM_FILE);
+}
+
+int server_options_fill_member(const struct options *options,
+                               struct kvapp_node_options *node_options, char *error,
+                               size_t error_size)
+{
+    const char *bind = options_string(options, OPTION_BIND);
+    const char *join = options_string(options, OPTION_JOIN);
+    const char *cluster = options_string(options, OPTION_CLUSTER);
+    if (join != NULL && cluster_is_for_others(options)) {
+        cluster = NULL;
+    }
+    if (join != NULL &&
+        (cluster != NULL || bind == NULL || !options_given(options, OPTION_NODE_ID))) {
+        (void)snprintf(error, error_size,
+                       "--join needs --node-id and --bind, and cannot be used with --cluster");
+        return KV_ERR_INVALID;
+    }
+    if (cluster != NULL && strchr(cluster, ',') != NULL && bind == NULL &&
+        !options_given(options, OPTION_NODE_ID)) {
+        (void)snprintf(
+            error, error_size,
+            "--cluster has several members; say which one this server is, with --node-id "
+            "or --bind");
+        return KV_ERR_INVALID;
+    }
+    node_options->node_id = options_number(options, OPTION_NODE_ID);
+    node_options->bind = bind == NULL && cluster == NULL ? "127.0.0.1:8080" : bind;
+    node_options->cluster = cluster;
+    node_options->join = join;
+    node_options->replace_lost = options_number(options, OPTION_REPLACE_LOST) != 0;
+    node_options->client_port_offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
+    return 0;
+}
+
+/* --verbose means --log-level debug. If both are given in different places, the stronger one
+ * counts. The timing modes for demonstrations log everything unless --log-level asks for less. */
+static enum kvapp_log_level log_level(const struct options *options, bool paced)
+{
+    const struct option_value *verbose = &options->values[OPTION_VERBOSE];
+    const struct option_value *level = &options->values[OPTION_LOG_LEVEL];
+    const bool is_default = level->source == OPTION_NOT_GIVEN && verbose->source != OPTION_CHANGED;
+    if ((verbose->number != 0 && verbose->source >= level->source) || (paced && is_default)) {
+        return KVAPP_LOG_DEBUG;
+    }
+    return (enum kvapp_log_level)level->number;
+}
+
+static void fill_monitoring(const struct options *options, struct kvapp_node_options *node_options)
+{
+    bool has_port = options_given(options, OPTION_HTTP_PORT);
+    uint32_t port = (uint32_t)options_number(options, OPTION_HTTP_PORT);
+    const char *host = options_string(options, OPTION_HTTP_HOST);
+    const bool is_off = (has_port && port == 0) || (host != NULL && options_is_no_host(host));
+    node_options->http_host = is_off ? NULL : host == NULL ? "" : host;
+    node_options->http_port = port;
+    node_options->log_level = log_level(options, node_options->timing.paced);
+}
+
+static void fill_tls(const struct options *options, struct kvapp_node_options *node_options)
+{
+    const enum kvapp_tls usual =
+        options_given(options, OPTION_TLS_CERT) ? KVAPP_TLS_REQUIRE : KVAPP_TLS_OFF;
+    node_options->tls = options_given(options, OPTION_TLS)
+                            ? (enum kvapp_tls)options_number(options, OPTION_TLS)
+                            : usual;
+    if (node_options->tls == KVAPP_TLS_OFF) {
+        return; /* Files that are named although TLS is off are of no use. */
+    }
+    node_options->tls_clients = (enum kvapp_tls_clients)options_number(options, OPTION_TLS_CLIENTS);
+    node_options->tls_certificate = options_string(options, OPTION_TLS_CERT);
+    node_options->tls_key = options_string(options, OPTION_TLS_KEY);
+    node_options->tls_authorities = options_string(options, OPTION_TLS_CA);
+}
+
+/* Fills the fields that the table of options names. */
+static void fill_fields(const struct options *options, struct kvapp_node_options *node_options)
+{
+    for (size_t id = 0; id < OPTION_COUNT; id++) {
+        const struct option *option = &option_table[id];
+        const uint64_t number = options_number(options, (enum option_id)id);
+        const uint32_t small = (uint32_t)number;
+        const char *text = options_string(options, (enum option_id)id);
+        const void *value = option->field.size == sizeof small ? (const void *)&small : &number;
+        const bool is_text = option->type == OPTION_TEXT || option->type == OPTION_PATH ||
+                             option->type == OPTION_ADDRESS;
+        if (option->field.size > 0) {
+            memcpy((char *)node_options + option->field.offset,
+                   is_text ? (const void *)&text : value, option->field.size);
+        }
+    }
+}
+
+int server_options_fill(const struct options *options, struct kvapp_node_options *node_options,
+                        char *error, size_t error_size)
+{
+    struct kvapp_timing timing;
+    int err = fill_timing(options, &timing, error, error_size);
+    if (err == 0) {
+        err = server_options_fill_member(options, node_options, error, error_size);
+    }
+    if (err != 0) {
+        return err;
+    }
+    fill_fields(options, node_options);
+    node_options->timing = timing;
+    node_options->hold_feature_level = options_number(options, OPTION_HOLD_FEATURE_LEVEL) != 0;
+    node_options->io = io_kind(options_number(options, OPTION_IO));
+    fill_monitoring(options, node_options);
+    fill_tls(options, node_options);
+    return 0;
+}

@@ -1,0 +1,154 @@
+#include "server/process/service_manager.h"
+
+#include "node/node.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { TEXT_SIZE = 640 };
+
+/* What systemd was told last. */
+struct reported {
+    enum node_state state;
+    enum raft_role role;
+    uint64_t leader;
+    bool has_storage;
+    bool anything;
+};
+
+struct service_watchdog {
+    uint64_t interval_us; /* 0: none */
+    uint64_t next_us;
+};
+
+/* Sends lines of the form NAME=VALUE. An error would only mean that systemd does not listen, and
+ * the server works without it. */
+static void notify(const char *lines)
+{
+    const char *path = getenv("NOTIFY_SOCKET");
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    if (path == NULL || strlen(path) >= sizeof address.sun_path) {
+        return;
+    }
+    const size_t size = strlen(path);
+    memcpy(address.sun_path, path, size);
+    if (path[0] == '@') {
+        address.sun_path[0] = '\0'; /* an abstract socket: unix(7) */
+    }
+    int file = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (file >= 0) {
+        (void)sendto(file, lines, strlen(lines), MSG_NOSIGNAL | MSG_DONTWAIT,
+                     (const struct sockaddr *)&address,
+                     (socklen_t)(offsetof(struct sockaddr_un, sun_path) + size));
+        (void)close(file);
+    }
+}
+
+void service_reloading(const struct kvapp_node *node)
+{
+    if (node->shared.state != NODE_SERVING) {
+        return;
+    }
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    char lines[TEXT_SIZE];
+    (void)snprintf(lines, sizeof lines, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
+                   (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
+    notify(lines);
+}
+
+static void describe(const struct kvapp_node *node, char ret_lines[TEXT_SIZE])
+{
+    if (node->shared.state == NODE_STARTING && node->core.storage == NULL) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "STATUS=waiting for its address or its cluster");
+    } else if (node->shared.state == NODE_STARTING) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "STATUS=loading the data");
+    } else if (node->ended_err != 0) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=%s", node->error);
+    } else if (node->shared.state != NODE_SERVING) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "STOPPING=1\nSTATUS=stopping");
+    } else if (node->core.leader == 0) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "READY=1\nSTATUS=no leader is known");
+    } else if (node->core.role == RAFT_LEADER) {
+        (void)snprintf(ret_lines, TEXT_SIZE, "READY=1\nSTATUS=node %" PRIu64 " is the leader",
+                       node->config.id);
+    } else {
+        (void)snprintf(ret_lines, TEXT_SIZE,
+                       "READY=1\nSTATUS=node %" PRIu64 " follows node %" PRIu64, node->config.id,
+                       node->core.leader);
+    }
+}
+
+void service_reloaded(const struct kvapp_node *node, const char *mistake)
+{
+    char lines[TEXT_SIZE];
+    if (node->shared.state != NODE_SERVING) {
+        return;
+    }
+    if (mistake[0] == '\0') {
+        describe(node, lines);
+    } else {
+        (void)snprintf(lines, sizeof lines, "READY=1\nSTATUS=the configuration was not applied: %s",
+                       mistake);
+    }
+    notify(lines);
+}
+
+static void report(const struct kvapp_node *node, struct reported *reported)
+{
+    const struct reported now = {.state = node->shared.state,
+                                 .role = node->core.role,
+                                 .leader = node->core.leader,
+                                 .has_storage = node->core.storage != NULL,
+                                 .anything = true};
+    if (reported->anything && now.state == reported->state && now.role == reported->role &&
+        now.leader == reported->leader && now.has_storage == reported->has_storage) {
+        return;
+    }
+    char lines[TEXT_SIZE];
+    describe(node, lines);
+    notify(lines);
+    *reported = now;
+}
+
+/* Reads the interval that systemd sets for this process. It is halved, as systemd recommends. */
+static struct service_watchdog watchdog_read(void)
+{
+    const char *interval = getenv("WATCHDOG_USEC");
+    const char *process = getenv("WATCHDOG_PID");
+    if (interval == NULL || (process != NULL && strtoll(process, NULL, 10) != getpid())) {
+        return (struct service_watchdog){0};
+    }
+    return (struct service_watchdog){.interval_us = strtoull(interval, NULL, 10) / 2};
+}
+
+static void watchdog_feed(struct service_watchdog *watchdog, uint64_t now_us)
+{
+    if (watchdog->interval_us != 0 && now_us >= watchdog->next_us) {
+        notify("WATCHDOG=1");
+        watchdog->next_us = now_us + watchdog->interval_us;
+    }
+}
+
+int service_run(struct kvapp_node *node)
+{
+    if (getenv("NOTIFY_SOCKET") == NULL) {
+        return kvapp_node_run(node);
+    }
+    struct reported reported = {0};
+    struct service_watchdog watchdog = watchdog_read();
+    const uint64_t wait_ms = watchdog.interval_us / 1000;
+    const bool is_endless = wait_ms == 0 || wait_ms > UINT32_MAX;
+    int err = 0;
+    while (err == 0) {
+        report(node, &reported);
+        watchdog_feed(&watchdog, io_now_us(node->io));
+        err = kvapp_node_step(node, is_endless ? UINT32_MAX : (uint32_t)wait_ms);
+    }
+    return err == KV_ERR_STOPPED ? 0 : err;
+}

@@ -1,0 +1,326 @@
+#include "sim/clients/change_clients.h"
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/redis_link.h"
+#include "sim/clients/redis_replies.h"
+#include "sim/cluster.h"
+#include "state/commands/call.h"
+#include "state/machine/kv.h"
+#include "state/values/stream.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    RUNS_PERCENT = 10, /* percentage of the runs with a stream */
+    PATIENCE_US = 8 * 1000 * 1000,
+    /* Trimming must not remove a change in the entry that has made it, or the copy would miss it.
+     */
+    LENGTH_MIN = 100,
+    LENGTH_MAX = 400,
+    /* the values in the reply to XREAD that come before the entries, and those of each entry */
+    HEAD_VALUES = 4,
+    ENTRY_VALUES = 11,
+    READ_COUNT = 20,
+};
+
+static const char stream_name[] = "changes";
+
+struct copied_key {
+    uint8_t database;
+    struct slice key;  /* owned */
+    uint64_t revision; /* 0: it does not exist */
+};
+
+struct change_clients {
+    struct simulation *simulation;
+    bool is_used;
+    uint64_t length;
+    /* the checker */
+    struct copied_key *keys;
+    size_t key_count;
+    size_t key_capacity;
+    struct stream_id *ids; /* of all changes so far */
+    size_t id_count;
+    size_t id_capacity;
+    /* the consumer */
+    struct redis_link link;
+    bool is_on; /* The cluster has confirmed its CONFIG SET. */
+    bool is_asking;
+    size_t read_count; /* Its next change is ids[read_count]. */
+};
+
+/* ---- the copy ---- */
+
+static struct copied_key *copy_of(struct change_clients *clients, uint8_t database,
+                                  struct slice key)
+{
+    for (size_t i = 0; i < clients->key_count; i++) {
+        if (clients->keys[i].database == database && slice_equal(clients->keys[i].key, key)) {
+            return &clients->keys[i];
+        }
+    }
+    clients->keys = memory_make_room(clients->keys, clients->key_count, &clients->key_capacity,
+                                     sizeof *clients->keys);
+    clients->keys[clients->key_count] =
+        (struct copied_key){.database = database, .key = workload_copy(key)};
+    return &clients->keys[clients->key_count++];
+}
+
+/* Reads all keys, as a consumer does after `reset`. */
+static void copy_all(struct change_clients *clients, const struct map *map)
+{
+    for (uint8_t database = 0; database < DATABASES && database < map->database_count; database++) {
+        const struct items *items = &map->databases[database].items;
+        struct elements_place place;
+        struct item room;
+        items_seek(items, slice_of(NULL, 0), &place);
+        for (const struct item *item; (item = items_next(items, &place, &room)) != NULL;) {
+            if (database != 0 || !slice_is_word(item->key, stream_name)) {
+                copy_of(clients, database, item->key)->revision = item->facts.modify;
+            }
+        }
+    }
+}
+
+static void copy_change(struct change_clients *clients, struct stream_entry *entry,
+                        const struct map *map)
+{
+    enum { DATABASE, EVENT, KEY, REVISION, FIELDS };
+    struct slice values[FIELDS];
+    int64_t database = 0;
+    uint64_t revision = 0;
+    CHECK(entry->field_count == FIELDS);
+    for (size_t i = 0; i < FIELDS; i++) {
+        struct slice name;
+        stream_entry_field(entry, &name, &values[i]);
+    }
+    CHECK(number_parse(values[DATABASE], &database));
+    CHECK(number_parse_digits(values[REVISION], &revision));
+    if (clients->id_count == 0 && slice_is_word(values[EVENT], "reset")) {
+        copy_all(clients, map);
+    } else {
+        copy_of(clients, (uint8_t)database, values[KEY])->revision = revision;
+    }
+    clients->ids = memory_make_room(clients->ids, clients->id_count, &clients->id_capacity,
+                                    sizeof *clients->ids);
+    clients->ids[clients->id_count++] = entry->id;
+}
+
+/* The model knows the revisions of strings. It removes expired keys at once, and the store later.
+ */
+static bool agrees_with_model(const struct change_clients *clients, const struct copied_key *copy,
+                              const struct item *item, uint64_t index)
+{
+    uint64_t until;
+    const struct version *version = model_at(clients->simulation->reference_log->model,
+                                             copy->database, copy->key, index, &until);
+    return version == NULL || (version->expired && item != NULL) ||
+           copy->revision == (version->present ? version->index : 0);
+}
+
+static void check_copy(struct change_clients *clients, const struct map *map, uint64_t index)
+{
+    uint64_t stored = 0;
+    uint64_t copied = 1; /* the stream */
+    for (unsigned i = 0; i < DATABASES && i < map->database_count; i++) {
+        stored += items_count(&map->databases[i].items);
+    }
+    for (size_t i = 0; i < clients->key_count; i++) {
+        const struct copied_key *copy = &clients->keys[i];
+        struct item room;
+        const struct item *item =
+            items_get(&map->databases[copy->database].items, copy->key, &room);
+        copied += copy->revision != 0;
+        if (copy->revision != (item == NULL ? 0 : item->facts.modify) ||
+            !agrees_with_model(clients, copy, item, index)) {
+            simulation_fail(
+                clients->simulation, "changes",
+                "after entry %" PRIu64 " the stream gives %.*s the wrong revision %" PRIu64, index,
+                (int)copy->key.size, (const char *)copy->key.data, copy->revision);
+            return;
+        }
+    }
+    if (copied != stored) {
+        simulation_fail(clients->simulation, "changes",
+                        "after entry %" PRIu64 " there is a key that the stream does not name",
+                        index);
+    }
+}
+
+void change_clients_applied(struct change_clients *clients, uint64_t index)
+{
+    const struct kv *reference = clients->simulation->reference_log->reference;
+    const struct map *map = kv_map(reference);
+    struct item room;
+    const struct item *item =
+        clients->is_used ? items_get(&map->databases[0].items, slice_of_string(stream_name), &room)
+                         : NULL;
+    if (item == NULL || kv_is_in_series(reference)) {
+        return;
+    }
+    const struct collection collection = collection_of_item(item, 0);
+    const struct stream stream = stream_of(&collection);
+    struct stream_walk walk;
+    stream_walk_begin(&stream, (struct stream_id){index, 0}, false, &walk);
+    for (struct stream_entry entry; stream_walk_next(&walk, &entry);) {
+        copy_change(clients, &entry, map);
+    }
+    if (stream.added != clients->id_count) {
+        /* One entry has made more changes than the stream keeps. */
+        clients->is_used = false;
+        return;
+    }
+    if (stream.length != (stream.added < clients->length ? stream.added : clients->length)) {
+        simulation_fail(clients->simulation, "changes", "the stream has %" PRIu64 " entries",
+                        stream.length);
+    }
+    check_copy(clients, map, index);
+}
+
+/* ---- the consumer ---- */
+
+static struct change_clients *clients_of(struct redis_link *link)
+{
+    return CONTAINER_OF(link, struct change_clients, link);
+}
+
+static void pause_consumer(struct redis_link *link)
+{
+    sim_world_cancel(link->simulation->world, &link->timeout);
+    sim_world_cancel(link->simulation->world, &link->next);
+    clients_of(link)->is_asking = false;
+    if (!link->simulation->workload->quiet && clients_of(link)->is_used) {
+        redis_link_pause(link);
+    }
+}
+
+static void next(struct sim_event *event)
+{
+    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
+    struct change_clients *clients = clients_of(link);
+    const struct server *leader = cluster_leader(link->simulation->cluster);
+    if (link->simulation->workload->quiet ||
+        (!clients->is_on && (leader == NULL || leader->node->level.used < LEVEL_SETTINGS))) {
+        pause_consumer(link);
+        return;
+    }
+    struct buf text = {0};
+    if (clients->is_on) {
+        const struct stream_id last =
+            clients->read_count == 0 ? STREAM_ID_ZERO : clients->ids[clients->read_count - 1];
+        buf_print(&text, "XREAD COUNT %d BLOCK 2000 STREAMS %s %" PRIu64 "-%" PRIu64 "\r\n",
+                  READ_COUNT, stream_name, last.ms, last.sequence);
+    } else {
+        buf_print(&text, "CONFIG SET changes-stream %s changes-stream-length %" PRIu64 "\r\n",
+                  stream_name, clients->length);
+    }
+    clients->is_asking = true;
+    redis_link_send(link, buf_slice(&text));
+    sim_world_schedule_in(link->simulation->world, &link->timeout, PATIENCE_US);
+    buf_done(&text);
+}
+
+static bool is_id(struct slice text, struct stream_id id)
+{
+    char expected[48];
+    (void)snprintf(expected, sizeof expected, "%" PRIu64 "-%" PRIu64, id.ms, id.sequence);
+    return slice_is_word(text, expected);
+}
+
+static void check_received(struct change_clients *clients, struct slice id, bool is_first)
+{
+    size_t at = clients->read_count;
+    /* What the consumer gets may begin behind changes that were trimmed. */
+    while (is_first && at + clients->length < clients->id_count && !is_id(id, clients->ids[at])) {
+        at++;
+    }
+    if (at == clients->id_count || !is_id(id, clients->ids[at])) {
+        simulation_fail(clients->simulation, "changes",
+                        "the consumer gets the change %.*s, which is not its next one",
+                        (int)id.size, (const char *)id.data);
+        return;
+    }
+    clients->read_count = at + 1;
+    const struct server *server = clients->link.server;
+    if (server != NULL && server->node != NULL && server->node->core.role != RAFT_LEADER) {
+        simulation_reached(clients->simulation, REACHED_CHANGE_STREAM);
+    }
+}
+
+static size_t on_received(struct redis_link *link, struct slice bytes)
+{
+    struct change_clients *clients = clients_of(link);
+    struct redis_reply values[HEAD_VALUES + READ_COUNT * ENTRY_VALUES];
+    size_t size = redis_replies_decode(bytes, values, 1);
+    size_t count = 0;
+    if (size > 0 && values[0].kind == '*' && !values[0].null) {
+        if (redis_replies_decode(bytes, values, HEAD_VALUES) == 0) {
+            return 0;
+        }
+        count = (size_t)values[HEAD_VALUES - 1].number;
+        CHECK(count <= READ_COUNT);
+        size = redis_replies_decode(bytes, values, HEAD_VALUES + count * ENTRY_VALUES);
+    }
+    if (size == 0 || !clients->is_asking) {
+        return size;
+    }
+    clients->is_on = clients->is_on || values[0].kind == '+';
+    for (size_t i = 0; i < count && clients->is_used; i++) {
+        check_received(clients, values[HEAD_VALUES + i * ENTRY_VALUES + 1].text, i == 0);
+    }
+    pause_consumer(link);
+    return size;
+}
+
+bool change_clients_wrote(const struct command *command)
+{
+    struct reader arguments = reader_of(command->arguments);
+    return command->operation == OPERATION_CALL &&
+           slice_is_word(reader_sized(&arguments), "changes-stream");
+}
+
+struct change_clients *change_clients_new(struct workload *workload)
+{
+    struct change_clients *clients = memory_new(1, sizeof *clients);
+    clients->simulation = workload->simulation;
+    clients->is_used = simulation_chance(workload->simulation, RUNS_PERCENT);
+    if (clients->is_used) {
+        clients->length = simulation_draw(workload->simulation, LENGTH_MIN, LENGTH_MAX);
+        redis_link_init(&clients->link, workload, 9, 0);
+        clients->link.on_received = on_received;
+        clients->link.on_lost = pause_consumer;
+        clients->link.next.run = next;
+    }
+    return clients;
+}
+
+bool change_clients_are_used(const struct change_clients *clients)
+{
+    return clients->is_used;
+}
+
+void change_clients_begin(struct change_clients *clients)
+{
+    if (clients->is_used) {
+        redis_link_boot(&clients->link);
+        pause_consumer(&clients->link);
+    }
+}
+
+void change_clients_free(struct change_clients *clients)
+{
+    clients->is_used = false;
+    if (clients->link.host != NULL) {
+        redis_link_done(&clients->link);
+    }
+    for (size_t i = 0; i < clients->key_count; i++) {
+        free((void *)(uintptr_t)clients->keys[i].key.data);
+    }
+    free(clients->keys);
+    free(clients->ids);
+    free(clients);
+}

@@ -1,0 +1,271 @@
+#include "sim/clients/redis_link.h"
+
+#include "base/assert.h"
+#include "front/redis/connection.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/redis_replies.h"
+#include "sim/clients/workload.h"
+#include "sim/cluster.h"
+
+#include <stdio.h>
+
+enum {
+    DRAIN_TURNS = 100,
+    REDIS_PORT_OFFSET = 1000, /* from a server's port for other servers to that for clients */
+};
+
+static void lose(struct redis_link *link)
+{
+    SIMULATION_TRACE(link->simulation, sim_host_address(link->host), "has lost its connection");
+    buf_clear(&link->in);
+    buf_clear(&link->out);
+    link->on_lost(link);
+    link->sent_size = 0;
+}
+
+static void on_closed(struct io_close *close)
+{
+    struct redis_link *link = CONTAINER_OF(close, struct redis_link, close);
+    link->state = LINK_IDLE;
+    link->stream = NULL;
+}
+
+static void close_now(struct redis_link *link)
+{
+    link->must_close = false;
+    if (link->state == LINK_OPEN) {
+        link->state = LINK_CLOSING;
+        link->close.on_done = on_closed;
+        io_stream_close(link->io, link->stream, &link->close);
+    } else if (link->state == LINK_CONNECTING) {
+        link->state = LINK_CLOSING;
+        io_connect_cancel(link->io, &link->connect);
+    }
+}
+
+static void on_received(struct io_receive *receive, struct slice bytes, int64_t result)
+{
+    struct redis_link *link = CONTAINER_OF(receive, struct redis_link, receive);
+    if (link->state != LINK_OPEN || link->must_close) {
+        return;
+    }
+    if (result < 0 || bytes.size == 0) {
+        close_now(link);
+        lose(link);
+        return;
+    }
+    buf_append_slice(&link->in, bytes);
+    buf_consume(&link->in, link->on_received(link, buf_slice(&link->in)));
+}
+
+static void on_sent(struct io_send *send, int64_t result)
+{
+    struct redis_link *link = CONTAINER_OF(send, struct redis_link, send);
+    link->is_sending = false;
+    if (link->state == LINK_OPEN && result < 0) {
+        close_now(link);
+        lose(link);
+    }
+}
+
+static void on_connected(struct io_connect *connect, struct io_stream *stream, int64_t result)
+{
+    struct redis_link *link = CONTAINER_OF(connect, struct redis_link, connect);
+    (void)result;
+    link->stream = stream;
+    if (link->state == LINK_CLOSING && stream != NULL) {
+        link->close.on_done = on_closed;
+        io_stream_close(link->io, stream, &link->close);
+    } else if (stream == NULL) {
+        const bool was_asked = link->state == LINK_CLOSING;
+        link->state = LINK_IDLE;
+        if (!was_asked) {
+            lose(link);
+        }
+    } else {
+        link->state = LINK_OPEN;
+        link->sent_size = 0;
+        link->receive.on_done = on_received;
+        io_receive_start(link->io, stream, &link->receive);
+    }
+}
+
+/* Chooses any server to connect to. After the faults have ended, chooses an intact member, or the
+ * leader if followers do not forward writes. */
+static struct server *draw_server(struct simulation *simulation)
+{
+    struct cluster *cluster = simulation->cluster;
+    size_t drawn = simulation_draw(simulation, 0, cluster->count - 1);
+    if (!simulation->healed) {
+        return &cluster->servers[drawn];
+    }
+    struct server *leader = cluster_leader(cluster);
+    if (cluster->redis_writes != KVAPP_REDIS_FORWARD && leader != NULL) {
+        return leader;
+    }
+    const struct raft_membership *members = simulation->reference_log->membership->membership;
+    for (size_t i = 0; i < members->count; i++) {
+        struct server *server =
+            &cluster->servers[members->members[(drawn + i) % members->count].id - 1];
+        if (server_is_sound(server)) {
+            return server;
+        }
+    }
+    return &cluster->servers[drawn];
+}
+
+static void begin_connect(struct redis_link *link)
+{
+    char text[ADDRESS_SIZE_MAX];
+    struct io_address address;
+    if (link->moved[0] != '\0' && !link->simulation->healed) {
+        (void)snprintf(text, sizeof text, "%s", link->moved);
+        link->server = NULL;
+    } else {
+        link->server = draw_server(link->simulation);
+        link->server_start = link->server->starts;
+        CHECK(address_add_port(link->server->address, REDIS_PORT_OFFSET, text) == 0);
+    }
+    link->is_from_faults = !link->simulation->healed;
+    CHECK(io_address_parse(text, &address) == 0);
+    link->state = LINK_CONNECTING;
+    link->connect.on_done = on_connected;
+    io_connect_start(link->io, &link->connect, &address);
+}
+
+static void begin_send(struct redis_link *link)
+{
+    buf_clear(&link->on_way);
+    buf_append_slice(&link->on_way, buf_slice(&link->out));
+    buf_clear(&link->out);
+    link->is_sending = true;
+    link->sent_size += link->on_way.size;
+    link->send.on_done = on_sent;
+    link->send.parts[0] =
+        (struct iovec){.iov_base = link->on_way.data, .iov_len = link->on_way.size};
+    link->send.part_count = 1;
+    io_send_start(link->io, link->stream, &link->send);
+}
+
+void redis_link_turn(struct redis_link *link)
+{
+    (void)io_run(link->io, 0);
+    if (link->must_close) {
+        const bool is_used = link->sent_size > 0;
+        close_now(link);
+        if (is_used) { /* What was not sent goes over the next connection. */
+            lose(link);
+        }
+    }
+    if (link->out.size == 0 || link->is_sending) {
+        return;
+    }
+    if (link->state == LINK_IDLE) {
+        begin_connect(link);
+    } else if (link->state == LINK_OPEN) {
+        begin_send(link);
+    }
+}
+
+void redis_link_send(struct redis_link *link, struct slice bytes)
+{
+    buf_append_slice(&link->out, bytes);
+    sim_host_wake(link->host);
+}
+
+void redis_link_close(struct redis_link *link)
+{
+    if (link->state != LINK_DOWN) {
+        link->must_close = true;
+        sim_host_wake(link->host);
+    }
+}
+
+bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id, size_t part_size)
+{
+    const struct server *server = link->server;
+    if (id->kind != ':' || server == NULL || server->starts != link->server_start ||
+        server->node == NULL) {
+        return false;
+    }
+    struct redis_connection *redis = redis_find_client(server->node->front, (uint64_t)id->number);
+    if (redis != NULL) {
+        redis->part_size = part_size;
+    }
+    return redis != NULL;
+}
+
+/* Whether the process still runs to which the link is connected, as that of a member. */
+static bool has_server(const struct redis_link *link)
+{
+    const struct server *server = link->server;
+    return server->node != NULL && server->starts == link->server_start &&
+           server_is_sound(server) &&
+           raft_find_member(link->simulation->reference_log->membership->membership,
+                            server->number + 1) != NULL;
+}
+
+void redis_link_heal(struct redis_link *link, bool may_be_half_open)
+{
+    const bool is_used = link->state == LINK_CONNECTING || link->state == LINK_OPEN;
+    if (is_used && (!has_server(link) || (link->is_from_faults && may_be_half_open))) {
+        redis_link_close(link);
+    }
+}
+
+static void on_timeout(struct sim_event *event)
+{
+    struct redis_link *link = CONTAINER_OF(event, struct redis_link, timeout);
+    redis_link_close(link);
+    lose(link);
+}
+
+void redis_link_pause(struct redis_link *link)
+{
+    struct simulation *simulation = link->simulation;
+    sim_world_schedule_in(simulation->world, &link->next,
+                          simulation_draw(simulation, 0, 4 * simulation->workload->pause_us));
+}
+
+void redis_link_boot(struct redis_link *link)
+{
+    sim_host_boot(link->host, &link->io);
+    link->state = LINK_IDLE;
+}
+
+void redis_link_die(struct redis_link *link)
+{
+    if (link->state == LINK_DOWN) {
+        return;
+    }
+    sim_host_crash(link->host, SIM_CRASH_KILL);
+    close_now(link);
+    sim_io_drain(link->io, DRAIN_TURNS);
+    io_free(link->io);
+    link->io = NULL;
+    link->is_sending = false;
+    link->state = LINK_DOWN;
+    lose(link);
+}
+
+void redis_link_init(struct redis_link *link, struct workload *workload, unsigned network,
+                     size_t number)
+{
+    char address[32];
+    (void)snprintf(address, sizeof address, "10.0.%u.%zu", network, number + 1);
+    CHECK(workload->link_count < LINKS_MAX);
+    workload->links[workload->link_count++] = link;
+    link->simulation = workload->simulation;
+    link->host = sim_host_new(link->simulation->world, address);
+    link->timeout.run = on_timeout;
+}
+
+void redis_link_done(struct redis_link *link)
+{
+    redis_link_die(link);
+    sim_world_cancel(link->simulation->world, &link->next);
+    sim_world_cancel(link->simulation->world, &link->timeout);
+    buf_done(&link->in);
+    buf_done(&link->out);
+    buf_done(&link->on_way);
+}

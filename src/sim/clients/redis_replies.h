@@ -1,0 +1,27 @@
+/* Decodes replies in Redis's protocol, independently of the server's code. */
+#ifndef SIM_CLIENTS_REDIS_REPLIES_H
+#define SIM_CLIENTS_REDIS_REPLIES_H
+
+#include "base/bytes.h"
+
+struct redis_reply {
+    char kind;         /* '+', '-', ':', '$' or '*'; in RESP3 also '_', '%' and '>' */
+    bool null;         /* a null string or array */
+    int64_t number;    /* the value of ':', or the number of elements that follow '*' */
+    struct slice text; /* the text of '+', '-' and '$', borrowed */
+};
+
+/* Decodes the first value. Returns 0 and its size, KV_ERR_INCOMPLETE or KV_ERR_MALFORMED. */
+int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
+
+/* The same, but the size includes all elements of an array. */
+int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
+
+/* Decodes so many values, of which an array and its elements are one each. Returns their size, or 0
+ * if they are not complete. */
+size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, size_t count);
+
+/* Whether the text begins with this word. */
+bool redis_reply_starts_with(const struct redis_reply *value, const char *word);
+
+#endif

@@ -1,0 +1,17 @@
+sim_command_lib = static_library(
+    'sim_command',
+    'sim.c',
+    'sim_jobs.c',
+    'sim_report.c',
+    'sim_shrink.c',
+    '../viewer/server/replay.c',
+    '../viewer/server/web.c',
+    include_directories: inc,
+    implicit_include_directories: false,
+    dependencies: [base, config, sim, viewer, pages, protocol, jansson],
+)
+sim_command = declare_dependency(
+    link_with: sim_command_lib,
+    include_directories: inc,
+    dependencies: [base, config, sim, viewer, pages, protocol, jansson],
+)

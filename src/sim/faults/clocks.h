@@ -1,0 +1,77 @@
+/*
+ * Wrong clocks, and the checks of cluster time: the time in the log entries, by which keys expire.
+ *
+ * The simulator knows the true time. Faults let a machine's clocks run too fast or too slowly, and
+ * nothing corrects them afterwards. So the simulator adds up how far the fastest clock may be ahead
+ * and how far the slowest clock may be behind by now. Cluster time may be wrong by this much, which
+ * is nothing without clock faults:
+ *
+ *   - Cluster time never goes back from one entry to the next.
+ *   - While one leader writes, cluster time advances at least as fast as the slowest clock.
+ *   - No entry's time is ahead of the true time by more than the fastest clock may be.
+ *   - No committed entry's time is behind by more than the slowest clock may be, plus the time
+ * without a leader. If no wall clock has jumped, only the length of one election counts, because
+ * voters tell the candidate their clocks. If the wall clock of a minority has jumped, a leader that
+ * hears only from a quorum cannot know how much time has passed.
+ *   - At the end, when the leader hears from all members, cluster time is nearly right.
+ *   - A key does not expire too early.
+ *   - A read does not find a key that must have expired by the leader's time when the read was
+ *     sent. But a follower may find a value that was written after that.
+ *
+ * All of this holds while only a minority of the wall clocks has jumped, in every membership. After
+ * a majority has jumped, cluster time may be ahead. In half of the runs, only a minority jumps.
+ */
+#ifndef SIM_FAULTS_CLOCKS_H
+#define SIM_FAULTS_CLOCKS_H
+
+#include "base/bytes.h"
+
+struct clocks;
+struct model_expired;
+struct record;
+struct server;
+struct simulation;
+struct version;
+
+/* The time of an entry, and what the simulator knew when the leader created the entry. */
+struct stamp {
+    uint64_t time_ms;
+    uint64_t true_us;   /* the true time */
+    uint64_t ahead_us;  /* how far the fastest clock may be ahead */
+    uint64_t behind_us; /* how far the slowest clock may be behind */
+    /* The sum of the times between the last entry of one leader and the first entry of the next
+     * one, in this log. If no quorum reports it, the new leader cannot know this time. */
+    uint64_t leaderless_us;
+    bool is_begin; /* The time is that at which a script began, which may take long. */
+};
+
+struct clocks *clocks_new(struct simulation *simulation);
+void clocks_free(struct clocks *clocks);
+
+/* Makes both clocks of the server's machine run faster by `ppm`. */
+void clocks_set_rate(struct clocks *clocks, const struct server *server, int32_t ppm);
+/* Makes the server's wall clock jump. Does nothing if only a minority of the clocks may jump in
+ * this run, and this would be one too many. */
+void clocks_jump(struct clocks *clocks, const struct server *server, int64_t ms);
+/* Checks the time of a new entry. `previous` is the entry before it, or NULL. */
+void clocks_check_entry(struct clocks *clocks, struct record *record, const struct record *previous,
+                        uint64_t time_ms, const char *who);
+/* Checks the time of a committed entry. */
+void clocks_check_commit(struct clocks *clocks, const struct record *record);
+/* Returns the present true time and the possible errors of the clocks. `time_ms` is 0. */
+struct stamp clocks_now(struct clocks *clocks);
+/* Checks that a key which expired with entry `record` had lived long enough since entry
+ * `written`. */
+void clocks_check_expired(const struct clocks *clocks, const struct record *record,
+                          const struct record *written, const struct model_expired *expired);
+/* Checks that a key which a read found had not expired when the read was sent. `anywhere` says that
+ * any server may have answered. */
+void clocks_check_read(const struct clocks *clocks, const struct stamp *asked, struct slice key,
+                       const struct version *version, bool anywhere);
+/* Returns the earliest simulated time at which a key can expire that was written at `us` or later
+ * with a time to live of `ms`. */
+uint64_t clocks_earliest_expiry(const struct clocks *clocks, uint64_t us, uint64_t ms);
+/* Checks cluster time at the end, when the leader hears from all members that are not damaged. */
+void clocks_check_end(struct clocks *clocks, const struct server *leader);
+
+#endif

@@ -1,0 +1,535 @@
+#include "sim/faults/faults.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "sim/checks/quorums.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/workload.h"
+#include "sim/cluster.h"
+#include "sim/faults/clocks.h"
+#include "sim/faults/network_faults.h"
+#include "sim/faults/operator.h"
+#include "sim/scenarios/unmounted.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    SECOND_US = 1000 * 1000,
+    FIRST_FAULT_US = SECOND_US,
+    INTERVAL_US_MIN = 700 * 1000,
+    INTERVAL_US_MAX = 24 * SECOND_US,
+    ELECTIONS_PAUSED_MAX = 10,
+    JUMP_MS_MAX = 3600 * 1000,
+    RATE_PPM_MAX = 200 * 1000,
+    CRASH_POINT_DOWN_US = SECOND_US / 5,
+    ROT_SEGMENTS = 64,
+    ROT_SNAPSHOT_BYTES = 4096,
+    ROT_ENTRIES = 256, /* a shorter log is not damaged */
+};
+
+/* One kind of fault, and when it happens next. */
+struct fault_kind {
+    struct faults *faults;
+    enum simulation_fault kind;
+    struct sim_event inject;
+    uint64_t interval_us; /* average time between two faults; 0: never */
+};
+
+/* A fault of one server that lasts for a while, and the event that ends it. */
+struct lasting_fault {
+    struct faults *faults;
+    struct server *server;
+    struct sim_event end;
+    struct sim_disk_faults healthy; /* the disk without faults */
+};
+
+struct faults {
+    struct simulation *simulation;
+    struct fault_kind kinds[FAULT_COUNT];
+    struct lasting_fault disks[SERVERS_MAX];
+    struct lasting_fault clocks[SERVERS_MAX];
+    uint32_t drawn;
+    struct sim_event crash_point;
+    struct network_faults *network;
+    struct unmounted *unmounted;
+};
+
+static struct server *draw_server(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    struct cluster *cluster = simulation->cluster;
+    return &cluster->servers[simulation_draw(simulation, 0, cluster->count - 1)];
+}
+
+/* Returns a random server whose disk may be damaged, or NULL if the fault budget does not
+ * allow it. */
+static struct server *draw_victim(struct faults *faults)
+{
+    struct server *server = draw_server(faults);
+    if (!server->may_be_damaged) {
+        if (!quorums_may_damage(faults->simulation->cluster, server)) {
+            return NULL;
+        }
+        server->may_be_damaged = true;
+    }
+    return server;
+}
+
+static uint64_t draw_end(struct faults *faults, uint64_t low_us, uint64_t high_us)
+{
+    struct simulation *simulation = faults->simulation;
+    return sim_world_now(simulation->world) + simulation_draw_wide(simulation, low_us, high_us);
+}
+
+/* Ends a lasting fault at once, if it has not ended yet. */
+static void end_now(struct lasting_fault *lasting)
+{
+    if (heap_holds(&lasting->end.node)) {
+        sim_world_cancel(lasting->faults->simulation->world, &lasting->end);
+        lasting->end.run(&lasting->end);
+    }
+}
+
+/* ---- processes and machines ---- */
+
+static void inject_crash(struct faults *faults, enum sim_crash crash)
+{
+    struct simulation *simulation = faults->simulation;
+    struct cluster *cluster = simulation->cluster;
+    uint64_t down_us = simulation_draw_wide(simulation, 1000, 8 * SECOND_US);
+    if (!simulation_chance(simulation, 15)) {
+        struct server *leader = cluster_leader(cluster);
+        bool aimed = leader != NULL && simulation_chance(simulation, 50);
+        cluster_crash(aimed ? leader : draw_server(faults), crash, down_us);
+        return;
+    }
+    for (size_t i = 0; i < cluster->count; i++) {
+        if (simulation_chance(simulation, 80)) {
+            cluster_crash(&cluster->servers[i], crash, down_us);
+        }
+    }
+}
+
+/* Crash point N belongs to event (N - 1) / servers and to server (N - 1) % servers. */
+static void inject_crash_point(struct sim_event *event)
+{
+    struct faults *faults = CONTAINER_OF(event, struct faults, crash_point);
+    struct cluster *cluster = faults->simulation->cluster;
+    uint64_t number = (faults->simulation->options->crash_point - 1) % cluster->first_count;
+    if (faults->simulation->quiet) {
+        return;
+    }
+    cluster_crash(&cluster->servers[number], SIM_CRASH_POWER, CRASH_POINT_DOWN_US);
+}
+
+static void inject_pause(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    struct server *leader = cluster_leader(simulation->cluster);
+    bool aimed = leader != NULL && simulation_chance(simulation, 50);
+    struct server *server = aimed ? leader : draw_server(faults);
+    if (server->node == NULL) {
+        return;
+    }
+    server->paused_leading = server == leader;
+    uint64_t longest_us = ELECTIONS_PAUSED_MAX * cluster_election_us(simulation->cluster);
+    sim_host_pause(server->host, draw_end(faults, 1000, longest_us));
+}
+
+static void inject_clock(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    struct server *server = draw_server(faults);
+    struct lasting_fault *lasting = &faults->clocks[server->number];
+    bool frozen = !simulation->cluster->steady && simulation_chance(simulation, 10);
+    int32_t rate =
+        (int32_t)simulation_draw(simulation, 0, 2 * RATE_PPM_MAX) - (int32_t)RATE_PPM_MAX;
+    clocks_set_rate(simulation->clocks, server, frozen ? -SIM_PPM : rate);
+    sim_world_schedule(simulation->world, &lasting->end,
+                       draw_end(faults, SECOND_US / 10, frozen ? 3 * SECOND_US : 30 * SECOND_US));
+}
+
+static void heal_clock(struct sim_event *event)
+{
+    const struct lasting_fault *lasting = CONTAINER_OF(event, struct lasting_fault, end);
+    clocks_set_rate(lasting->faults->simulation->clocks, lasting->server, 0);
+}
+
+static void inject_jump(struct faults *faults)
+{
+    int64_t jump_ms = (int64_t)simulation_draw_wide(faults->simulation, 1, JUMP_MS_MAX);
+    bool back = simulation_chance(faults->simulation, 50);
+    clocks_jump(faults->simulation->clocks, draw_server(faults), back ? -jump_ms : jump_ms);
+}
+
+/* ---- disks ---- */
+
+static void heal_disk(struct sim_event *event)
+{
+    struct lasting_fault *lasting = CONTAINER_OF(event, struct lasting_fault, end);
+    sim_disk_set(lasting->server->host, &lasting->healthy);
+}
+
+static void set_disk_faults(struct faults *faults, struct server *server,
+                            const struct sim_disk_faults *disk, uint64_t shortest_us,
+                            uint64_t longest_us)
+{
+    sim_disk_set(server->host, disk);
+    sim_world_schedule(faults->simulation->world, &faults->disks[server->number].end,
+                       draw_end(faults, shortest_us, longest_us));
+}
+
+static void inject_slow(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    struct server *server = draw_server(faults);
+    struct sim_disk_faults disk = *sim_disk_get(server->host);
+    disk.device.mean_us = (uint32_t)simulation_draw_wide(simulation, 1000, 200 * 1000);
+    disk.device.max_us = disk.device.mean_us * 5;
+    disk.spike_ppm = (uint32_t)simulation_draw_wide(simulation, 1000, 200 * 1000);
+    disk.spike_max_us = (uint32_t)simulation_draw_wide(simulation, 1000, 2 * SECOND_US);
+    set_disk_faults(faults, server, &disk, SECOND_US / 50, 10 * SECOND_US);
+}
+
+static void inject_stall(struct faults *faults)
+{
+    struct server *server = draw_server(faults);
+    if (server->node == NULL) {
+        return;
+    }
+    const uint64_t until_us = draw_end(faults, SECOND_US / 50, 12 * SECOND_US);
+    if (simulation_chance(faults->simulation, 30)) {
+        sim_disk_stall_reads(server->host, until_us);
+    } else {
+        sim_disk_stall(server->host, until_us);
+    }
+}
+
+static void inject_io_error(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    struct server *server = draw_victim(faults);
+    if (server == NULL) {
+        return;
+    }
+    struct sim_disk_faults disk = *sim_disk_get(server->host);
+    uint32_t ppm = (uint32_t)simulation_draw_wide(simulation, 1000, SIM_PPM);
+    switch (simulation_draw(simulation, 0, 2)) {
+    case 0:
+        disk.read_error_ppm = ppm;
+        break;
+    case 1:
+        disk.write_error_ppm = ppm;
+        break;
+    default:
+        disk.sync_error_ppm = ppm;
+        break;
+    }
+    set_disk_faults(faults, server, &disk, SECOND_US / 50, 5 * SECOND_US);
+}
+
+/* Makes one disk full, or sometimes all disks. Writes that need new space fail, such as creating
+ * the next log file. */
+static void inject_full(struct faults *faults)
+{
+    struct cluster *cluster = faults->simulation->cluster;
+    const struct server *one =
+        simulation_chance(faults->simulation, 75) ? draw_server(faults) : NULL;
+    for (size_t i = 0; i < cluster->count; i++) {
+        struct server *server = &cluster->servers[i];
+        if (one == NULL || one == server) {
+            struct sim_disk_faults disk = *sim_disk_get(server->host);
+            disk.space = 1;
+            set_disk_faults(faults, server, &disk, 2 * SECOND_US, 60 * SECOND_US);
+        }
+    }
+}
+
+/* Flips a bit of the file at `offset`, or makes that place unreadable. */
+static int rot(struct simulation *simulation, struct server *server, const char *path,
+               uint64_t offset)
+{
+    unsigned bit = (unsigned)simulation_draw(simulation, 0, 7);
+    return simulation_chance(simulation, 30) ? sim_disk_break(server->host, path, offset)
+                                             : sim_disk_flip(server->host, path, offset, bit);
+}
+
+static void flip_snapshot(struct simulation *simulation, struct server *server)
+{
+    const struct storage *storage = server->node->core.storage;
+    bool newest = simulation_chance(simulation, 50);
+    uint64_t index = newest ? storage_snapshot_newest(storage) : storage_snapshot_oldest(storage);
+    char path[64];
+    (void)snprintf(path, sizeof path, "/data/snapshot-%016" PRIx64, index);
+    uint64_t offset = simulation_draw(simulation, 0, ROT_SNAPSHOT_BYTES - 1);
+    (void)rot(simulation, server, path, offset);
+}
+
+/* Damages the older half of a server's log. The newest batches stay intact: there, recovery cannot
+ * tell damage from a torn tail (src/storage/README.md). */
+static void flip_log(struct simulation *simulation, struct server *server)
+{
+    const struct view *view = &server->view;
+    uint64_t base = raft_base_index(server->node->core.raft);
+    if (view->durable < base + ROT_ENTRIES) {
+        return;
+    }
+    uint64_t size = 0;
+    for (uint64_t i = base; i < base + (view->durable - base) / 2; i++) {
+        size += view->log[i]->encoded.size;
+    }
+    uint64_t segment_size = simulation->cluster->segment_size;
+    uint64_t limit = size < segment_size ? size : segment_size;
+    uint64_t offset = simulation_draw(simulation, 0, limit - 1);
+    int err = -ENOENT;
+    for (unsigned number = 1; number <= ROT_SEGMENTS && err == -ENOENT; number++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "/data/log-%016x", number);
+        err = rot(simulation, server, path, offset);
+    }
+}
+
+/* Damages a stored bit in a log file or a snapshot. */
+static void inject_rot(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    struct server *server = draw_victim(faults);
+    if (server == NULL || server->node == NULL || server->node->shared.state != NODE_SERVING) {
+        return;
+    }
+    if (simulation_chance(simulation, 50)) {
+        flip_snapshot(simulation, server);
+    } else {
+        flip_log(simulation, server);
+    }
+}
+
+static void inject_wipe(struct faults *faults)
+{
+    struct server *server = draw_server(faults);
+    uint64_t down_us = simulation_draw_wide(faults->simulation, 1000, 8 * SECOND_US);
+    if (quorums_may_wipe(faults->simulation->cluster, server)) {
+        cluster_wipe(server, down_us);
+    }
+}
+
+/* Restarts a server as the other version, or lets the operator finish the upgrade. */
+static void inject_upgrade(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    if (simulation_chance(simulation, 25)) {
+        operator_inject(simulation->operators, FAULT_UPGRADE);
+        return;
+    }
+    struct server *server = draw_server(faults);
+    server->old = !server->old;
+    cluster_stop(server);
+}
+
+/* Ends all present faults and starts all servers that are down. */
+static void end_all(struct faults *faults)
+{
+    struct cluster *cluster = faults->simulation->cluster;
+    network_faults_heal(faults->network);
+    for (size_t i = 0; i < cluster->count; i++) {
+        struct server *server = &cluster->servers[i];
+        end_now(&faults->disks[i]);
+        end_now(&faults->clocks[i]);
+        sim_disk_stall(server->host, 0);
+        sim_host_resume(server->host);
+        cluster_start(server);
+    }
+}
+
+/* ---- timing ---- */
+
+static void inject_kind(struct faults *faults, enum simulation_fault kind)
+{
+    struct simulation *simulation = faults->simulation;
+    switch (kind) {
+    case FAULT_POWER:
+        inject_crash(faults, SIM_CRASH_POWER);
+        break;
+    case FAULT_KILL:
+        inject_crash(faults, SIM_CRASH_KILL);
+        break;
+    case FAULT_STOP:
+        cluster_stop(draw_server(faults));
+        break;
+    case FAULT_PAUSE:
+        inject_pause(faults);
+        break;
+    case FAULT_SLOW:
+        inject_slow(faults);
+        break;
+    case FAULT_STALL:
+        inject_stall(faults);
+        break;
+    case FAULT_IO_ERROR:
+        inject_io_error(faults);
+        break;
+    case FAULT_FULL:
+        inject_full(faults);
+        break;
+    case FAULT_ROT:
+        inject_rot(faults);
+        break;
+    case FAULT_CLOCK:
+        inject_clock(faults);
+        break;
+    case FAULT_JUMP:
+        inject_jump(faults);
+        break;
+    case FAULT_CLIENT:
+        workload_crash(simulation->workload,
+                       simulation_draw(simulation, 0, simulation->workload->mortal_count - 1));
+        break;
+    case FAULT_MEMBERSHIP:
+    case FAULT_TRANSFER:
+        operator_inject(simulation->operators, kind);
+        break;
+    case FAULT_WIPE:
+        inject_wipe(faults);
+        break;
+    case FAULT_UPGRADE:
+        inject_upgrade(faults);
+        break;
+    case FAULT_UNMOUNT:
+        if (unmounted_may_inject(faults->unmounted)) {
+            end_all(faults);
+            unmounted_inject(faults->unmounted);
+        }
+        break;
+    case FAULT_PARTITION:
+    case FAULT_CUT_OFF:
+    case FAULT_LINK:
+    case FAULT_RESET:
+    case FAULT_ACCEPT:
+        network_faults_inject(faults->network, kind);
+        break;
+    case FAULT_MEMORY:
+    case FAULT_CRASH:
+    case FAULT_COUNT:
+        UNREACHABLE();
+    }
+}
+
+static void inject(struct sim_event *event)
+{
+    struct fault_kind *kind_of_fault = CONTAINER_OF(event, struct fault_kind, inject);
+    struct simulation *simulation = kind_of_fault->faults->simulation;
+    if (!simulation->quiet) {
+        inject_kind(kind_of_fault->faults, kind_of_fault->kind);
+    }
+    uint64_t pause_us = simulation_draw(simulation, 1, 2 * kind_of_fault->interval_us);
+    sim_world_schedule_in(simulation->world, event, pause_us);
+}
+
+/* ---- creation and end ---- */
+
+/* Chooses the properties of a machine's disk: what a power loss does to data that was not synced,
+ * and the size of its physical sectors. */
+static void draw_disk(struct simulation *simulation, struct server *server)
+{
+    struct sim_disk_faults disk = *sim_disk_get(server->host);
+    disk.torn_ppm = (uint32_t)simulation_draw(simulation, 0, SIM_PPM / 4);
+    disk.keep_ppm = (uint32_t)simulation_draw(simulation, 0, SIM_PPM - disk.torn_ppm);
+    disk.any_names = simulation_chance(simulation, 50);
+    /* The sector size matters only after a power loss, and small sectors are faster to simulate. */
+    uint64_t doublings = simulation_draw(simulation, 0, 7);
+    bool loses_power = (simulation->options->faults & 1u << FAULT_POWER) != 0;
+    disk.sector_size = (uint32_t)SIM_SECTOR_SIZE << (loses_power ? doublings : 0);
+    disk.ruin_ppm = (uint32_t)simulation_draw(simulation, 0, SIM_PPM);
+    sim_disk_set(server->host, &disk);
+}
+
+struct faults *faults_new(struct simulation *simulation)
+{
+    struct faults *faults = memory_new(1, sizeof *faults);
+    faults->simulation = simulation;
+    faults->network = network_faults_new(simulation);
+    faults->unmounted = unmounted_new(simulation);
+    struct cluster *cluster = simulation->cluster;
+    for (size_t i = 0; i < SERVERS_MAX; i++) {
+        struct server *server = &cluster->servers[i];
+        draw_disk(simulation, server);
+        faults->disks[i] =
+            (struct lasting_fault){faults, server, {.run = heal_disk}, *sim_disk_get(server->host)};
+        faults->clocks[i] =
+            (struct lasting_fault){faults, server, {.run = heal_clock}, faults->disks[i].healthy};
+    }
+    CHECK(cluster->first_count > 0);
+    if (simulation->options->crash_point != 0) {
+        faults->crash_point.run = inject_crash_point;
+        sim_world_trap(simulation->world, &faults->crash_point,
+                       (simulation->options->crash_point - 1) / cluster->first_count);
+    }
+    /* the probability of each kind of fault in this run */
+    uint64_t percent = simulation_draw(simulation, 5, 70);
+    for (unsigned i = 0; i < FAULT_COUNT; i++) {
+        struct fault_kind *kind_of_fault = &faults->kinds[i];
+        *kind_of_fault = (struct fault_kind){
+            .faults = faults, .kind = (enum simulation_fault)i, .inject = {.run = inject}};
+        if (i >= FAULT_UPGRADE && (simulation->options->faults & 1u << i) == 0) {
+            continue; /* Draw no random number for newer kinds that are disabled, so that old seeds
+                         still give the same run. */
+        }
+        if (i == FAULT_MEMORY || i == FAULT_CRASH) {
+            continue; /* memory_faults.c has its own random numbers. */
+        }
+        bool on = simulation_chance(simulation, (uint32_t)percent);
+        uint64_t interval_us = simulation_draw_wide(simulation, INTERVAL_US_MIN, INTERVAL_US_MAX);
+        uint64_t first_us = FIRST_FAULT_US + simulation_draw(simulation, 0, interval_us);
+        /* Old servers would keep the cluster below the feature level that a migration needs. */
+        on = on && (i != FAULT_UPGRADE || simulation->migration == NULL);
+        if (on && (simulation->options->faults & 1u << i) != 0) {
+            faults->drawn |= 1u << i;
+            kind_of_fault->interval_us = interval_us;
+            sim_world_schedule(simulation->world, &kind_of_fault->inject, first_us);
+        }
+    }
+    for (size_t i = 0; i < SERVERS_MAX && (faults->drawn & 1u << FAULT_UPGRADE) != 0; i++) {
+        cluster->servers[i].old = simulation_chance(simulation, 60);
+    }
+    return faults;
+}
+
+void faults_free(struct faults *faults)
+{
+    if (faults == NULL) {
+        return;
+    }
+    struct sim_world *world = faults->simulation->world;
+    for (size_t i = 0; i < FAULT_COUNT; i++) {
+        sim_world_cancel(world, &faults->kinds[i].inject);
+    }
+    for (size_t i = 0; i < SERVERS_MAX; i++) {
+        sim_world_cancel(world, &faults->disks[i].end);
+        sim_world_cancel(world, &faults->clocks[i].end);
+    }
+    network_faults_free(faults->network);
+    unmounted_free(faults->unmounted);
+    free(faults);
+}
+
+uint32_t faults_drawn(const struct faults *faults)
+{
+    return faults->drawn;
+}
+
+void faults_heal(struct faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    SIMULATION_TRACE(simulation, "faults", "end; everything heals");
+    for (size_t i = 0; i < FAULT_COUNT; i++) {
+        sim_world_cancel(simulation->world, &faults->kinds[i].inject);
+    }
+    unmounted_heal(faults->unmounted);
+    operator_heal(simulation->operators);
+    end_all(faults);
+    sim_network_keep_alive(simulation->world);
+    workload_heal(simulation->workload);
+}

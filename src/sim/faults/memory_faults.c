@@ -1,0 +1,293 @@
+/*
+ * The memory of a machine. All machines have the same size.
+ *
+ *     other programs │ a state of `room` bytes │ reserve, a tenth of all
+ *                                              ▲         ▲ beyond it, the system kills the server
+ *                                              └ from here on, the cluster must reject puts
+ *
+ * The reserve is for writes that are on their way when the limit is reached. Sometimes a server has
+ * nothing left at all: then its state machine waits in the middle of an entry.
+ */
+#include "sim/faults/memory_faults.h"
+
+#include "base/memory.h"
+#include "sim/cache/cache_client.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/workload.h"
+#include "sim/cluster.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    SECOND_US = 1000 * 1000,
+    ON_PERCENT = 35,
+    CACHE_SEEDS = 2, /* One in so many of the runs with at most CACHE_ROOM_MAX has a cache. */
+    CACHE_ROOM_MAX = 128 * 1024,
+    ROOM_MIN = 32 * 1024,
+    ROOM_MAX = 2 * 1024 * 1024,
+    RESERVE_MIN = 512 * 1024,
+    PROMISED_RESERVE_PARTS = 10,
+    ALLOCATIONS_MAX = 200,
+    DISK_SECONDS = 20, /* more than a server takes to find space again */
+    PAUSE_US_MAX = 30 * SECOND_US,
+    LASTS_US_MAX = 15 * SECOND_US,
+    TOLD_US = 12 * SECOND_US, /* After this time, the leader knows the memory of all members, and
+                                 has forgotten removed ones. */
+};
+
+struct memory_faults {
+    struct simulation *simulation;
+    /* random numbers of its own, so that other faults do not depend on this kind */
+    struct prng chance;
+    bool on;
+    uint64_t room;
+    uint64_t reserve;
+    const struct server *victim; /* the server without free memory, or NULL */
+    int64_t allocations;         /* allocations that the victim's state machine can still make */
+    int64_t turn_budget;         /* the work after which commands pause */
+    struct sim_event inject;
+    struct sim_event give_back;
+};
+
+static void schedule(struct memory_faults *faults, struct sim_event *event, uint64_t longest_us)
+{
+    struct sim_world *world = faults->simulation->world;
+    sim_world_schedule_in(world, event, prng_between(&faults->chance, 1, longest_us));
+}
+
+static void take_memory(struct memory_faults *faults, const struct server *victim)
+{
+    faults->victim = victim;
+    SIMULATION_TRACE(faults->simulation, victim->name, "has its memory taken by another program");
+}
+
+static void inject(struct sim_event *event)
+{
+    struct memory_faults *faults = CONTAINER_OF(event, struct memory_faults, inject);
+    const struct cluster *cluster = faults->simulation->cluster;
+    take_memory(faults, &cluster->servers[prng_between(&faults->chance, 0, cluster->count - 1)]);
+    faults->allocations = prng_chance(&faults->chance, 1, 2)
+                              ? (int64_t)prng_between(&faults->chance, 0, ALLOCATIONS_MAX)
+                              : INT64_MAX;
+    schedule(faults, &faults->give_back, LASTS_US_MAX);
+}
+
+static void give_back(struct sim_event *event)
+{
+    struct memory_faults *faults = CONTAINER_OF(event, struct memory_faults, give_back);
+    faults->victim = NULL;
+    faults->allocations = INT64_MAX;
+    schedule(faults, &faults->inject, PAUSE_US_MAX);
+}
+
+struct memory_faults *memory_faults_new(struct simulation *simulation)
+{
+    struct memory_faults *faults = memory_new(1, sizeof *faults);
+    faults->simulation = simulation;
+    faults->inject.run = inject;
+    faults->give_back.run = give_back;
+    prng_init(&faults->chance, simulation->options->seed ^ UINT64_C(0x6d656d6f7279));
+    faults->on = prng_chance(&faults->chance, ON_PERCENT, 100) &&
+                 (simulation->options->faults & 1u << FAULT_MEMORY) != 0;
+    faults->room = (uint64_t)ROOM_MIN << prng_between(&faults->chance, 0, 5);
+    faults->room += prng_between(&faults->chance, 0, faults->room);
+    CHECK(faults->room <= ROOM_MAX);
+    faults->reserve = RESERVE_MIN + faults->room / 8;
+    faults->allocations = INT64_MAX;
+    faults->turn_budget = (int64_t)1 << prng_between(&faults->chance, 8, 20);
+    if (faults->on) {
+        schedule(faults, &faults->inject, PAUSE_US_MAX);
+    }
+    if (faults->on && faults->room <= CACHE_ROOM_MAX &&
+        simulation->options->seed % CACHE_SEEDS == 0) {
+        simulation->cache = cache_client_new(simulation, faults->room);
+    }
+    return faults;
+}
+
+void memory_faults_free(struct memory_faults *faults)
+{
+    if (faults != NULL) {
+        sim_world_cancel(faults->simulation->world, &faults->inject);
+        sim_world_cancel(faults->simulation->world, &faults->give_back);
+        cache_client_free(faults->simulation->cache);
+        free(faults);
+    }
+}
+
+bool memory_faults_are_drawn(const struct memory_faults *faults)
+{
+    return faults->on;
+}
+
+static uint64_t state_size(const struct kvapp_node *node)
+{
+    return (node->machine.kv == NULL ? 0 : kv_memory(node->machine.kv)) +
+           snapshot_load_memory(&node->load);
+}
+
+/* Lets allocations of the state machine fail, if this server has no memory left, and commands take
+ * many turns. */
+static void set_limits(const struct memory_faults *faults, const struct server *server)
+{
+    struct state_machine *calls = &server->node->machine;
+    const int64_t most = faults->victim == server ? faults->allocations : INT64_MAX;
+    calls->turn_budget = faults->turn_budget;
+    if (most == INT64_MAX || calls->pauser.allocations > most) {
+        calls->pauser.allocations = most;
+    }
+}
+
+/* The server reserves memory for the log's cache, so there is additional memory for it. A cluster
+ * that evicts keys gets only what is still reserved, so that its state fills up sooner. */
+static uint64_t for_log_cache(const struct memory_faults *faults, const struct server *server)
+{
+    const uint64_t size = faults->simulation->cluster->cache_size;
+    struct storage_stats stats = {0};
+    if (faults->simulation->cache != NULL && server->node->core.raft != NULL &&
+        server->node->core.storage != NULL) {
+        storage_stats(server->node->core.storage, &stats);
+    }
+    return size > stats.cache_bytes ? size - stats.cache_bytes : 0;
+}
+
+void memory_faults_set_available(struct memory_faults *faults, struct server *server)
+{
+    if (!faults->on) {
+        return;
+    }
+    set_limits(faults, server);
+    server->node->eviction.first_database = CACHE_FIRST_DATABASE;
+    const uint64_t state = state_size(server->node);
+    uint64_t available = faults->room + faults->reserve;
+    available = available > state ? available - state : 0;
+    const struct io_memory memory = {
+        .used = state,
+        .limit_count = 1,
+        .limits = {{
+            .kind = IO_MEMORY_MACHINE,
+            .size = PROMISED_RESERVE_PARTS * faults->reserve,
+            .available = faults->victim == server ? 0 : available + for_log_cache(faults, server),
+        }},
+    };
+    sim_memory_set(server->host, &memory);
+}
+
+void memory_faults_check_size(struct memory_faults *faults, const struct server *server)
+{
+    const uint64_t state = faults->on ? state_size(server->node) : 0;
+    if (server->node->eviction.waits_since_ms != 0) {
+        simulation_reached(faults->simulation, REACHED_EVICTION_AWAITED);
+    }
+    if (state > faults->room + faults->reserve) {
+        simulation_fail(faults->simulation, "memory",
+                        "%s has a state of %" PRIu64 " bytes; puts had to be rejected from %" PRIu64
+                        " on, and above %" PRIu64 " the system kills it",
+                        server->name, state, faults->room, faults->room + faults->reserve);
+    }
+}
+
+void memory_faults_heal(struct memory_faults *faults)
+{
+    sim_world_cancel(faults->simulation->world, &faults->inject);
+    sim_world_cancel(faults->simulation->world, &faults->give_back);
+    faults->victim = NULL;
+    faults->allocations = INT64_MAX;
+}
+
+/* ---- at the end ---- */
+
+/* Sends a request and checks whether it is rejected or not, as expected. */
+static void expect(struct memory_faults *faults, enum operation operation, bool refused,
+                   const char *when)
+{
+    struct simulation *simulation = faults->simulation;
+    struct workload *workload = simulation->workload;
+    if (simulation_failed(simulation)) {
+        return;
+    }
+    const struct operation_note *note = workload_send_request(workload, operation);
+    const uint64_t until_us =
+        sim_world_now(simulation->world) + 2 * workload_timeout_us(workload) + TOLD_US;
+    while (!simulation_failed(simulation) && note->outcome == OUTCOME_OPEN &&
+           sim_world_now(simulation->world) < until_us) {
+        simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 10);
+    }
+    if ((note->status == KV_ERR_FULL) != refused || note->outcome == OUTCOME_OPEN) {
+        simulation_fail(simulation, "memory", "%s, a %s is answered %s", when,
+                        operation_name(operation),
+                        note->outcome == OUTCOME_OPEN ? "never" : kvapp_err_name(note->status));
+    }
+}
+
+static void wait(struct memory_faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    simulation_advance(simulation, sim_world_now(simulation->world) + TOLD_US +
+                                       2 * cluster_election_us(simulation->cluster));
+}
+
+/* A server whose disk was full may refuse even deletes until it has tried to write again. */
+static void wait_for_disks(struct memory_faults *faults)
+{
+    struct simulation *simulation = faults->simulation;
+    const struct cluster *cluster = simulation->cluster;
+    for (unsigned second = 0; second < DISK_SECONDS; second++) {
+        bool is_full = false;
+        for (size_t i = 0; i < cluster->count; i++) {
+            const struct kvapp_node *node = cluster->servers[i].node;
+            is_full = is_full || (node != NULL && node->disk_full.is_full);
+        }
+        if (!is_full) {
+            return;
+        }
+        simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US);
+    }
+}
+
+/* Returns a random running member. Returns NULL if a member of an older version runs, which does
+ * not report its memory. */
+static const struct server *draw_member(struct memory_faults *faults)
+{
+    const struct cluster *cluster = faults->simulation->cluster;
+    const struct raft_membership *members =
+        faults->simulation->reference_log->membership->membership;
+    const size_t drawn = prng_between(&faults->chance, 0, members->count - 1);
+    const struct server *chosen = NULL;
+    for (size_t i = 0; i < members->count; i++) {
+        const uint64_t id = members->members[(drawn + i) % members->count].id;
+        const struct server *server = &cluster->servers[id - 1];
+        if (!server_is_sound(server) || server->node == NULL) {
+            continue;
+        }
+        if (server->node->level.understood < LEVEL_MEMORY) {
+            return NULL;
+        }
+        chosen = server;
+    }
+    return chosen;
+}
+
+void memory_faults_check(struct memory_faults *faults)
+{
+    if (!faults->on) {
+        return;
+    }
+    wait_for_disks(faults);
+    expect(faults, OPERATION_DELETE_RANGE, false, "with any amount of free memory");
+    wait(faults);
+    expect(faults, OPERATION_PUT, false, "after all keys were deleted");
+    cache_client_check(faults->simulation->cache);
+    const struct server *victim = draw_member(faults);
+    if (victim == NULL) {
+        return;
+    }
+    take_memory(faults, victim);
+    wait(faults);
+    expect(faults, OPERATION_PUT, true, "while a member has no free memory");
+    expect(faults, OPERATION_DELETE, false, "while a member has no free memory");
+    faults->victim = NULL;
+    wait(faults);
+    expect(faults, OPERATION_PUT, false, "when all members have free memory again");
+}

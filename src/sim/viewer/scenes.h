@@ -1,0 +1,64 @@
+/*
+ * What a run begins with: a cluster of a certain size, and steps that lead to a situation from the
+ * Raft paper. Each step waits for a condition, then gives an order and says why.
+ */
+#ifndef SIM_VIEWER_SCENES_H
+#define SIM_VIEWER_SCENES_H
+
+#include "sim/viewer/watch.h"
+
+enum scene_condition {
+    SCENE_AFTER,     /* `delay_ms` after the step before */
+    SCENE_LEADS,     /* `delay_ms` after a leader has committed an entry of its term */
+    SCENE_TIMED_OUT, /* at the moment when a server asks for pre-votes */
+    SCENE_CANDIDATE, /* at the moment when a server asks for votes */
+    SCENE_COMMITTED, /* at the moment when an entry is committed that is newer than the step before
+                      */
+    SCENE_ELECTED,   /* at the moment when a server becomes leader */
+    SCENE_SPLIT,     /* `delay_ms` after two servers have become candidates in one term */
+    SCENE_UNCOMMITTED, /* at the moment when a majority has an entry that is not committed yet */
+};
+
+/* Servers that a step names by their part in the scene. Smaller numbers mean the server itself. */
+enum scene_part {
+    SCENE_FIRST = 100, /* the first leader */
+    SCENE_SECOND,      /* the other servers, in the order of their numbers */
+    SCENE_THIRD,
+    SCENE_FOURTH,
+    SCENE_FIFTH,
+    SCENE_WINNER = 110, /* the first server that a step with SCENE_ELECTED waited for */
+    SCENE_WINNER_AGAIN, /* the second one, and so on */
+    SCENE_WINNER_LAST,
+    SCENE_PARTS_END,
+};
+
+struct scene_step {
+    enum scene_condition condition;
+    uint32_t delay_ms;
+    /* What a person should notice. {1} is the server that plays SCENE_FIRST, {a} SCENE_WINNER, and
+     * so on; {*} is the one that has timed out or become candidate. NULL: the order says enough. */
+    const char *text;
+    bool only_text; /* there is no order */
+    enum watch_verb verb;
+    uint32_t server;
+    uint32_t other;
+};
+
+struct scene {
+    const char *name; /* in addresses and for --scene */
+    const char *title;
+    const char *question; /* what the scene answers */
+    uint64_t seed;
+    uint32_t servers;
+    const struct scene_step *steps;
+    size_t step_count;
+};
+
+const struct scene *scene_find(struct slice name);
+/* Returns scene number `number`, or NULL after the last one. */
+const struct scene *scene_at(size_t number);
+
+/* Appends name, title, question and size of all scenes as a JSON array. */
+void scenes_write(struct buf *out);
+
+#endif

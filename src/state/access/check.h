@@ -1,0 +1,57 @@
+/* Whether a user may make a request. */
+#ifndef STATE_ACCESS_CHECK_H
+#define STATE_ACCESS_CHECK_H
+
+#include "state/access/user.h"
+
+/* If each selector of a user misses something else, the last one of these counts. */
+enum access_result {
+    USER_MAY,
+    USER_LACKS_COMMAND,
+    USER_LACKS_KEY,
+    USER_LACKS_CHANNEL,
+};
+
+/* Returns what is missing, as ACL LOG names it: "command", "key" or "channel". */
+const char *access_missing(enum access_result result);
+
+struct access_request {
+    const struct command_row *row;
+    const struct slice *arguments; /* the command's name first */
+    size_t count;
+    struct key_places keys;
+};
+
+/* Returns what the command does with its key number `index`: key_uses in
+ * state/commands/command_row.h. Without arguments: what it may do. */
+const char *access_key_use(const struct command_row *row, const struct slice *arguments,
+                           size_t count, size_t index);
+
+/* *ret_place: the argument that is the key or channel which the user must not use; else 0. */
+enum access_result user_check(const struct user *user, const struct access_commands *commands,
+                              const struct access_request *request, size_t *ret_place);
+
+/* Whether the user may make this request, and use every key with a prefix besides: those that a
+ * command finds by itself. `use`: bits of enum key_permission. */
+bool user_check_prefix(const struct user *user, const struct access_commands *commands,
+                       const struct access_request *request, struct slice prefix, unsigned use);
+
+/* Whether a key pattern of the user allows reading the key, whatever its selector's commands. */
+bool user_may_read_key(const struct user *user, struct slice key);
+
+/* Whether one selector allows both reading the key and at least one of the commands. */
+bool user_may_read_key_with(const struct user *user, const struct command_set *commands,
+                            struct slice key);
+
+/* For a key that fails that check: finds a bound before which all larger keys are forbidden,
+ * too. It is empty if the next key may be readable. Returns false if no larger key is. */
+bool user_next_readable(const struct user *user, const struct command_set *commands,
+                        struct slice key, struct slice *ret_bound);
+
+/* Whether the user may do everything, so that its requests need no checks. */
+bool user_may_do_everything(const struct user *user, const struct access_commands *commands);
+
+/* Whether the user may subscribe to a channel, or to a pattern of channels. */
+bool user_may_subscribe(const struct user *user, struct slice name, bool is_pattern);
+
+#endif

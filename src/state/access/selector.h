@@ -1,0 +1,79 @@
+/*
+ * A selector: which commands, keys and channels may be used together. Every user has one, and may
+ * have more, which stand in parentheses in its rules. A request needs only one selector that allows
+ * all of it.
+ *
+ * The rules are those of Redis's ACL SETUSER:
+ *
+ *     +get -get +client|list +@read -@read +@all -@all      commands and categories
+ *     +select|0                                             a command with this first argument
+ *     ~key* %R~read* %W~written*                            patterns of keys
+ *     &channel*                                             patterns of channels
+ *     allkeys resetkeys allchannels resetchannels allcommands nocommands
+ */
+#ifndef STATE_ACCESS_SELECTOR_H
+#define STATE_ACCESS_SELECTOR_H
+
+#include "state/access/command_set.h"
+
+/* What is wrong with a rule. access_error_text has the texts of redis-server. */
+enum access_error {
+    ACCESS_OK,
+    ACCESS_SYNTAX,
+    ACCESS_UNKNOWN_COMMAND,
+    ACCESS_BAD_HASH,
+    ACCESS_HAS_SUBCOMMAND, /* a first argument of a subcommand */
+    ACCESS_TOO_LARGE,
+    /* The next ones depend on what the user may do already. */
+    ACCESS_HAS_ALL_KEYS,
+    ACCESS_HAS_ALL_CHANNELS,
+    ACCESS_NO_SUCH_PASSWORD,
+};
+
+enum key_permission {
+    KEY_READ = 1 << 0,
+    KEY_WRITE = 1 << 1,
+    KEY_READ_WRITE = KEY_READ | KEY_WRITE,
+};
+
+struct selector {
+    bool has_all_keys;
+    bool has_all_channels;
+    struct buf keys;     /* permissions u8 and pattern, sized */
+    struct buf channels; /* patterns, each sized */
+
+    /* The rules about commands, in their order: "+@all" or not, and then those that change the set,
+     * each sized. A rule that a later one replaces is left out. */
+    bool has_later_commands; /* "+@all": also commands of later versions */
+    struct buf commands;
+
+    /* What these rules mean for the commands of this server. Empty if there is no table of them. */
+    struct command_set allowed;
+    struct buf first_arguments; /* command u16 and argument, sized */
+};
+
+void selector_done(struct selector *selector);
+void selector_copy(struct selector *selector, const struct selector *from);
+
+/*
+ * Changes the selector by one rule. Without a table (NULL) any name of a command is right, and
+ * `allowed` stays empty: so the state machine keeps rules, whichever commands a version has.
+ */
+enum access_error selector_apply(struct selector *selector, struct slice rule,
+                                 const struct access_commands *commands);
+
+/* Computes `allowed` and `first_arguments` again, from the rules that the selector keeps. */
+void selector_compile(struct selector *selector, const struct access_commands *commands);
+
+/* Appends the patterns as rules, separated by blanks; nothing if all keys or channels are allowed.
+ */
+void selector_put_keys(const struct selector *selector, struct buf *out);
+void selector_put_channels(const struct selector *selector, struct buf *out);
+
+/* Whether the text has a blank or a zero byte. Names and patterns must not have any. */
+bool access_has_blanks(struct slice text);
+
+/* Compares two texts. Upper and lower case are equal. */
+bool access_is_same_word(struct slice one, struct slice other);
+
+#endif

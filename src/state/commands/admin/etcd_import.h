@@ -1,0 +1,24 @@
+/* What following (follow.h) needs of etcd's keyspace. src/state/etcd defines these: see its
+ * import.h. */
+#ifndef STATE_COMMANDS_ADMIN_ETCD_IMPORT_H
+#define STATE_COMMANDS_ADMIN_ETCD_IMPORT_H
+
+#include "state/commands/call.h"
+
+struct map;
+
+enum { ETCD_IMPORT_NUMBER = 3101 };
+
+extern const struct command_rows etcd_import_rows;
+
+/* Whether the call changes etcd's users or roles in a way that the next import would undo. */
+bool etcd_import_would_undo(const struct command *call);
+
+/* Continues at this revision, as after a restore. */
+void etcd_import_skip(struct map *map, int64_t revision);
+
+/* Hands the keyspace over to clients. Restarts all leases, which their holders have been renewing
+ * in etcd, and makes an incomplete copy readable. */
+void etcd_import_end(struct map *map);
+
+#endif

@@ -1,0 +1,68 @@
+/*
+ * Following a source during a migration. `kvapp migrate` sends the source's writes in transactions
+ * that begin with KV.FOLLOW AT, so its position is committed with the data:
+ *
+ *     KV.FOLLOW START link keyspace source [RESET]    creates the link, or takes it over
+ *     KV.FOLLOW AT link epoch expected position       the rest of the entry is followed
+ *     KV.FOLLOW NOTE link epoch phase lag             reports progress to operators
+ *     KV.FOLLOW RECORD link name value                stores a record; an empty value removes it
+ *     KV.FOLLOW STOP [link]                           removes the link, or all links
+ *     KV.FOLLOW FINISH link intent [ALL]              removes the links of its keyspace, or all,
+ *                                                     if they are whole, and LINK_RECORD_FENCED
+ *                                                     has this value
+ *     KV.FOLLOWING [link]                             lists the links, or the records of one
+ *
+ * START returns a new epoch, which fences off the previous program. If the epoch or the expected
+ * position of AT is wrong, the rest of the entry is refused. So pipelined transactions are applied
+ * once and in order.
+ *
+ * While a keyspace has a link (state/values/links.h), it refuses all other writes, and nothing in
+ * it is purged or evicted. Reads hide expired keys. Followed writes see them, because the source
+ * may have executed those writes before the keys expired.
+ *
+ * If a link has the record LINK_RECORD_SITE, its removal promotes a standby site. Fencing tokens
+ * must keep increasing, so revisions then continue above the recorded one, and above the cluster
+ * time in microseconds. etcd's revisions do not skip after FINISH: the copy is exact, and watches
+ * resume.
+ *
+ * A followed write that fails means that the copy differs from the source. That breaks the link:
+ * AT is refused until START ... RESET, which also clears the position.
+ */
+#ifndef STATE_COMMANDS_ADMIN_FOLLOW_H
+#define STATE_COMMANDS_ADMIN_FOLLOW_H
+
+#include "state/commands/store.h"
+
+enum { FOLLOW_NUMBER = 2901 }; /* of the row of KV.FOLLOW */
+
+/* Whether writes need the next two functions. */
+static inline bool follow_is_active(const struct store *store)
+{
+    return (store->map.followed | store->following.state) != 0;
+}
+
+/* Whether the write comes from the source, whose stream has some forms that clients may not use. */
+static inline bool follow_is_source(const struct store *store)
+{
+    return store->following.state == ENTRY_FOLLOWED;
+}
+
+/* Whether the write may be executed now. If not, it gets KV_ERR_READ_ONLY. */
+bool follow_admits(const struct store *store, const struct command *command);
+
+enum { FOLLOWED_REPLY_SIZE_MAX = 64 };
+
+/* Whether the reply to this write of the source becomes OK if it exceeds that size. */
+bool follow_discards_reply(const struct store *store, const struct command *command);
+
+/* Breaks the link if this was a followed write and has failed. */
+void follow_check_result(struct store *store, const struct command *command,
+                         const struct reply *reply);
+
+static inline void follow_end_entry(struct store *store)
+{
+    store->following.state = ENTRY_ORDINARY;
+    store->map.keeps_expired = false;
+}
+
+#endif

@@ -1,0 +1,42 @@
+/*
+ * The cluster-wide settings: those of state/values/settings.h, notify-keyspace-events and
+ * requirepass. Clients change them with KV.CONFIG, KV.NOTIFY and ACL SETUSER. Servers submit the
+ * values of their options with KV.CONFIGURE.
+ */
+#ifndef STATE_COMMANDS_ADMIN_SETTINGS_H
+#define STATE_COMMANDS_ADMIN_SETTINGS_H
+
+#include "state/commands/command_row.h"
+#include "state/values/settings.h"
+
+enum { CLUSTER_SETTINGS = SETTINGS + 2 };
+
+/* The result of KV.CONFIGURE. */
+enum configure_result {
+    CONFIGURE_OVERRIDDEN = -1, /* A client has changed the setting since it got this value. */
+    CONFIGURE_UNCHANGED = 0,
+    CONFIGURE_CHANGED = 1,
+};
+
+extern const char setting_notify_name[];
+extern const char setting_password_name[];
+
+/* Returns the number of the setting with a name in any letter case, or CLUSTER_SETTINGS. */
+size_t cluster_setting_find(struct slice name);
+const char *cluster_setting_name(size_t id);
+
+/*
+ * Checks a value as CONFIG SET does, and writes its canonical form, which KV.CONFIGURE takes. A
+ * password becomes its rule for ACL SETUSER: "#" and its hash, or "nopass". If the value is
+ * invalid, returns false with Redis's error text.
+ */
+bool cluster_setting_parse(size_t id, struct slice value, char ret_text[SETTING_SIZE_MAX],
+                           char ret_problem[SETTING_PROBLEM_SIZE]);
+
+/* Their rows are in keyspace.c, which has their released call numbers. */
+void execute_kv_config(struct store *store, struct reader *arguments, struct reply *reply);
+void execute_kv_notify(struct store *store, struct reader *arguments, struct reply *reply);
+
+extern const struct command_rows setting_rows;
+
+#endif

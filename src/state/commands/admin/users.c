@@ -1,0 +1,282 @@
+#include "state/commands/admin/users.h"
+
+#include "state/access/user.h"
+#include "state/commands/arguments.h"
+#include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
+
+enum { USERS_MAX = 10000 };
+
+static struct stored_user user_of(const struct item *item)
+{
+    return (struct stored_user){
+        .name = item->key,
+        .rules = item->value,
+        .create = item->facts.create,
+        .modify = item->facts.modify,
+    };
+}
+
+bool users_have_moved(const struct map *map, const struct items *frozen)
+{
+    const struct elements_node *root = map->database_count > USERS_DATABASE
+                                           ? map->databases[USERS_DATABASE].items.elements.root
+                                           : NULL;
+    return root != NULL && root != frozen->elements.root;
+}
+
+struct items users_freeze(const struct map *map)
+{
+    const struct items users =
+        map->database_count > USERS_DATABASE ? map->databases[USERS_DATABASE].items : items_new();
+    elements_share(users.elements.root);
+    return users;
+}
+
+bool user_find(const struct items *users, struct slice name, struct stored_user *ret_user)
+{
+    struct item room;
+    const struct item *item = items_get(users, name, &room);
+    if (item != NULL) {
+        *ret_user = user_of(item);
+    } else if (slice_equal(name, slice_of_string(user_default_name))) {
+        *ret_user =
+            (struct stored_user){.name = name, .rules = slice_of_string(user_default_rules)};
+    } else {
+        return false;
+    }
+    return true;
+}
+
+bool user_next(const struct map *map, struct slice after, struct stored_user *ret_user)
+{
+    if (map->database_count <= USERS_DATABASE) {
+        return false;
+    }
+    const struct items *users = &map->databases[USERS_DATABASE].items;
+    struct elements_place place;
+    struct item room;
+    items_seek(users, after, &place);
+    const struct item *item = items_next(users, &place, &room);
+    if (item != NULL && slice_equal(item->key, after)) {
+        item = items_next(users, &place, &room);
+    }
+    if (item != NULL) {
+        *ret_user = user_of(item);
+    }
+    return item != NULL;
+}
+
+/* Returns what the user is before a change. `item` is NULL if it is not stored. */
+static struct user *present_user(struct slice name, const struct item *item)
+{
+    if (item != NULL) {
+        return user_from_text(item->value);
+    }
+    const bool is_default = slice_equal(name, slice_of_string(user_default_name));
+    return is_default ? user_from_text(slice_of_string(user_default_rules)) : user_new();
+}
+
+/* The caller frees the user. */
+static struct user *default_user(const struct map *map)
+{
+    const struct slice name = slice_of_string(user_default_name);
+    const bool has_users = map->database_count > USERS_DATABASE;
+    struct item room;
+    return present_user(
+        name, has_users ? items_get(&map->databases[USERS_DATABASE].items, name, &room) : NULL);
+}
+
+bool users_need_no_password(const struct map *map)
+{
+    struct user *user = default_user(map);
+    const bool is_open = user_is_open(user);
+    user_free(user);
+    return is_open;
+}
+
+bool users_default_has_rule(const struct map *map, const char *rule)
+{
+    struct user *user = default_user(map);
+    bool has_rule = rule[0] != '#' && (user->flags & USER_NO_PASSWORD) != 0;
+    for (size_t at = 0; rule[0] == '#' && at < user->passwords.size; at += PASSWORD_HASH_SIZE) {
+        has_rule |= slice_equal(slice_of(user->passwords.data + at, PASSWORD_HASH_SIZE),
+                                slice_of_string(rule + 1));
+    }
+    user_free(user);
+    return has_rule;
+}
+
+uint64_t users_digest(const struct map *map)
+{
+    return map->database_count > USERS_DATABASE ? map->databases[USERS_DATABASE].items_digest : 0;
+}
+
+/* ---- ACL SETUSER ---- */
+
+/* Applies the rules, or puts an error. */
+static bool apply_rules(struct store *store, struct user *user, struct reader rules)
+{
+    if (rules.left > USER_RULES_SIZE_MAX) {
+        return fail(store, "ERR The user has too many rules");
+    }
+    while (rules.left > 0) {
+        const struct slice rule = reader_sized(&rules); /* never contains a password */
+        const enum access_error error = user_apply(user, rule, NULL);
+        if (error != ACCESS_OK) {
+            return fail_with(store, "ERR Error in ACL SETUSER modifier '%.*s': %s", TEXT(rule),
+                             access_error_text(error));
+        }
+    }
+    buf_clear(&store->value);
+    user_put_rules(user, NULL, &store->value);
+    if (store->value.size > USER_RULES_SIZE_MAX) {
+        note_limit(store);
+        return fail(store, "ERR The user has too many rules");
+    }
+    return true;
+}
+
+/* Creates or changes a user, or puts an error. */
+static bool change_user(struct store *store, struct slice name, struct reader rules)
+{
+    map_select(&store->map, USERS_DATABASE);
+    struct item_place place;
+    const struct item *item = map_locate(&store->map, name, &place);
+    if (item == NULL && items_count(&store->map.database->items) >= USERS_MAX) {
+        note_limit(store);
+        return fail(store, "ERR There are too many users");
+    }
+    struct user *user = present_user(name, item);
+    const bool is_valid = apply_rules(store, user, rules);
+    if (is_valid) {
+        map_put(&store->map, &place, name, buf_slice(&store->value), 0);
+    }
+    user_free(user);
+    return is_valid;
+}
+
+static void execute_setuser(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reader_sized(arguments); /* the word SETUSER */
+    const struct slice name = reader_sized(arguments);
+    (void)reply;
+    if (access_has_blanks(name)) {
+        (void)fail(store, "ERR Usernames can't contain spaces or null characters");
+        return;
+    }
+    if (name.size == 0 || name.size > USER_NAME_SIZE_MAX) {
+        (void)fail(store, "ERR The name of a user must have 1 to 256 bytes");
+        return;
+    }
+    if (change_user(store, name, *arguments)) {
+        reply_put_ok(&store->page);
+    }
+}
+
+bool users_set_default_password(struct store *store, const char *rule)
+{
+    struct buf rules = {0};
+    buf_put_sized(&rules, slice_of_string("resetpass"));
+    buf_put_sized(&rules, slice_of_string(rule));
+    const bool is_set =
+        change_user(store, slice_of_string(user_default_name), reader_of(buf_slice(&rules)));
+    buf_done(&rules);
+    return is_set;
+}
+
+/* ---- ACL DELUSER ---- */
+
+static void execute_deluser(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reader_sized(arguments); /* the word DELUSER */
+    struct reader names = *arguments;
+    (void)reply;
+    while (names.left > 0) {
+        if (slice_equal(reader_sized(&names), slice_of_string(user_default_name))) {
+            (void)fail(store, "ERR The 'default' user cannot be removed");
+            return;
+        }
+    }
+    map_select(&store->map, USERS_DATABASE);
+    int64_t count = 0;
+    while (arguments->left > 0) {
+        const struct slice name = reader_sized(arguments);
+        struct item room;
+        const struct item *item = map_find(&store->map, name, &room);
+        if (item != NULL) {
+            map_delete(&store->map, item);
+            count++;
+        }
+    }
+    reply_put_integer(&store->page, count);
+}
+
+/* ---- KV.USERS ---- */
+
+static void put_user(struct store *store, struct slice name, struct slice rules)
+{
+    reply_put_bytes(&store->page, name);
+    reply_put_bytes(&store->page, rules);
+}
+
+/* All users in order. The default user may not be stored. */
+static void execute_users(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct slice default_name = slice_of_string(user_default_name);
+    struct stored_user user = {0};
+    bool has_default = false;
+    int64_t count = 0;
+    (void)arguments;
+    (void)reply;
+    for (struct slice after = {0}; user_next(&store->map, after, &user); after = user.name) {
+        has_default = has_default || slice_equal(user.name, default_name);
+        count++;
+    }
+    (void)reply_put_many(&store->page, VALUE_MAP, (uint64_t)count + (has_default ? 0 : 1));
+    if (!has_default) {
+        put_user(store, default_name, slice_of_string(user_default_rules));
+    }
+    for (struct slice after = {0};
+         user_next(&store->map, after, &user) && !reply_is_too_large(store); after = user.name) {
+        put_user(store, user.name, user.rules);
+    }
+}
+
+static const struct command_row rows[] = {
+    {.name = "acl|deluser",
+     .number = 1101,
+     .level = LEVEL_USERS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_LOADING | ROW_STALE | ROW_CHANGES_USERS,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(1) for each user",
+     .summary = "Deletes users, and closes their connections",
+     .syntax = "username...",
+     .execute = execute_deluser},
+    {.name = "acl|setuser",
+     .number = 1102,
+     .level = LEVEL_USERS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_LOADING | ROW_STALE | ROW_CHANGES_USERS |
+              ROW_HAS_RULES,
+     .group = "server",
+     .since = "6.0.0",
+     .complexity = "O(N), N rules",
+     .summary = "Changes a user's permissions, or creates the user",
+     .syntax = "username [rule...]",
+     .execute = execute_setuser},
+    {.name = "kv.users",
+     .number = USERS_NUMBER,
+     .level = LEVEL_SHOWN_USERS,
+     .arity = 1,
+     .flags = ROW_READS | ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.3",
+     .complexity = "O(N), N users",
+     .summary = "Returns all users with their rules",
+     .execute = execute_users},
+};
+
+const struct command_rows user_rows = COMMAND_ROWS(rows);

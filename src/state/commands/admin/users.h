@@ -1,0 +1,51 @@
+/*
+ * Users of clients: a database behind those that clients can select has an item for each. Its key
+ * is the user's name, and its value the rules as text (state/access/user.h). So snapshots, backups
+ * and digests have the users without doing anything for them. FLUSHALL keeps them, and no command
+ * that counts or lists keys shows them.
+ */
+#ifndef STATE_COMMANDS_ADMIN_USERS_H
+#define STATE_COMMANDS_ADMIN_USERS_H
+
+#include "base/bytes.h"
+#include "state/tree/items.h"
+
+struct map;
+struct store;
+
+enum { USERS_NUMBER = 1103 }; /* of the row of KV.USERS, which returns all users */
+
+/* A user and its rules, both borrowed from the state. */
+struct stored_user {
+    struct slice name;
+    struct slice rules;
+    uint64_t create; /* revisions, as those of a key */
+    uint64_t modify;
+};
+
+/* Returns the first user whose name comes after `after`, or false. The user `default` is stored
+ * only if somebody has changed it. */
+bool user_next(const struct map *map, struct slice after, struct stored_user *ret_user);
+
+/* Whether the map has users, and stores them elsewhere than this result of users_freeze. */
+bool users_have_moved(const struct map *map, const struct items *frozen);
+
+/* Returns the users as they are now. The caller owns a reference to the root. */
+struct items users_freeze(const struct map *map);
+
+/* Finds a user in such a copy. The user `default` always exists. */
+bool user_find(const struct items *users, struct slice name, struct stored_user *ret_user);
+
+/* Whether clients are served that do not log in: the user `default` is on and needs no password. */
+bool users_need_no_password(const struct map *map);
+
+/* Whether the user `default` has a rule for its password: "nopass", or "#" and a hash. */
+bool users_default_has_rule(const struct map *map, const char *rule);
+
+/* Replaces the passwords of `default` by such a rule. Returns false after it has put an error. */
+bool users_set_default_password(struct store *store, const char *rule);
+
+/* Returns a number that changes with every change of a user; 0 without stored users. */
+uint64_t users_digest(const struct map *map);
+
+#endif

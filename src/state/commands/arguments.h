@@ -1,0 +1,141 @@
+/*
+ * What the functions of calls (call.h) share: reading arguments, and checking the reply's size. A
+ * function that returns false has put an error into the reply, with the text of Redis.
+ */
+#ifndef STATE_COMMANDS_ARGUMENTS_H
+#define STATE_COMMANDS_ARGUMENTS_H
+
+#include "state/commands/command_row.h"
+#include "state/commands/executor/drain.h"
+#include "state/commands/operations.h"
+#include "state/commands/reply_value.h"
+#include "state/tree/elements.h"
+
+/* Puts the error and returns false. These functions stand in a header so that the static analyzer
+ * sees what they return. */
+static inline bool fail(struct store *store, const char *text)
+{
+    reply_put_error(&store->page, text);
+    return false;
+}
+
+/* Fails because an older feature level cannot do `action` with a large value. That stops a script.
+ */
+bool fail_size(struct store *store, const char *action);
+
+/* Puts an error with values in its text. */
+void put_error(struct store *store, const char *format, ...) __attribute__((format(printf, 2, 3)));
+
+/* Does so and returns false. */
+#define fail_with(...) (put_error(__VA_ARGS__), false)
+
+/* The size and the bytes of an argument, for "%.*s" of fail_with. */
+#define TEXT(slice) (int)(slice).size, (const char *)(slice).data
+
+static inline bool fail_syntax(struct store *store)
+{
+    return fail(store, "ERR syntax error");
+}
+
+/* Returns `fits`. If it is false, puts the error that the key has another type. */
+bool fits_type(struct store *store, bool fits);
+
+/* As collection_read and collection_open. If the key has another type, the reply gets the error
+ * WRONGTYPE. */
+bool read_collection(struct store *store, struct slice key, enum value_type type,
+                     struct collection *ret_collection);
+bool open_collection(struct store *store, struct slice key, enum value_type type,
+                     struct collection *ret_collection);
+
+/* Stores a new collection in place of the key's value, and puts how many elements it has. */
+void replace_collection(struct store *store, struct collection *collection);
+
+/* As growth_fits, for a new collection that a command is filling. */
+bool collection_fits(struct store *store, const struct collection *collection, struct reply *reply);
+
+/* Notes the work of looking at all fields of a hash, if some have expired and must be skipped. */
+void note_expired_fields(struct store *store, const struct collection *hash);
+
+/* Lets a field of a hash expire at another time, or never (0). */
+void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
+                      struct slice name, uint64_t expires_ms);
+
+/* Whether the key that an option names as the destination has a valid size, or there is none. If
+ * not, sets the status. */
+bool check_stored_key(const struct store *store, struct slice key, struct reply *reply);
+
+/* Whether the option STORE or STOREDIST names a key that needs the row's second number. */
+bool stores_long_key(struct reader arguments);
+
+/* Reads an integer. */
+bool parse_integer(struct store *store, struct slice argument, int64_t *ret_number);
+
+/* Reads an integer from `low` on. A smaller one is an error with this text. */
+bool parse_integer_from(struct store *store, struct slice argument, int64_t low, const char *text,
+                        int64_t *ret_number);
+
+/* Reads an integer from `low` on. Anything else is an error with this text. */
+bool parse_count(struct store *store, struct slice argument, int64_t low, const char *text,
+                 int64_t *ret_number);
+
+/* Puts the error that the time of an expiry is out of range. */
+bool fail_time(struct store *store);
+
+/* Reads a time in the given form, as translation_expiry does. */
+bool parse_expiry(struct store *store, struct slice argument, enum time_form form,
+                  bool must_be_positive, struct expiry *ret_expiry);
+
+/* What LMPOP and ZMPOP ask for. */
+struct pop_request {
+    struct reader keys;
+    int64_t key_count;
+    bool is_last; /* from the last element on, not from the first one */
+    int64_t count;
+};
+
+/* Reads the arguments "numkeys key... {FIRST | LAST} [COUNT count]". `first` and `last` are the
+ * words of the command, in lower case. */
+bool parse_pop_request(struct store *store, struct reader *arguments, const char *first,
+                       const char *last, struct pop_request *ret_request);
+
+/* Converts positions that count from the end if they are negative, as in LRANGE, into ranks from
+ * `first` up to but not including `*ret_end`. Returns false if there are none. */
+bool resolve_range(int64_t start, int64_t stop, uint64_t count, uint64_t *ret_first,
+                   uint64_t *ret_end);
+
+/* Chooses `count` different ranks below `from` by the random number, and returns them in order. The
+ * caller frees them. `count` is at most `from`. */
+uint64_t *choose_ranks(uint64_t random, uint64_t count, uint64_t from);
+
+/* Whether a reply with so many elements is too large, even if all are empty. Check this before you
+ * allocate memory for each of them. */
+bool count_is_too_large(const struct store *store, uint64_t count, struct reply *reply);
+
+/* Whether an array with so many integers fits the reply. Check this before you change a key. */
+bool integers_fit(const struct store *store, size_t count, struct reply *reply);
+
+/* Puts an element, or a part of it, into the reply. */
+typedef void put_element_function(struct store *store, const struct element *element);
+
+/* Puts the element with this rank. */
+void put_element_at(struct store *store, const struct elements *elements, uint64_t rank,
+                    put_element_function *put);
+
+/*
+ * Puts an array or pairs of so many random elements, or of all if there are fewer. A negative
+ * number allows the same element several times. Uses the call's random number.
+ */
+void put_random_elements(struct store *store, const struct elements *elements, int64_t number,
+                         enum reply_value_kind kind, put_element_function *put,
+                         struct reply *reply);
+
+/*
+ * Executes a command with the arguments "key [count [option]]": puts one random element of the
+ * collection or null, or an array of `count` random elements. `put` puts an element, and `put_pair`
+ * the two values that the option asks for.
+ */
+void put_random_of_key(struct store *store, struct reader *arguments, enum value_type type,
+                       const char *option, put_element_function *put,
+                       put_element_function *put_pair, struct reply *reply);
+
+#endif

@@ -1,0 +1,269 @@
+/*
+ * The commands that wait for an element, such as BLPOP. node/waits/waits.h tells how: the leader
+ * logs the command when one of its keys has elements. So here they do what their siblings without a
+ * B do, on the first key that has some. Without one they return null, also within a transaction.
+ */
+#include "state/commands/arguments.h"
+#include "state/commands/call.h"
+#include "state/commands/list/list_commands.h"
+#include "state/commands/sorted_set/sorted_set_reply.h"
+#include "state/commands/waits.h"
+#include "state/values/sorted_set.h"
+
+/*
+ * Finds the first key that has elements; the last argument is the timeout. Returns false after it
+ * has put null or an error. `ret_argument` reads only this key, for the command without a B.
+ */
+static bool find_key(struct store *store, struct reader *arguments, enum value_type type,
+                     struct slice *ret_key, struct reader *ret_argument)
+{
+    for (;;) {
+        const uint8_t *from = arguments->at;
+        struct collection collection;
+        *ret_key = reader_sized(arguments);
+        if (arguments->left == 0) {
+            reply_put_null_array(&store->page);
+            return false;
+        }
+        if (!read_collection(store, *ret_key, type, &collection)) {
+            return false;
+        }
+        if (elements_count(&collection.elements) > 0) {
+            *ret_argument = reader_of(slice_of(from, (size_t)(arguments->at - from)));
+            return true;
+        }
+    }
+}
+
+/* ---- lists ---- */
+
+static void pop(struct store *store, struct reader *arguments, execute_function *execute,
+                struct reply *reply)
+{
+    struct slice key;
+    struct reader argument;
+    if (find_key(store, arguments, TYPE_LIST, &key, &argument)) {
+        (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
+        reply_put_bytes(&store->page, key);
+        execute(store, &argument, reply);
+    }
+}
+
+static void execute_blpop(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    pop(store, arguments, execute_lpop, reply);
+}
+
+static void execute_brpop(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    pop(store, arguments, execute_rpop, reply);
+}
+
+static void execute_blmove(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    execute_lmove(store, arguments, reply); /* It does not read the timeout behind its arguments. */
+}
+
+static void execute_brpoplpush(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    execute_rpoplpush(store, arguments, reply);
+}
+
+static void execute_blmpop(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reader_sized(arguments); /* the timeout */
+    execute_lmpop(store, arguments, reply);
+}
+
+/* ---- sorted sets ---- */
+
+static void pop_member(struct store *store, struct reader *arguments, bool is_highest,
+                       struct reply *reply)
+{
+    struct slice key;
+    struct reader argument;
+    struct collection set;
+    struct elements_place place;
+    struct element element;
+    if (!find_key(store, arguments, TYPE_SORTED_SET, &key, &argument) ||
+        !open_collection(store, key, TYPE_SORTED_SET, &set)) {
+        return;
+    }
+    elements_seek(&set.elements, is_highest ? elements_count(&set.elements) - 1 : 0, &place);
+    CHECK(elements_next(&set.elements, &place, &element));
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
+    reply_put_bytes(&store->page, key);
+    put_member_and_score(store, &element);
+    if (result_fits(store, reply)) {
+        (void)sorted_set_remove(&set, sorted_set_decode(&element).member);
+        collection_close(&store->map, &set);
+    }
+}
+
+static void execute_bzpopmin(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    pop_member(store, arguments, false, reply);
+}
+
+static void execute_bzpopmax(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    pop_member(store, arguments, true, reply);
+}
+
+static void execute_bzmpop(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reader_sized(arguments); /* the timeout */
+    execute_zmpop(store, arguments, reply);
+}
+
+/* ---- questions about keys ---- */
+
+uint64_t wait_element_count(struct store *store, uint8_t database, struct slice key, unsigned type,
+                            bool *ret_is_other)
+{
+    map_select(&store->map, database);
+    struct item room;
+    const struct item *item = map_find(&store->map, key, &room);
+    *ret_is_other = item != NULL && (item->type & ITEM_TYPE) != type;
+    if (item == NULL || *ret_is_other) {
+        return 0;
+    }
+    const struct collection collection = collection_of_item(item, map_expiry_time(&store->map));
+    return elements_count(&collection.elements);
+}
+
+bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type)
+{
+    map_select(&store->map, database);
+    struct item room;
+    const struct item *item = map_find(&store->map, key, &room);
+    return item != NULL && (item->type & ITEM_TYPE) == type;
+}
+
+static const struct command_row rows[] = {
+    {.name = "blmove",
+     .number = 901,
+     .level = LEVEL_COLLECTIONS,
+     .arity = 6,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_NOSCRIPT | ROW_BLOCKING,
+     .keys = {.first = 1, .last = 2, .step = 1},
+     .waits_for = TYPE_LIST,
+     .key_uses = {"RW access delete", "RW insert"},
+     .elements.are_returned = true,
+     .group = "list",
+     .since = "6.2.0",
+     .complexity = "O(log n)",
+     .summary = "Moves an element between lists, blocking while the source is empty",
+     .syntax = "source destination {LEFT | RIGHT} {LEFT | RIGHT} timeout:double",
+     .execute = execute_blmove},
+    {.name = "blmpop",
+     .number = 902,
+     .level = LEVEL_COLLECTIONS,
+     .arity = -5,
+     .flags = ROW_WRITES | ROW_BLOCKING | ROW_MOVABLE_KEYS,
+     .key_count_at = 2,
+     .waits_for = TYPE_LIST,
+     .key_uses = {"RW access delete"},
+     .elements.are_returned = true,
+     .group = "list",
+     .since = "7.0.0",
+     .complexity = "O(k + m) for k keys and m elements",
+     .summary = "Removes elements from the first non-empty list, blocking while all are empty",
+     .syntax = "timeout:double numkeys key... {LEFT | RIGHT} [COUNT count]",
+     .execute = execute_blmpop},
+    {.name = "blpop",
+     .number = 903,
+     .level = LEVEL_COLLECTIONS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING,
+     .keys = {.first = 1, .last = -2, .step = 1},
+     .waits_for = TYPE_LIST,
+     .key_uses = {"RW access delete"},
+     .elements.are_returned = true,
+     .group = "list",
+     .since = "2.0.0",
+     .complexity = "O(k) for k keys",
+     .summary =
+         "Removes the first element of the first non-empty list, blocking while all are empty",
+     .syntax = "key... timeout:double",
+     .event = "lpop",
+     .execute = execute_blpop},
+    {.name = "brpop",
+     .number = 904,
+     .level = LEVEL_COLLECTIONS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING,
+     .keys = {.first = 1, .last = -2, .step = 1},
+     .waits_for = TYPE_LIST,
+     .key_uses = {"RW access delete"},
+     .elements.are_returned = true,
+     .group = "list",
+     .since = "2.0.0",
+     .complexity = "O(k) for k keys",
+     .summary =
+         "Removes the last element of the first non-empty list, blocking while all are empty",
+     .syntax = "key... timeout:double",
+     .event = "rpop",
+     .execute = execute_brpop},
+    {.name = "brpoplpush",
+     .number = 905,
+     .level = LEVEL_COLLECTIONS,
+     .arity = 4,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_NOSCRIPT | ROW_BLOCKING,
+     .keys = {.first = 1, .last = 2, .step = 1},
+     .waits_for = TYPE_LIST,
+     .key_uses = {"RW access delete", "RW insert"},
+     .elements.are_returned = true,
+     .group = "list",
+     .since = "2.2.0",
+     .complexity = "O(log n)",
+     .summary = "Moves the last element to the head of a list, blocking while the source is empty",
+     .syntax = "source destination timeout:double",
+     .execute = execute_brpoplpush},
+    {.name = "bzmpop",
+     .number = 906,
+     .level = LEVEL_COLLECTIONS,
+     .arity = -5,
+     .flags = ROW_WRITES | ROW_BLOCKING | ROW_MOVABLE_KEYS,
+     .key_count_at = 2,
+     .waits_for = TYPE_SORTED_SET,
+     .key_uses = {"RW access delete"},
+     .group = "sorted-set",
+     .since = "7.0.0",
+     .complexity = "O(k + m log n) for k keys and m members",
+     .summary = "Removes members from the first non-empty sorted set, blocking while all are empty",
+     .syntax = "timeout:double numkeys key... {MIN | MAX} [COUNT count]",
+     .execute = execute_bzmpop},
+    {.name = "bzpopmax",
+     .number = 907,
+     .level = LEVEL_COLLECTIONS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING | ROW_FAST,
+     .keys = {.first = 1, .last = -2, .step = 1},
+     .waits_for = TYPE_SORTED_SET,
+     .key_uses = {"RW access delete"},
+     .group = "sorted-set",
+     .since = "5.0.0",
+     .complexity = "O(k + log n) for k keys",
+     .summary = "Removes the member with the highest score, blocking while all sets are empty",
+     .syntax = "key... timeout:double",
+     .event = "zpopmax",
+     .execute = execute_bzpopmax},
+    {.name = "bzpopmin",
+     .number = 908,
+     .level = LEVEL_COLLECTIONS,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_NOSCRIPT | ROW_BLOCKING | ROW_FAST,
+     .keys = {.first = 1, .last = -2, .step = 1},
+     .waits_for = TYPE_SORTED_SET,
+     .key_uses = {"RW access delete"},
+     .group = "sorted-set",
+     .since = "5.0.0",
+     .complexity = "O(k + log n) for k keys",
+     .summary = "Removes the member with the lowest score, blocking while all sets are empty",
+     .syntax = "key... timeout:double",
+     .event = "zpopmin",
+     .execute = execute_bzpopmin},
+};
+
+const struct command_rows blocking_rows = COMMAND_ROWS(rows);

@@ -1,0 +1,588 @@
+#include "state/commands/call.h"
+
+#include "base/limits.h"
+#include "base/number.h"
+#include "state/access/user.h"
+#include "state/commands/admin/etcd_import.h"
+#include "state/commands/admin/settings.h"
+#include "state/commands/admin/source.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/internal_call.h"
+#include "state/commands/large/large_elements.h"
+#include "state/commands/large/uploads.h"
+#include "state/commands/operations.h"
+#include "state/commands/plain_command.h"
+#include "state/commands/reply_value.h"
+
+#include <strings.h>
+
+/* The rows of each file. The numbers of a file's calls begin with the same hundreds digit, which is
+ * the file's place in this array. */
+static const struct command_rows *const files[] = {
+    [1] = &string_rows,
+    [2] = &keyspace_rows,
+    [3] = &hash_rows,
+    [4] = &set_rows,
+    [5] = &sorted_set_rows,
+    [6] = &list_rows,
+    [7] = &sorted_set_range_rows,
+    [8] = &sorted_set_algebra_rows,
+    [9] = &blocking_rows,
+    [10] = &stream_rows,
+    [11] = &user_rows,
+    [12] = &string_part_rows,
+    [13] = &string_number_rows,
+    [14] = &key_rows,
+    [15] = &expiry_rows,
+    [16] = &scan_rows,
+    [17] = &range_rows,
+    [18] = &string_lcs_rows,
+    [19] = &string_compare_rows,
+    [20] = &bitmap_rows,
+    [21] = &bitfield_rows,
+    [22] = &hyperloglog_rows,
+    [23] = &function_rows,
+    [24] = &hash_expiry_rows,
+    [25] = &geo_rows,
+    [26] = &dump_rows,
+    [27] = &backup_rows,
+    [28] = &setting_rows,
+    [29] = &follow_rows,
+    [30] = &source_rows,
+    [31] = &etcd_import_rows,
+};
+
+enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };
+
+STATIC_CHECK(FILES *NUMBERS_PER_FILE < INTERNAL_CALL_FIRST,
+             "internal calls have their own numbers");
+
+const struct command_row *call_row(int64_t number)
+{
+    if (number < NUMBERS_PER_FILE || number >= FILES * NUMBERS_PER_FILE) {
+        return internal_call_row(number);
+    }
+    const struct command_rows *file = files[number / NUMBERS_PER_FILE];
+    const size_t place = (size_t)(number % NUMBERS_PER_FILE) - 1;
+    if (file != NULL && place < file->count && file->rows[place].number == number) {
+        return &file->rows[place]; /* The rows of most files have the order of their numbers. */
+    }
+    for (size_t i = 0; file != NULL && i < file->count; i++) {
+        const struct command_row *row = &file->rows[i];
+        if (row->number == number || row->newer.number == number || row->newest.number == number) {
+            return row;
+        }
+    }
+    return NULL;
+}
+
+uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level)
+{
+    if (row->newest.number != 0 && row->newest.is_needed(arguments)) {
+        return row->newest.number;
+    }
+    const bool is_newer = row->newer.number != 0 &&
+                          (level >= row->newer.level ||
+                           (row->newer.is_needed != NULL && row->newer.is_needed(arguments)));
+    return is_newer ? row->newer.number : row->number;
+}
+
+const struct command_row *call_at(size_t index)
+{
+    for (size_t file = 1; file < FILES; file++) {
+        for (size_t i = 0; i < files[file]->count; i++) {
+            if (files[file]->rows[i].number != 0 && index-- == 0) {
+                return &files[file]->rows[i];
+            }
+        }
+    }
+    return NULL;
+}
+
+const struct command_row *command_row_named(struct slice name)
+{
+    for (size_t file = 1; file < FILES; file++) {
+        for (size_t i = 0; i < files[file]->count; i++) {
+            const struct command_row *row = &files[file]->rows[i];
+            if (strlen(row->name) == name.size &&
+                strncasecmp(row->name, (const char *)name.data, name.size) == 0) {
+                return row;
+            }
+        }
+    }
+    return NULL;
+}
+
+const struct command_row *command_row_of(struct slice name, struct slice subcommand)
+{
+    struct buf both = {0};
+    if (name.size + subcommand.size >= sizeof((struct command_row *)0)->name) {
+        return NULL; /* longer than any name: perhaps a large value */
+    }
+    buf_append_slice(&both, name);
+    buf_put_u8(&both, '|');
+    buf_append_slice(&both, subcommand);
+    const struct command_row *row = command_row_named(buf_slice(&both));
+    buf_done(&both);
+    return row;
+}
+
+const struct command_rows *command_rows_at(size_t index)
+{
+    return index < command_rows_count() ? files[index + 1] : NULL;
+}
+
+size_t command_rows_count(void)
+{
+    return FILES - 1;
+}
+
+bool command_row_fits_arity(const struct command_row *row, size_t count)
+{
+    return row->arity >= 0 ? count == (size_t)row->arity : count >= (size_t)-row->arity;
+}
+
+/* ---- keys ---- */
+
+struct fixed_keys command_row_fixed_keys(const struct command_row *row)
+{
+    if (row->keys.first != 0 || row->syntax == NULL || strncmp(row->syntax, "key", 3) != 0) {
+        return row->keys;
+    }
+    const char *behind = row->syntax + 3;
+    const int place = strchr(row->name, '|') != NULL ? 2 : 1;
+    if (*behind == '\0' || *behind == ' ') {
+        return (struct fixed_keys){place, place, 1};
+    }
+    return strcmp(behind, "...") == 0 ? (struct fixed_keys){place, -1, 1} : row->keys;
+}
+
+/* Returns the places of the keys that are always at the same ones. */
+static struct key_range fixed_range(const struct command_row *row, size_t count)
+{
+    const struct fixed_keys keys = command_row_fixed_keys(row);
+    if (keys.first == 0) {
+        return (struct key_range){0};
+    }
+    const size_t first = (size_t)keys.first;
+    const size_t step = (size_t)keys.step;
+    const int last = keys.last;
+    const size_t end = last < 0 ? count - (size_t)-last + 1 : (size_t)last + 1;
+    CHECK(end <= count);
+    return (struct key_range){
+        .first = first,
+        .step = step,
+        .count = end > first ? (end - first + step - 1) / step : 0,
+    };
+}
+
+struct key_places command_row_keys(const struct command_row *row, size_t count,
+                                   struct slice key_count, size_t word_at)
+{
+    struct key_places places = {.ranges = {fixed_range(row, count)}};
+    const size_t step = row->counts_pairs ? 2 : 1;
+    int64_t number = 0;
+    /* The command itself rejects a wrong number. */
+    if (row->key_count_at != 0 && number_parse(key_count, &number) && number > 0 &&
+        (uint64_t)number <= (count - row->key_count_at - 1) / step) {
+        places.ranges[1] = (struct key_range){
+            .first = row->key_count_at + 1u, .step = step, .count = (size_t)number};
+    }
+    if (word_at != 0) {
+        places.ranges[1] =
+            (struct key_range){.first = word_at + 1, .step = 1, .count = (count - word_at - 1) / 2};
+    }
+    return places;
+}
+
+/* Counts arguments as clients do: the command's name, which is not logged, is the first. Returns 0
+ * if the bytes are malformed. Also returns whether all arguments have sizes that keys may have. */
+static size_t count_arguments(struct slice arguments, bool *ret_fit_keys)
+{
+    struct reader reader = reader_of(arguments);
+    size_t count = 1;
+    *ret_fit_keys = true;
+    for (; reader.left > 0 && !reader.failed; count++) {
+        const size_t size = reader_sized(&reader).size;
+        *ret_fit_keys = *ret_fit_keys && size <= KEY_SIZE_MAX;
+    }
+    return reader.failed ? 0 : count;
+}
+
+static bool has_target_database(const struct command *command)
+{
+    return command->operation == OPERATION_RENAME || command->operation == OPERATION_COPY;
+}
+
+uint8_t command_target_database(const struct command *command)
+{
+    const bool is_other = has_target_database(command) && command->number != 0;
+    return is_other ? (uint8_t)(command->number - 1) : command->database;
+}
+
+/* Returns the place of the word behind which the keys are, or 0. */
+static size_t find_word(const struct command_row *row, struct reader arguments)
+{
+    if (row->keys_behind.word != NULL) {
+        for (size_t place = 1; arguments.left > 0; place++) {
+            if (command_row_is_word(row, place, reader_sized(&arguments))) {
+                return place;
+            }
+        }
+    }
+    return 0;
+}
+
+/* As command_keys_begin, for a command with this row and number of arguments; an operation has
+ * none.
+ */
+static void keys_begin(struct command_keys *keys, const struct command *command,
+                       const struct command_row *row, size_t count)
+{
+    *keys = (struct command_keys){
+        .keys = {command->key, command->target},
+        .is_left = {row == NULL && command_has_key(command),
+                    row == NULL && command_has_target(command)},
+        .database = command->database,
+        .target_database = command_target_database(command),
+    };
+    if (row != NULL) {
+        struct reader reader = reader_of(command->arguments);
+        struct slice key_count = {0};
+        for (size_t place = 1; place <= row->key_count_at; place++) {
+            key_count = reader_sized(&reader);
+        }
+        keys->places =
+            command_row_keys(row, count, key_count, find_word(row, reader_of(command->arguments)));
+        keys->arguments = reader_of(command->arguments);
+        keys->place = 1;
+    }
+}
+
+void command_keys_begin(struct command_keys *keys, const struct command *command)
+{
+    const struct command_row *row =
+        command_is_call(command->operation) ? call_row(command->number) : NULL;
+    bool fit_keys;
+    const size_t count = row == NULL ? 0 : count_arguments(command->arguments, &fit_keys);
+    const bool fits = count > 0 && command_row_fits_arity(row, count);
+    keys_begin(keys, command, fits ? row : NULL, count);
+}
+
+bool command_keys_next(struct command_keys *keys, struct slice *ret_key)
+{
+    for (size_t i = 0; i < 2; i++) {
+        if (keys->is_left[i]) {
+            keys->database = i == 0 ? keys->database : keys->target_database;
+            *ret_key = keys->keys[i];
+            keys->is_left[i] = false;
+            return true;
+        }
+    }
+    struct key_range *range = &keys->places.ranges[keys->places.ranges[0].count > 0 ? 0 : 1];
+    if (range->count == 0) {
+        return false;
+    }
+    for (; keys->place < range->first; keys->place++) {
+        (void)reader_sized(&keys->arguments);
+    }
+    *ret_key = reader_sized(&keys->arguments);
+    keys->place++;
+    range->first += range->step;
+    range->count--;
+    return true;
+}
+
+/* ---- calls that wait ---- */
+
+size_t command_waited_keys(const struct command *call)
+{
+    struct command_keys keys;
+    struct slice key;
+    size_t count = 0;
+    for (command_keys_begin(&keys, call); command_keys_next(&keys, &key);) {
+        count++;
+    }
+    return command_row_fixed_keys(call_row(call->number)).last > 0 ? 1 : count;
+}
+
+void command_with_key(const struct command *call, size_t place, struct buf *out)
+{
+    const size_t count = command_waited_keys(call);
+    struct command_keys keys;
+    struct buf arguments = {0};
+    struct command one = *call;
+    command_keys_begin(&keys, call);
+    const struct key_range *range = &keys.places.ranges[keys.places.ranges[0].count > 0 ? 0 : 1];
+    const size_t first = range->first;
+    const struct command_row *row = call_row(call->number);
+    const bool has_ids = row->keys_behind.word != NULL; /* one for each key, behind the keys */
+    struct reader reader = reader_of(call->arguments);
+    for (size_t at = 1; reader.left > 0; at++) {
+        const struct slice argument = reader_sized(&reader);
+        const bool is_of_key = at >= first && at < first + (has_ids ? 2 * count : count);
+        if (is_of_key && (at - first) % count != place) {
+            continue;
+        }
+        const bool is_count = row->key_count_at != 0 && at == row->key_count_at;
+        buf_put_sized(&arguments, is_count ? slice_of_string("1") : argument);
+    }
+    one.arguments = buf_slice(&arguments);
+    command_encode(&one, out);
+    buf_done(&arguments);
+}
+
+/* ---- checking ---- */
+
+static bool keys_fit(const struct command *call)
+{
+    struct command_keys keys;
+    struct slice key;
+    for (command_keys_begin(&keys, call); command_keys_next(&keys, &key);) {
+        if (key.size > KEY_SIZE_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_password(struct reader arguments)
+{
+    for (size_t place = 1; arguments.left > 0; place++) {
+        const struct slice argument = reader_sized(&arguments);
+        if (place > 2 && user_rule_has_password(argument)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool internal_call_is_valid(const struct command *call)
+{
+    struct reader reader = reader_of(call->arguments);
+    const struct internal_call arguments = internal_call_read(&reader);
+    const bool refers_to_upload = arguments.upload.size == UPLOAD_REFERENCE_SIZE &&
+                                  arguments.request.size == 0 && call->operation == OPERATION_CALL;
+    return reader.left == 0 && arguments.request.size <= ETCD_REQUEST_SIZE_MAX &&
+           (arguments.upload.size == 0 || refers_to_upload);
+}
+
+int call_check(const struct command *call, bool is_large)
+{
+    const struct command_row *row = call_row(call->number);
+    if (row == NULL) {
+        return KV_ERR_COMMAND_UNKNOWN;
+    }
+    if (((row->flags & ROW_WRITES) != 0) != (call->operation == OPERATION_CALL)) {
+        return KV_ERR_INVALID;
+    }
+    bool fit_keys;
+    const size_t count = count_arguments(call->arguments, &fit_keys);
+    if (count == 0) {
+        return KV_ERR_MALFORMED;
+    }
+    /* A call has a value only to refer to an upload. Older servers would not execute it. */
+    const bool is_uploaded = (call->options & OPTION_UPLOADED) != 0;
+    const bool has_option = (call->options & OPTION_LARGE) != 0;
+    const bool has_elements = has_option && row->elements.first != 0;
+    if (!command_row_fits_arity(row, count) ||
+        (has_option && !has_elements && !row->elements.are_returned) ||
+        (is_uploaded ? row->value_at == 0 && !has_elements && !call_has_large_members(call)
+                     : call->value.size > 0)) {
+        return KV_ERR_INVALID;
+    }
+    if (command_is_internal(call)) {
+        return internal_call_is_valid(call) && call->session == 0 ? 0 : KV_ERR_INVALID;
+    }
+    if (!fit_keys && !keys_fit(call)) {
+        return KV_ERR_KEY_TOO_LARGE;
+    }
+    if (call->arguments.size > VALUE_SIZE_MAX && !call_arguments_fit(row, call, is_large)) {
+        return KV_ERR_VALUE_TOO_LARGE;
+    }
+    const bool has_rules = (row->flags & ROW_HAS_RULES) != 0;
+    return has_rules && has_password(reader_of(call->arguments)) ? KV_ERR_INVALID : 0;
+}
+
+/* ---- feature levels ---- */
+
+/* Whether a key, a bound of a range or a pattern has a size that needs LEVEL_LONG_KEYS. */
+static bool needs_long_keys(const struct command *command)
+{
+    if (operation_has(command->operation, HAS_POSITION)) {
+        const bool has_target = command_has_target(command);
+        const size_t bound_size_max = has_target ? VALUE_SIZE_MAX + 1 : SHORT_KEY_SIZE_MAX + 1;
+        return command->key.size > bound_size_max || command->end.size > bound_size_max ||
+               command->prefix.size > SHORT_KEY_SIZE_MAX ||
+               command->pattern.size > PATTERN_SIZE_MAX || command->options != 0 ||
+               (has_target && !key_is_short(command->target));
+    }
+    struct command_keys keys;
+    struct slice key;
+    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+        if (!key_is_short(key)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether the command needs another database than the first one. A CLEAR of all databases does not:
+ * see command_for_one_database. */
+static bool needs_databases(const struct command *command)
+{
+    return (command->database != 0 && command->database != ALL_DATABASES) ||
+           (has_target_database(command) && command->number != 0);
+}
+
+/* Returns the level, or that of a batch's commands if it is higher. */
+static uint32_t with_commands(uint32_t level, const struct command *command)
+{
+    const uint32_t needed = commands_level(command->commands);
+    return needed > level ? needed : level;
+}
+
+static uint32_t number_level(const struct command *call)
+{
+    const struct command_row *row = call_row(call->number);
+    return call->number == row->number         ? row->level
+           : call->number == row->newer.number ? row->newer.level
+                                               : row->newest.level;
+}
+
+uint32_t command_level(const struct command *command)
+{
+    if (command->budget.work_max != 0) {
+        return LEVEL_WORK;
+    }
+    if ((command->options & OPTION_LARGE_MEMBERS) != 0) {
+        return LEVEL_LARGE_MEMBERS;
+    }
+    if (needs_long_keys(command)) {
+        return LEVEL_LONG_KEYS;
+    }
+    if (command->operation == OPERATION_JOIN && command->number > LEVEL_BUDGETS) {
+        return (uint32_t)command->number;
+    }
+    if (command->budget.weight_max != 0 || (command->options & OPTION_EFFECTS) != 0) {
+        return LEVEL_BUDGETS;
+    }
+    if (command->operation == OPERATION_JOIN && command->number > LEVEL_UPLOADS) {
+        return (uint32_t)command->number;
+    }
+    if ((command->options & OPTION_LARGE) != 0 && command_is_call(command->operation)) {
+        const uint32_t level = number_level(command);
+        return level > LEVEL_LARGE_ELEMENTS ? level : LEVEL_LARGE_ELEMENTS;
+    }
+    if ((command->options & OPTION_UPLOADED) != 0 || command->operation >= OPERATION_PART) {
+        return with_commands(LEVEL_UPLOADS, command);
+    }
+    if ((command->options & OPTION_LARGE) != 0) {
+        return with_commands(LEVEL_LARGE_STRINGS, command);
+    }
+    if (command_is_internal(command)) {
+        return internal_call_of(command).is_extended ? LEVEL_ETCD_EXTENDED : LEVEL_ETCD;
+    }
+    if (command_is_call(command->operation)) {
+        return number_level(command);
+    }
+    if (command->operation == OPERATION_MATCH && command->number != 0) {
+        return LEVEL_COLLECTIONS;
+    }
+    if ((command->options & OPTIONS_OF_SERIES) != 0) {
+        return with_commands(LEVEL_SERIES, command);
+    }
+    return needs_databases(command) ? LEVEL_DATABASES : commands_level(command->commands);
+}
+
+/* Most commands of a batch are plain and use the first database. Only the others are decoded. */
+uint32_t commands_level(struct slice commands)
+{
+    uint32_t level = 0;
+    struct reader reader = reader_of(commands);
+    while (reader.left > 0) {
+        const struct slice bytes = reader_sized(&reader);
+        struct command command;
+        const bool needs_none = command_decode_plain(bytes, &command.key, &command.value) &&
+                                bytes.data[DATABASE_OFFSET] == 0;
+        if (!needs_none && command_decode(bytes, &command) == 0) {
+            const uint32_t needed = command_level(&command);
+            level = needed > level ? needed : level;
+        }
+    }
+    return level;
+}
+
+/* Lets a CLEAR of all databases be one of the first. */
+static bool clear_first(uint8_t *command)
+{
+    if (command[0] != OPERATION_CLEAR || command[DATABASE_OFFSET] != ALL_DATABASES) {
+        return false;
+    }
+    command[DATABASE_OFFSET] = 0;
+    return true;
+}
+
+struct slice command_for_one_database(struct slice bytes, struct buf *scratch)
+{
+    struct command command;
+    buf_clear(scratch);
+    buf_append_slice(scratch, bytes);
+    bool has_changed = clear_first(scratch->data);
+    if (command_decode(buf_slice(scratch), &command) == 0) {
+        struct reader commands = reader_of(command.commands);
+        while (commands.left > 0) {
+            const struct slice one = reader_sized(&commands);
+            has_changed = clear_first(&scratch->data[one.data - scratch->data]) || has_changed;
+        }
+    }
+    return has_changed ? buf_slice(scratch) : bytes;
+}
+
+/* ---- executing ---- */
+
+void call_execute(struct store *store, const struct command *command, struct reply *reply)
+{
+    if (store->room < VALUE_SIZE_SMALL) {
+        reply->status = KV_ERR_REPLY_TOO_LARGE;
+        return;
+    }
+    struct reader arguments = reader_of(command->arguments);
+    const struct command_row *row = call_row(command->number);
+    store->row = row;
+    store->is_newer = command->number != row->number;
+    store->is_newest = command->number == row->newest.number;
+    /* A session would store the loan, which differs from server to server. */
+    store->call_may_lend = command->operation == OPERATION_READ_CALL
+                               ? store->reads_may_lend
+                               : store->is_newer && command->session == 0;
+    store->has_large_option = (command->options & OPTION_LARGE) != 0;
+    store->elements_may_lend = command->operation == OPERATION_READ_CALL
+                                   ? store->reads_may_lend
+                                   : store->has_large_option && command->session == 0;
+    store->lent_size = 0;
+    store->random = (uint64_t)command->last;
+    store->wait = (row->flags & ROW_BLOCKING) != 0 ? store->random : 0;
+    buf_clear(&store->page);
+    event_rename(&store->map, row->event != NULL ? row->event : row->name);
+    row->execute(store, &arguments, reply);
+    if (command->arguments.size + store->page.size > WORK_FREE_SIZE) {
+        note_call_work(store, command);
+    }
+    if (store->held != NULL) {
+        large_values_release(store);
+    }
+    if (reply_lacks_memory(reply)) {
+        store->wait = 0; /* The client keeps its place in the queue and tries again. */
+    }
+    if (reply->status == 0 && store->page.size > store->room &&
+        store->page.data[0] == VALUE_ERROR) {
+        reply->status = KV_ERR_REPLY_TOO_LARGE; /* After an error, nothing has changed. */
+    }
+    if (reply->status != 0) {
+        return;
+    }
+    reply->revision = store->map.revision;
+    reply->has_loans = store->lent_size > 0;
+    reply->data = buf_slice(&store->page);
+}

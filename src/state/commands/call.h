@@ -1,0 +1,101 @@
+/*
+ * Calls: commands that the log names by the number of their row, with their arguments. A client's
+ * arguments go to the log as they are, except that times and random choices have been replaced by
+ * values. So executing a call is deterministic.
+ *
+ * The operations of state/commands/command.h with numbers below OPERATION_CALL are older than this.
+ * New commands are calls.
+ */
+#ifndef STATE_COMMANDS_CALL_H
+#define STATE_COMMANDS_CALL_H
+
+#include "state/commands/command_row.h"
+
+/* Returns the row with a number, or NULL. */
+const struct command_row *call_row(int64_t number);
+
+/* Returns the number for a call of the row with these arguments. `level` is the feature level that
+ * the cluster uses, or 0 if it is not known. */
+uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level);
+
+/* Returns the rows of calls one after the other, from 0 on, and NULL after the last one. */
+const struct command_row *call_at(size_t index);
+
+/*
+ * Checks the number and the arguments of a CALL. Returns 0, KV_ERR_COMMAND_UNKNOWN,
+ * KV_ERR_MALFORMED, KV_ERR_INVALID for a wrong number of arguments, KV_ERR_KEY_TOO_LARGE or
+ * KV_ERR_VALUE_TOO_LARGE. `is_large`: as for command_check_large.
+ */
+int call_check(const struct command *call, bool is_large);
+
+/* Whether the call's options allow the sizes of its arguments. */
+bool call_arguments_fit(const struct command_row *row, const struct command *call, bool is_large);
+
+/* Adds the options that the sizes of the call's arguments need. Prefers those of the lowest feature
+ * level. Returns the result of command_check_large. */
+int call_add_size_options(struct command *call);
+
+/*
+ * Returns the lowest feature level at which all servers understand the command, which has passed
+ * command_check: the highest level that its calls, options and keys need. 0: any level will do.
+ */
+uint32_t command_level(const struct command *command);
+
+/* As command_level, for the encoded commands of a batch. */
+uint32_t commands_level(struct slice commands);
+
+enum {
+    LEVEL_DATABASES = 3,      /* Servers know more than one database. */
+    LEVEL_COLLECTIONS = 4,    /* Servers know hashes, lists, sets and sorted sets. */
+    LEVEL_SERIES = 4,         /* Several entries can be applied as one: series.c. */
+    LEVEL_USERS = 5,          /* Servers know users: users.c. */
+    LEVEL_SHOWN_USERS = 6,    /* They also show them to native clients: KV.USERS. */
+    LEVEL_FUNCTIONS = 6,      /* Servers know libraries of functions: functions.c. */
+    LEVEL_LARGE_STRINGS = 7,  /* Servers know strings in blocks: state/values/string_value.h. */
+    LEVEL_BACKUPS = 7,        /* Servers remember backups: backups.c. */
+    LEVEL_SETTINGS = 7,       /* Servers know settings of the cluster, and evictions. */
+    LEVEL_UPLOADS = 7,        /* Large writes are logged in parts: uploads.h. */
+    LEVEL_LARGE_ELEMENTS = 8, /* Servers know elements in blocks: state/values/element_value.h. */
+    LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
+    LEVEL_LONG_KEYS = 9,      /* Keys may be empty, or longer than SHORT_KEY_SIZE_MAX. */
+    LEVEL_LARGE_MEMBERS = 9,  /* Servers know OPTION_LARGE_MEMBERS. */
+};
+
+enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */
+
+/*
+ * Below LEVEL_DATABASES there is only one database, and servers do not know a CLEAR of all of them.
+ * Returns the bytes of the write with a CLEAR of the first one in its place, in `scratch`; or
+ * `bytes`, if there is none.
+ */
+struct slice command_for_one_database(struct slice bytes, struct buf *scratch);
+
+/* The database of the command's target: RENAME and COPY can name another one than that of the key.
+ */
+uint8_t command_target_database(const struct command *command);
+
+/* Goes through the keys that a command names, whichever operation it is. A call with an unknown
+ * number, or a wrong number of arguments, has no keys. */
+struct command_keys {
+    uint8_t database;        /* that of the key which command_keys_next has returned last */
+    uint8_t target_database; /* that of the target */
+    struct slice keys[2];    /* key and target */
+    bool is_left[2];         /* The command has that key, and it has not been returned yet. */
+    /* for a call: */
+    struct reader arguments; /* from the place `place` on */
+    size_t place;
+    struct key_places places; /* of the keys that command_keys_next has not returned yet */
+};
+
+void command_keys_begin(struct command_keys *keys, const struct command *command);
+bool command_keys_next(struct command_keys *keys, struct slice *ret_key); /* false at the end */
+
+/* Encodes a ROW_BLOCKING call with only one of the keys that it waits for: the one that has an
+ * element. `place` is that key's position among them, from 0 on. */
+void command_with_key(const struct command *call, size_t place, struct buf *out);
+
+/* Returns for how many of its keys a ROW_BLOCKING call waits. These are its first keys: BLMOVE
+ * waits for its source, but not for its destination. */
+size_t command_waited_keys(const struct command *call);
+
+#endif

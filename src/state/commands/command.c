@@ -1,0 +1,573 @@
+/*
+ * Encodes, decodes and checks commands. A table in operations.c has the rules for each
+ * operation, and one here the parts of a command. command.h shows the format.
+ *
+ * The encoder sets the flag of each part that the operation needs, and of each optional part that
+ * is not empty. So an empty optional part means the same as a missing one.
+ */
+#include "state/commands/command.h"
+
+#include "base/assert.h"
+#include "base/limits.h"
+#include "base/pause.h"
+#include "state/commands/call.h"
+#include "state/commands/internal_call.h"
+#include "state/commands/large/uploads.h"
+#include "state/commands/operations.h"
+#include "state/commands/plain_command.h"
+
+/* ---- parts ---- */
+
+static void put_session(const struct command *command, struct buf *out)
+{
+    buf_put_u64(out, command->session);
+    buf_put_u64(out, command->sequence);
+    buf_put_u64(out, command->acknowledged);
+}
+
+static void read_session(struct reader *reader, struct command *command)
+{
+    command->session = reader_u64(reader);
+    command->sequence = reader_u64(reader);
+    command->acknowledged = reader_u64(reader);
+}
+
+static void read_expected(struct reader *reader, struct command *command)
+{
+    command->has_expected = true;
+    command->expected_revision = reader_u64(reader);
+}
+
+static void put_expiry(const struct expiry *expiry, struct buf *out)
+{
+    buf_put_u8(out, (uint8_t)expiry->kind);
+    buf_put_u64(out, (uint64_t)expiry->ms);
+}
+
+/* The kind may be any number here; command_check rejects unknown ones. */
+static void read_expiry(struct reader *reader, struct expiry *expiry)
+{
+    expiry->kind = (enum expiry_kind)reader_u8(reader);
+    expiry->ms = (int64_t)reader_u64(reader);
+}
+
+static void put_budget(const struct entry_budget *budget, struct buf *out)
+{
+    buf_put_u64(out, budget->weight_max);
+    buf_put_u64(out, budget->evictable);
+    if (budget->work_max != 0) {
+        buf_put_u64(out, budget->work_max);
+        buf_put_u8(out, (uint8_t)budget->replies);
+        if (budget->scratch != 0) {
+            buf_put_u64(out, budget->scratch);
+        }
+    }
+}
+
+static void read_budget(struct reader *reader, struct entry_budget *budget)
+{
+    budget->weight_max = reader_u64(reader);
+    budget->evictable = reader_u64(reader);
+    reader->failed = reader->failed || budget->weight_max == 0;
+    if (reader->left > 0) { /* The budget is the last part. */
+        budget->work_max = reader_u64(reader);
+        budget->replies = (enum reply_mode)reader_u8(reader);
+        reader->failed = reader->failed || budget->work_max == 0 || budget->replies >= REPLY_MODES;
+    }
+    if (reader->left > 0) {
+        budget->scratch = reader_u64(reader);
+        reader->failed = reader->failed || budget->scratch == 0;
+    }
+}
+
+/*
+ * The parts in the order of their bytes, for the encoder and the decoder:
+ *
+ *     PART(flag, whether the command has it, how it is written, how it is read)
+ *
+ * The expressions use the variables `command`, `out` and `reader` of the functions below. A
+ * plain GET or SET has none of the later parts, so one comparison skips them all.
+ */
+#define SLICE_PART(PART, flag, field)                                                              \
+    PART(flag, command->field.size != 0, buf_put_sized(out, command->field),                       \
+         command->field = reader_sized(reader))
+#define NUMBER_PART(PART, flag, field)                                                             \
+    PART(flag, command->field != 0, buf_put_u64(out, (uint64_t)command->field),                    \
+         command->field = (int64_t)reader_u64(reader))
+#define U32_PART(PART, flag, field)                                                                \
+    PART(flag, command->field != 0, buf_put_u32(out, command->field),                              \
+         command->field = reader_u32(reader))
+
+#define FIRST_PARTS(PART)                                                                          \
+    PART(COMMAND_SESSION, command->session != 0, put_session(command, out),                        \
+         read_session(reader, command))                                                            \
+    PART(COMMAND_EXPECT, command->has_expected, buf_put_u64(out, command->expected_revision),      \
+         read_expected(reader, command))                                                           \
+    U32_PART(PART, COMMAND_LIMIT, limit)                                                           \
+    SLICE_PART(PART, COMMAND_KEY, key)                                                             \
+    SLICE_PART(PART, COMMAND_VALUE, value)
+#define LATER_PARTS(PART)                                                                          \
+    SLICE_PART(PART, COMMAND_END, end)                                                             \
+    SLICE_PART(PART, COMMAND_PREFIX, prefix)                                                       \
+    U32_PART(PART, COMMAND_OPTIONS, options)                                                       \
+    PART(COMMAND_EXPIRY, command->expiry.kind != EXPIRY_NEVER || command->expiry.ms != 0,          \
+         put_expiry(&command->expiry, out), read_expiry(reader, &command->expiry))                 \
+    NUMBER_PART(PART, COMMAND_NUMBER, number)                                                      \
+    NUMBER_PART(PART, COMMAND_LAST, last)                                                          \
+    SLICE_PART(PART, COMMAND_TARGET, target)                                                       \
+    SLICE_PART(PART, COMMAND_PATTERN, pattern)                                                     \
+    SLICE_PART(PART, COMMAND_COMMANDS, commands)                                                   \
+    SLICE_PART(PART, COMMAND_ARGUMENTS, arguments)                                                 \
+    PART(COMMAND_BUDGET, command->budget.weight_max != 0, put_budget(&command->budget, out),       \
+         read_budget(reader, &command->budget))
+
+#define PART_FLAG(flag, is_set, put, read) parts |= (is_set) ? (unsigned)(flag) : 0;
+#define PART_PUT(flag, is_set, put, read)                                                          \
+    if ((parts & (flag)) != 0) {                                                                   \
+        put;                                                                                       \
+    }
+#define PART_READ(flag, is_set, put, read)                                                         \
+    if ((parts & (flag)) != 0) {                                                                   \
+        read;                                                                                      \
+    }
+
+/* Returns the flags of the parts that are not empty. */
+static unsigned command_parts(const struct command *command)
+{
+    unsigned parts = 0;
+    FIRST_PARTS(PART_FLAG)
+    LATER_PARTS(PART_FLAG)
+    return parts;
+}
+
+static void put_parts(const struct command *command, unsigned parts, struct buf *out)
+{
+    FIRST_PARTS(PART_PUT)
+    if (parts >= COMMAND_END) {
+        LATER_PARTS(PART_PUT)
+    }
+}
+
+/* Parts that are missing stay empty. */
+static inline __attribute__((always_inline)) void read_parts(struct reader *reader, unsigned parts,
+                                                             struct command *command)
+{
+    FIRST_PARTS(PART_READ)
+    if (parts >= COMMAND_END) {
+        LATER_PARTS(PART_READ)
+    }
+}
+
+/* ---- commands ---- */
+
+void command_encode(const struct command *command, struct buf *out)
+{
+    const struct operation_row *row = operation_row(command->operation);
+    CHECK(row != NULL);
+    unsigned parts = command_parts(command) | row->required;
+    CHECK((parts & ~((unsigned)row->required | row->optional)) == 0);
+    buf_put_u8(out, (uint8_t)command->operation);
+    buf_put_u16(out, (uint16_t)parts);
+    buf_put_u8(out, command->database);
+    put_parts(command, parts, out);
+}
+
+size_t command_begin_arguments(const struct command *call, struct buf *out)
+{
+    CHECK((operation_row(call->operation)->required & COMMAND_ARGUMENTS) != 0);
+    CHECK(call->arguments.size == 0 && call->budget.weight_max == 0);
+    command_encode(call, out);
+    return out->size;
+}
+
+void command_end_arguments(struct buf *out, size_t mark)
+{
+    put_u32(out->data + mark - sizeof(uint32_t), (uint32_t)(out->size - mark));
+}
+
+bool command_takes_budget(struct slice bytes)
+{
+    const unsigned parts = get_u16(bytes.data + 1);
+    return (operation_row(bytes.data[0])->optional & ~parts & COMMAND_BUDGET) != 0;
+}
+
+void command_encode_with_budget(struct slice bytes, const struct entry_budget *budget,
+                                struct buf *out)
+{
+    CHECK(command_takes_budget(bytes) && budget->weight_max != 0);
+    const size_t at = out->size;
+    buf_append_slice(out, bytes);
+    put_u16(out->data + at + 1, get_u16(bytes.data + 1) | COMMAND_BUDGET);
+    put_budget(budget, out);
+}
+
+/* Whether a batch may have the operation. */
+static bool is_batched(const struct operation_row *row)
+{
+    return row->execute != NULL || row == operation_row(OPERATION_GUARD);
+}
+
+/* Whether a command with this operation may name this database. Only operations that a batch can
+ * contain use keys, so only these have a database. CLEAR may also name all of them. */
+static bool has_database(const struct operation_row *row, unsigned operation, unsigned database)
+{
+    return database == 0 || (is_batched(row) && database < DATABASES) ||
+           (operation == OPERATION_CLEAR && database == ALL_DATABASES);
+}
+
+/* As command_decode, but may also change the command if it fails. That saves a copy. */
+static inline int decode_into(struct slice bytes, struct command *command)
+{
+    struct reader reader = reader_of(bytes);
+    unsigned operation = reader_u8(&reader);
+    unsigned flags = reader_u16(&reader);
+    unsigned database = reader_u8(&reader);
+    if (reader.failed) {
+        return KV_ERR_MALFORMED;
+    }
+    const struct operation_row *row = operation_row(operation);
+    if (row == NULL) {
+        return KV_ERR_COMMAND_UNKNOWN;
+    }
+    bool allowed = (flags & ~((unsigned)row->required | row->optional)) == 0;
+    bool complete = (flags & row->required) == row->required;
+    if (!has_database(row, operation, database) || !allowed || !complete) {
+        return KV_ERR_MALFORMED;
+    }
+    *command =
+        (struct command){.operation = (enum operation)operation, .database = (uint8_t)database};
+    read_parts(&reader, flags, command);
+    return reader_finished(&reader) ? 0 : KV_ERR_MALFORMED;
+}
+
+int command_decode(struct slice bytes, struct command *ret_command)
+{
+    struct command command;
+    const int err = decode_into(bytes, &command);
+    if (err == 0) {
+        *ret_command = command;
+    }
+    return err;
+}
+
+struct slice command_key(struct slice bytes, struct slice *ret_element)
+{
+    const unsigned until_key = COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_KEY;
+    struct reader reader = reader_of(bytes);
+    struct command command;
+    if (command_decode_plain(bytes, &command.key, &command.value)) {
+        *ret_element = slice_of(NULL, 0);
+        return command.key;
+    }
+    command.key = slice_of(NULL, 0);
+    command.arguments = slice_of(NULL, 0);
+    const bool is_call = command_is_call(reader_u8(&reader));
+    const unsigned parts = reader_u16(&reader);
+    (void)reader_u8(&reader); /* the database */
+    read_parts(&reader, is_call ? parts : parts & until_key, &command);
+    struct reader arguments = reader_of(command.arguments);
+    const struct slice first = reader_sized(&arguments);
+    *ret_element = reader_sized(&arguments);
+    return is_call ? first : command.key;
+}
+
+bool command_has_key(const struct command *command)
+{
+    return command->key.size > 0 ||
+           (operation_rows[command->operation].required & COMMAND_KEY) != 0;
+}
+
+bool command_has_target(const struct command *command)
+{
+    return command->target.size > 0 || (command->options & OPTION_EMPTY_TARGET) != 0 ||
+           (operation_rows[command->operation].required & COMMAND_TARGET) != 0;
+}
+
+int64_t command_call_number(struct slice bytes)
+{
+    struct reader reader = reader_of(bytes);
+    struct command command;
+    command.number = 0;
+    if (command_is_call(reader_u8(&reader))) {
+        const unsigned parts = reader_u16(&reader);
+        (void)reader_u8(&reader); /* the database */
+        read_parts(&reader, parts & (2 * COMMAND_NUMBER - 1), &command);
+    }
+    return command.number;
+}
+
+static int command_check_session(const struct command *command)
+{
+    if (command->session == 0) {
+        bool unused = command->sequence == 0 && command->acknowledged == 0;
+        return unused ? 0 : KV_ERR_INVALID;
+    }
+    if (command->budget.replies != REPLIES_BOUNDED) {
+        return KV_ERR_INVALID; /* A session stores its replies. */
+    }
+    if (command->operation == OPERATION_CLOSE_SESSION) {
+        return 0;
+    }
+    if (command->operation == OPERATION_OUTCOME && command->acknowledged != 0) {
+        return KV_ERR_INVALID;
+    }
+    /* `acknowledged` is at least 0, so this also rejects sequence 0. */
+    return command->acknowledged < command->sequence ? 0 : KV_ERR_INVALID;
+}
+
+static int check_sizes(const struct operation_row *row, const struct command *command,
+                       bool is_large)
+{
+    const bool is_match = command->operation == OPERATION_MATCH;
+    size_t bound_size_max =
+        (row->traits & IS_RANGE) != 0 || is_match ? KEY_SIZE_MAX + 1 : KEY_SIZE_MAX;
+    if (is_match && command_has_target(command)) {
+        bound_size_max = MEMBER_SIZE_MAX + 1;
+    }
+    if (command->key.size > bound_size_max || command->end.size > bound_size_max ||
+        command->prefix.size > KEY_SIZE_MAX || command->target.size > KEY_SIZE_MAX) {
+        return KV_ERR_KEY_TOO_LARGE;
+    }
+    /* The operations that can take an upload are those that store the value of a string. */
+    if (command->value.size > VALUE_SIZE_MAX &&
+        (!is_large || (row->options & OPTION_UPLOADED) == 0 ||
+         command->value.size > STRING_SIZE_MAX)) {
+        return KV_ERR_VALUE_TOO_LARGE;
+    }
+    return command->pattern.size > KEY_PATTERN_SIZE_MAX ? KV_ERR_INVALID : 0;
+}
+
+/* Whether two options contradict each other, or one of them the session. */
+static bool is_contradictory(uint32_t options, bool has_session)
+{
+    return ((options & OPTION_ABSENT) != 0 && (options & OPTION_PRESENT) != 0) ||
+           ((options & OPTION_LATER) != 0 && (options & OPTION_EARLIER) != 0) ||
+           ((options & OPTION_UNLIMITED) != 0 &&
+            (options & (OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER)) != 0) ||
+           ((options & (OPTION_RETURN | OPTION_PARTLY | OPTIONS_OF_SERIES)) != 0 && has_session) ||
+           ((options & OPTION_PARTLY) != 0 && (options & OPTIONS_OF_SERIES) != 0);
+}
+
+static bool is_expiry_valid(const struct command *command)
+{
+    const struct expiry *expiry = &command->expiry;
+    const bool is_timed = expiry->kind == EXPIRY_AFTER || expiry->kind == EXPIRY_AT;
+    return (unsigned)expiry->kind < EXPIRY_KINDS && (is_timed || expiry->ms == 0) &&
+           expiry->ms >= 0 && (expiry->kind != EXPIRY_KEEP || command->operation == OPERATION_PUT);
+}
+
+/* Most commands have neither options nor an expiry, and every command is checked often. */
+static int check_options(const struct operation_row *row, const struct command *command,
+                         unsigned parts)
+{
+    const uint32_t options = command->options;
+    if (options == OPTION_LARGE && (parts & COMMAND_EXPIRY) == 0) { /* as every pop has */
+        return (row->options & OPTION_LARGE) != 0 ? 0 : KV_ERR_INVALID;
+    }
+    if ((parts & COMMAND_OPTIONS) != 0 &&
+        ((options & ~row->options) != 0 || is_contradictory(options, command->session != 0))) {
+        return KV_ERR_INVALID;
+    }
+    if ((options & OPTION_UPLOADED) != 0 && command->operation != OPERATION_BATCH &&
+        !upload_has_references(command)) {
+        return KV_ERR_INVALID;
+    }
+    return (parts & COMMAND_EXPIRY) == 0 || is_expiry_valid(command) ? 0 : KV_ERR_INVALID;
+}
+
+/* Checks rules that only some operations have. */
+static int check_meaning(const struct operation_row *row, const struct command *command,
+                         unsigned parts, bool is_large)
+{
+    bool is_write = (row->traits & IS_WRITE) != 0;
+    bool is_range = (row->traits & IS_RANGE) != 0;
+    if (is_write && is_range && (parts & COMMAND_RANGE) == 0) {
+        return KV_ERR_INVALID;
+    }
+    switch (command->operation) {
+    case OPERATION_SET_RANGE:
+        return command->number < 0 ? KV_ERR_INVALID : 0;
+    case OPERATION_GUARD:
+        if (!command->has_expected && (command->options & OPTION_PRESENT) == 0) {
+            return KV_ERR_INVALID;
+        }
+        return command->number < 1 ? KV_ERR_INVALID : 0;
+    case OPERATION_LCS:
+        return command->number < 0 ? KV_ERR_INVALID : 0;
+    case OPERATION_RENAME:
+    case OPERATION_COPY:
+        return command->number < 0 || command->number > DATABASES ? KV_ERR_INVALID : 0;
+    case OPERATION_CALL:
+    case OPERATION_READ_CALL:
+        return call_check(command, is_large);
+    case OPERATION_PART:
+        return command->limit >= UPLOADS_MAX || command->number < 0 ||
+                       command->number > STRING_SIZE_MAX - (int64_t)command->value.size
+                   ? KV_ERR_INVALID
+                   : 0;
+    case OPERATION_JOIN:
+        return command->value.size == UPLOAD_REFERENCE_SIZE ? 0 : KV_ERR_INVALID;
+    default:
+        return 0;
+    }
+}
+
+/* Checks everything except the commands of a batch. */
+static int check_alone(const struct operation_row *row, const struct command *command,
+                       bool is_large)
+{
+    unsigned parts = command_parts(command);
+    if ((parts & ~((unsigned)row->required | row->optional)) != 0) {
+        return KV_ERR_INVALID;
+    }
+    if ((row->required & ~parts & COMMAND_SESSION) != 0) {
+        return KV_ERR_INVALID;
+    }
+    int err = check_meaning(row, command, parts, is_large);
+    if (err == 0) {
+        err = check_sizes(row, command, is_large);
+    }
+    if (err == 0) {
+        err = check_options(row, command, parts);
+    }
+    return err == 0 ? command_check_session(command) : err;
+}
+
+/* A batch must not have these, since no budget limits their work. */
+static bool changes_uploads(const struct command *command)
+{
+    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS;
+}
+
+static int check_batched(struct slice bytes, bool may_write, bool is_large)
+{
+    struct command command;
+    const int err = decode_into(bytes, &command);
+    if (err != 0) {
+        return err;
+    }
+    const struct operation_row *row = operation_row(command.operation);
+    const bool allowed = is_batched(row) && command.session == 0 &&
+                         !command_is_internal(&command) && !changes_uploads(&command) &&
+                         command.budget.weight_max == 0 &&
+                         (may_write || (row->traits & IS_WRITE) == 0);
+    return allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
+}
+
+static int check_commands(const struct command *batch, bool is_large)
+{
+    const bool may_write = batch->operation == OPERATION_BATCH;
+    struct reader reader = reader_of(batch->commands);
+    size_t count = 0;
+    while (reader.left > 0) {
+        struct slice key;
+        struct slice value;
+        const struct slice bytes = reader_sized(&reader);
+        if (!command_decode_plain(bytes, &key, &value) ||
+            (!may_write && bytes.data[0] != OPERATION_GET)) {
+            const int err = check_batched(bytes, may_write, is_large);
+            if (err != 0) {
+                return err;
+            }
+        }
+        if (++count > BATCH_COUNT_MAX) {
+            pause_point(PAUSE_COMPARE);
+        }
+    }
+    const size_t count_max = is_large ? GUARDED_BATCH_COUNT_MAX : BATCH_COUNT_MAX;
+    return count >= 1 && count <= count_max ? 0 : KV_ERR_INVALID;
+}
+
+static int check(const struct command *command, bool is_large)
+{
+    const struct operation_row *row = operation_row(command->operation);
+    if (row == NULL) {
+        return KV_ERR_COMMAND_UNKNOWN;
+    }
+    if (command->operation == OPERATION_GUARD) {
+        return KV_ERR_INVALID; /* A guard has a meaning only in a batch. */
+    }
+    int err = check_alone(row, command, is_large);
+    bool is_batch = (row->required & COMMAND_COMMANDS) != 0;
+    return err == 0 && is_batch ? check_commands(command, is_large) : err;
+}
+
+/* Whether only servers may make the command. From a client it would get around the user's
+ * rights. */
+static bool is_only_for_log(const struct command *command)
+{
+    return command->operation == OPERATION_JOIN || command->budget.weight_max != 0 ||
+           (command->operation == OPERATION_BATCH && (command->options & OPTIONS_OF_SERIES) != 0);
+}
+
+int command_check(const struct command *command)
+{
+    if (command_is_internal(command)) {
+        return KV_ERR_COMMAND_UNKNOWN; /* Only servers make these calls. */
+    }
+    return is_only_for_log(command) ? KV_ERR_INVALID : check(command, false);
+}
+
+int command_check_logged(const struct command *command)
+{
+    return check(command, false);
+}
+
+int command_check_large(const struct command *command)
+{
+    return is_only_for_log(command) ? KV_ERR_INVALID : check(command, true);
+}
+
+bool command_needs_parts(struct slice bytes, size_t count)
+{
+    struct command command;
+    return bytes.size > COMMAND_SIZE_MAX || count > BATCH_COUNT_MAX ||
+           (bytes.size > VALUE_SIZE_MAX && command_decode(bytes, &command) == 0 &&
+            command_check(&command) != 0);
+}
+
+/* ---- batches ---- */
+
+void command_encode_into_batch(const struct command *command, struct buf *commands)
+{
+    size_t at = commands->size;
+    buf_put_u32(commands, 0);
+    command_encode(command, commands);
+    put_u32(commands->data + at, (uint32_t)(commands->size - at - 4));
+}
+
+struct slice command_encode_around(enum operation operation, uint32_t options, uint8_t *commands,
+                                   size_t size)
+{
+    const unsigned parts = COMMAND_COMMANDS | (options != 0 ? COMMAND_OPTIONS : 0);
+    uint8_t *at = commands - (options != 0 ? BATCH_HEADER_MAX : BATCH_HEADER_MAX - 4);
+    at[0] = (uint8_t)operation;
+    put_u16(at + 1, (uint16_t)parts);
+    at[DATABASE_OFFSET] = 0;
+    if (options != 0) {
+        put_u32(at + 4, options);
+    }
+    put_u32(commands - 4, (uint32_t)size);
+    return slice_of(at, (size_t)(commands - at) + size);
+}
+
+STATIC_CHECK(sizeof(struct command) <= 256, "gcc would call memset for each command");
+
+bool command_next(struct reader *commands, struct command *ret_command)
+{
+    if (commands->left == 0) {
+        return false;
+    }
+    struct slice key;
+    struct slice value;
+    const struct slice bytes = reader_sized(commands);
+    if (command_decode_plain(bytes, &key, &value)) {
+        *ret_command = (struct command){.operation = (enum operation)bytes.data[0],
+                                        .database = bytes.data[DATABASE_OFFSET],
+                                        .key = key,
+                                        .value = value};
+    } else {
+        CHECK(decode_into(bytes, ret_command) == 0);
+    }
+    return true;
+}

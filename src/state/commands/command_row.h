@@ -1,0 +1,264 @@
+/*
+ * One row says everything that is known of a command: what clients can ask about it, how it is
+ * logged, and the function that executes it. The row and its function stand next to each other, in
+ * the file of the value type that the command works on.
+ */
+#ifndef STATE_COMMANDS_COMMAND_ROW_H
+#define STATE_COMMANDS_COMMAND_ROW_H
+
+#include "state/commands/command.h"
+
+struct redis_handler;
+struct rendering;
+struct store;
+struct translation;
+
+/* COMMAND INFO shows the flags up to ROW_BLOCKING, under their names in Redis. */
+enum command_row_flag {
+    ROW_WRITES = 1 << 0, /* "write" */
+    ROW_READS = 1 << 1,  /* "readonly" */
+    /* the command may need space, so it is rejected when memory or disk are full */
+    ROW_DENYOOM = 1 << 2,
+    ROW_FAST = 1 << 3,
+    ROW_LOADING = 1 << 4,
+    ROW_STALE = 1 << 5,
+    ROW_NOSCRIPT = 1 << 6,
+    ROW_ADMIN = 1 << 7,
+    ROW_NO_MULTI = 1 << 8,
+    ROW_NO_AUTH = 1 << 9,
+    ROW_MOVABLE_KEYS = 1 << 10,
+    ROW_PUBSUB = 1 << 11,
+    ROW_SKIP_SLOWLOG = 1 << 12,
+    ROW_ALLOW_BUSY = 1 << 13,
+    ROW_NO_MANDATORY_KEYS = 1 << 14,
+    ROW_SKIP_MONITOR = 1 << 15,
+    ROW_BLOCKING = 1 << 16, /* the command may wait for an element: node/waits/waits.h */
+
+    /* Clients do not see the following flags. */
+    /* the command may become more calls than one log entry has room for. Below LEVEL_UPLOADS the
+     * leader then executes it as a script (front/redis/cmd_scripting.c) */
+    ROW_MAY_BE_LARGE = 1 << 17,
+    /* the reply depends on the requests before it, so these get their replies first. An internal
+     * call is the first entry that a turn applies. */
+    ROW_BEGINS_BATCH = 1 << 18,
+    /* an argument has texts of libraries, which the log has with their functions */
+    ROW_HAS_LIBRARY = 1 << 19,
+    /* an argument is the cursor of a SCAN, which this server turns into a place among its keys */
+    ROW_HAS_CURSOR = 1 << 21,
+    ROW_MAY_RETURN = 1 << 20, /* With the option GET, the command also reads its key. */
+    /* the command changes settings of the server, which the connection's next request must see */
+    ROW_CHANGES_SETTINGS = 1 << 22,
+    ROW_HAS_RULES = 1 << 23, /* the arguments are the rules of a user, perhaps with passwords */
+    ROW_CONTAINER = 1 << 24, /* the command only has subcommands, and HELP */
+    /* the server chooses a random number before the command is executed */
+    ROW_USES_RANDOM = 1 << 25,
+    ROW_SCANS_KEYS = 1 << 26, /* the command looks at every key, so it gets a batch of its own */
+    /* scripts cannot use the command: revisions are known only when a script is logged */
+    ROW_SHOWS_REVISION = 1 << 27,
+    /* the server adds the cluster time to the read, which has no log entry to take it from */
+    ROW_USES_TIME = 1 << 28,
+    ROW_STORES = 1 << 29, /* the option STORE or STOREDIST names another key */
+    ROW_CHANGES_USERS = 1 << 30,
+};
+
+/*
+ * Reads the arguments, which have the right number and sizes, and executes the command. Writes the
+ * result to store->page, with the functions of state/commands/reply_value.h. To reject the command,
+ * sets reply->status to an error and changes no key.
+ */
+typedef void execute_function(struct store *store, struct reader *arguments, struct reply *reply);
+
+/* How a command states times, as arguments or in its reply. */
+enum time_form {
+    TIME_SECONDS = 1 << 0,  /* in seconds, not in milliseconds */
+    TIME_ABSOLUTE = 1 << 1, /* counted from 1970, not from now */
+};
+
+/* Which arguments are keys. The command's name has place 0. */
+struct fixed_keys {
+    int first; /* 0: no keys */
+    int last;  /* negative: counted from the end */
+    int step;
+};
+
+/* Which arguments are elements, from the first place on at which one may stand. */
+enum element_layout {
+    ELEMENTS_ALL,
+    ELEMENTS_IN_PAIRS,     /* the values of the fields with which the command ends */
+    ELEMENTS_AFTER_FIELDS, /* the values in "FIELDS count {field value}..." */
+};
+
+struct command_row {
+    char name[40]; /* in lower case; a subcommand has a name like "client|list" */
+    int arity;     /* number of arguments, the name included; negative: at least that many */
+    uint32_t flags;
+    struct fixed_keys keys; /* only if they do not follow from the syntax: command_row_fixed_keys */
+    uint8_t key_count_at; /* place of the argument that says how many keys follow it; 0: none does.
+                             The command then has ROW_MOVABLE_KEYS. */
+    bool counts_pairs;    /* Each of these keys has a value behind it. */
+    uint8_t value_at;     /* place of a string's value, which may be large; 0: there is none. If the
+                             keys have the step 2, each has such a value. */
+    struct {
+        uint8_t first;     /* place; 0: no argument is an element that may be large */
+        uint8_t layout;    /* enum element_layout */
+        bool are_returned; /* The command may be logged, and returns or copies stored elements. */
+    } elements;            /* large/large_elements.h */
+    uint8_t waits_for; /* ROW_BLOCKING: the type (enum value_type) of the keys that it waits for */
+    struct {
+        const char *word; /* keys are the first half of the arguments behind this word; or NULL */
+        uint8_t from;     /* the first place where it may stand */
+    } keys_behind;        /* The command then has ROW_MOVABLE_KEYS. */
+    /*
+     * What the command does with its first key, and with all others, in the words of COMMAND INFO.
+     * The first word is about the key, and the others are about its value:
+     *
+     *     RO reads │ RW changes │ OW replaces │ RM removes
+     *     access: returns or copies some of the value │ update │ insert │ delete
+     *
+     * The rules of users follow from the words about the value. NULL: "RO access" if the command
+     * only reads, else "RW access update".
+     */
+    const char *key_uses[2];
+    const char *group;
+    const char *since;
+    const char *complexity;
+    const char *summary;
+    const char *syntax; /* "key [NX | XX]"; NULL: no arguments */
+    const char *event;  /* of its writes, for keyspace notifications; NULL: the command's name */
+    /* The ACL categories follow from the flags and the group (access_categories). Some commands
+     * have others in place of the group's: "keyspace dangerous". */
+    const char *categories;
+
+    /*
+     * The next four fields are for calls (call.h). Log entries name the command by `number`, so a
+     * number never gets another meaning. Its hundreds say which file has the row: see call.c.
+     */
+    uint16_t number;
+    uint8_t level; /* the feature level at which servers understand the command */
+    execute_function *execute;
+    /*
+     * Old log entries must have their old effect, even if that was an error or a bug. So a call
+     * that gets new options or another result also gets a second number, for which `execute` finds
+     * store->is_newer. call_number chooses between the two.
+     */
+    struct {
+        uint16_t number; /* 0: the call has only one */
+        uint8_t level;
+        bool (*is_needed)(struct reader arguments); /* whether they have a new option; or NULL */
+    } newer, newest; /* A third number is only used where it is needed: store->is_newest. */
+
+    /*
+     * Commands that are older than calls become operations (operations.h), whose bytes in the log
+     * and in the native protocol stay as they are. The first function reads the arguments and adds
+     * the operations (translation.h), the second one returns the value (rendering.h). SET has both:
+     * with options that the operation does not know, it becomes a call. The other fields are for
+     * functions that serve several commands.
+     */
+    bool (*translate)(struct translation *translation);
+    void (*render)(struct rendering *rendering);
+    uint8_t operation; /* enum operation */
+    uint8_t times;     /* enum time_form */
+    uint8_t scanned;   /* whose elements a scan returns (enum value_type); TYPE_STRING: keys */
+
+    const struct redis_handler *redis; /* for commands that the connection executes itself */
+};
+
+/* The rows of one file, sorted by name. */
+struct command_rows {
+    const struct command_row *rows;
+    size_t count;
+};
+
+#define COMMAND_ROWS(array)                                                                        \
+    {                                                                                              \
+        .rows = (array), .count = sizeof(array) / sizeof(array)[0]                                 \
+    }
+
+extern const struct command_rows string_rows;
+extern const struct command_rows string_part_rows;
+extern const struct command_rows string_number_rows;
+extern const struct command_rows string_lcs_rows;
+extern const struct command_rows string_compare_rows;
+extern const struct command_rows bitmap_rows;
+extern const struct command_rows bitfield_rows;
+extern const struct command_rows hyperloglog_rows;
+extern const struct command_rows key_rows;
+extern const struct command_rows dump_rows;
+extern const struct command_rows expiry_rows;
+extern const struct command_rows range_rows;
+extern const struct command_rows scan_rows;
+extern const struct command_rows keyspace_rows;
+extern const struct command_rows blocking_rows;
+extern const struct command_rows geo_rows;
+extern const struct command_rows hash_rows;
+extern const struct command_rows hash_expiry_rows;
+extern const struct command_rows list_rows;
+extern const struct command_rows set_rows;
+extern const struct command_rows sorted_set_rows;
+extern const struct command_rows sorted_set_algebra_rows;
+extern const struct command_rows sorted_set_range_rows;
+extern const struct command_rows stream_rows;
+extern const struct command_rows user_rows;
+extern const struct command_rows function_rows;
+extern const struct command_rows backup_rows;
+extern const struct command_rows follow_rows;
+
+/* Returns the rows of these files, one after the other from 0 on, and NULL after the last one. */
+const struct command_rows *command_rows_at(size_t index);
+
+size_t command_rows_count(void);
+
+/* Returns the row of a command about keys, whose name may have upper and lower case; or NULL. */
+const struct command_row *command_row_named(struct slice name);
+
+/* The same for a subcommand, such as XGROUP CREATE, whose row is named xgroup|create. */
+const struct command_row *command_row_of(struct slice name, struct slice subcommand);
+
+/* Returns the keys that are always at the same places. If the row does not say, they are the
+ * argument "key" with which the syntax begins, or all arguments if the syntax is "key...". */
+struct fixed_keys command_row_fixed_keys(const struct command_row *row);
+
+/* Whether `count` arguments, the name included, are as many as the command takes. */
+bool command_row_fits_arity(const struct command_row *row, size_t count);
+
+/* Places of keys among the arguments: `count` keys, the first at place `first`, then every `step`
+ * places. */
+struct key_range {
+    size_t first;
+    size_t step;
+    size_t count;
+};
+
+/* The keys of a command: those at fixed places, and behind them those that it counts. */
+struct key_places {
+    struct key_range ranges[2];
+};
+
+static inline size_t key_places_count(const struct key_places *places)
+{
+    return places->ranges[0].count + places->ranges[1].count;
+}
+
+/* Returns the place of a key; `index` is below the count. */
+static inline size_t key_places_at(const struct key_places *places, size_t index)
+{
+    const bool is_fixed = index < places->ranges[0].count;
+    const struct key_range *range = &places->ranges[is_fixed ? 0 : 1];
+    return range->first + (is_fixed ? index : index - places->ranges[0].count) * range->step;
+}
+
+/* Whether the argument at this place is the word behind which the command has its keys. */
+static inline bool command_row_is_word(const struct command_row *row, size_t place,
+                                       struct slice argument)
+{
+    return row->keys_behind.word != NULL && place >= row->keys_behind.from &&
+           slice_is_word(argument, row->keys_behind.word);
+}
+
+/* Returns where the keys are among `count` arguments, which are as many as the command takes.
+ * `key_count` is the argument at row->key_count_at, and `word_at` the first place for which
+ * command_row_is_word is true, or 0. */
+struct key_places command_row_keys(const struct command_row *row, size_t count,
+                                   struct slice key_count, size_t word_at);
+
+#endif

@@ -1,0 +1,165 @@
+#include "state/commands/dump/dump_file.h"
+
+#include "base/amounts.h"
+#include "base/pause.h"
+#include "base/version.h"
+#include "state/commands/dump/dump.h"
+#include "state/commands/functions.h"
+#include "state/rdb/crc64.h"
+#include "state/rdb/write.h"
+#include "state/values/hash_fields.h"
+#include "state/values/string_value.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { CHUNK_SIZE = 256 * 1024, KEY_WORK = 4 * DUMP_ELEMENT_WORK };
+
+static bool flush(struct dump_file *file)
+{
+    struct buf *out = &file->out;
+    bool is_written = true;
+    for (size_t at = 0; at < out->size && is_written; at += CHUNK_SIZE) {
+        const struct slice chunk = slice_of(out->data + at, least(CHUNK_SIZE, out->size - at));
+        file->checksum = crc64(file->checksum, chunk);
+        file->bytes += chunk.size;
+        pause_point(chunk.size);
+        is_written = file->write(file, chunk);
+    }
+    buf_clear(out);
+    buf_shrink(out, 2 * (size_t)CHUNK_SIZE);
+    return is_written;
+}
+
+static void put_fact(struct buf *out, const char *name, const char *value)
+{
+    buf_put_u8(out, RDB_FACT);
+    rdb_put_string(out, slice_of_string(name));
+    rdb_put_string(out, slice_of_string(value));
+}
+
+static void put_header(struct dump_file *file)
+{
+    struct buf *out = &file->out;
+    char now[24];
+    (void)snprintf(now, sizeof now, "%" PRIu64, file->created_s);
+    buf_print(out, file->version >= RDB_VERSION_VALKEY ? "VALKEY%03u" : "REDIS%04u", file->version);
+    put_fact(out, "kvapp-ver", KVAPP_VERSION);
+    put_fact(out, "redis-bits", "64");
+    put_fact(out, "ctime", now);
+}
+
+static void put_functions(struct dump_file *file)
+{
+    struct buf after = {0};
+    struct slice name;
+    struct slice record;
+    while (library_next(file->map, buf_slice(&after), &name, &record)) {
+        struct reader reader = reader_of(record);
+        buf_put_u8(&file->out, RDB_FUNCTION);
+        rdb_put_string(&file->out, reader_sized(&reader));
+        buf_clear(&after);
+        buf_append_slice(&after, name);
+    }
+    buf_done(&after);
+}
+
+/* Whether the key has expired, or is a hash all of whose fields have. */
+static bool is_gone(const struct map *map, const struct item *item)
+{
+    if (map_is_expired(map, item) || item->fields_ms == 0) {
+        return map_is_expired(map, item);
+    }
+    const struct collection hash = collection_of_item(item, map->time_ms);
+    return hash_count(&hash) == 0;
+}
+
+static bool is_omitted(const struct dump_file *file, unsigned database, const struct item *item)
+{
+    if (file->omits_change_stream && (item->type & ITEM_TYPE) == TYPE_STREAM &&
+        changes_is_stream(file->map, database, item->key)) {
+        return true;
+    }
+    return !file->keeps_expired && is_gone(file->map, item);
+}
+
+/* Writes a string without compression, and so without a copy of it in memory. */
+static bool put_in_chunks(struct dump_file *file, const struct item *item)
+{
+    const struct string_value string = string_value_of(item);
+    buf_put_u8(&file->out, RDB_STRING);
+    rdb_put_string(&file->out, item->key);
+    rdb_put_length(&file->out, string.size);
+    for (size_t at = 0; at < string.size; at += CHUNK_SIZE) {
+        const size_t size = least(string.size - at, CHUNK_SIZE);
+        string_value_read(&string, at, size, buf_extend(&file->out, size));
+        if (!flush(file)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool put_key(struct dump_file *file, const struct item *item)
+{
+    struct buf *out = &file->out;
+    const uint64_t weight = item_weight(item);
+    const bool needs_room = weight > CHUNK_SIZE && file->admits != NULL;
+    const uint64_t time_ms = file->keeps_expired ? 0 : file->map->time_ms;
+    if (item->facts.expires_ms != 0) {
+        buf_put_u8(out, RDB_EXPIRES_MS);
+        buf_put_u64(out, item->facts.expires_ms);
+    }
+    file->keys++;
+    if (needs_room && item_is_string(item)) {
+        return put_in_chunks(file, item);
+    }
+    if (needs_room && !file->admits(file, weight)) {
+        return false;
+    }
+    file->expiring_hashes += !dump_key(item, time_ms, file->version, out);
+    return out->size < CHUNK_SIZE || flush(file);
+}
+
+static bool put_database(struct dump_file *file, unsigned number)
+{
+    const struct items *items = &file->map->databases[number].items;
+    struct elements_place place;
+    struct item room;
+    const struct item *item;
+    if (items_count(items) == 0) {
+        return true;
+    }
+    buf_put_u8(&file->out, RDB_DATABASE);
+    rdb_put_length(&file->out, number);
+    buf_put_u8(&file->out, RDB_SIZES);
+    rdb_put_length(&file->out, items_count(items));
+    rdb_put_length(&file->out, items->expiring);
+    items_seek(items, slice_of(NULL, 0), &place);
+    while ((item = items_next(items, &place, &room)) != NULL) {
+        pause_point(KEY_WORK);
+        if (!is_omitted(file, number, item) && !put_key(file, item)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool dump_file_write(struct dump_file *file)
+{
+    const uint64_t databases = file->omits_keys ? 0 : least(file->map->database_count, DATABASES);
+    bool is_written = true;
+    put_header(file);
+    if (!file->omits_functions) {
+        put_functions(file);
+    }
+    for (unsigned i = 0; i < databases && is_written; i++) {
+        is_written = put_database(file, i);
+    }
+    buf_put_u8(&file->out, RDB_END);
+    is_written = is_written && flush(file);
+    buf_put_u64(&file->out, file->checksum);
+    is_written = is_written && flush(file);
+    buf_done(&file->out);
+    return is_written;
+}

@@ -1,0 +1,33 @@
+/* Writes the keys and functions of a map as an RDB file, for exports and replicas. */
+#ifndef STATE_COMMANDS_DUMP_DUMP_FILE_H
+#define STATE_COMMANDS_DUMP_DUMP_FILE_H
+
+#include "state/values/map.h"
+
+/* The caller sets the fields up to `admits`, and zeroes the others. */
+struct dump_file {
+    const struct map *map;
+    unsigned version;   /* RDB_VERSION_USUAL, _FIELDS or _VALKEY */
+    uint64_t created_s; /* Unix time */
+    bool omits_keys;
+    bool omits_functions;
+    bool omits_change_stream;
+    bool keeps_expired; /* The file also gets keys and fields that are stored, but have expired. */
+    /* Takes the next bytes of the file. Returns false to stop. */
+    bool (*write)(struct dump_file *file, struct slice chunk);
+    /* A collection is serialized in memory as a whole. Returns whether there is room for a large
+     * one of this weight, or false to stop. NULL: there always is, also for compressing strings. */
+    bool (*admits)(struct dump_file *file, uint64_t weight);
+
+    uint64_t keys;
+    uint64_t bytes;
+    uint64_t expiring_hashes; /* whose fields do not expire in the file */
+
+    struct buf out; /* what is not written yet */
+    uint64_t checksum;
+};
+
+/* Returns false if a callback has stopped it. May pause (base/pause.h). */
+bool dump_file_write(struct dump_file *file);
+
+#endif

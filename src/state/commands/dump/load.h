@@ -1,0 +1,90 @@
+/*
+ * KV.LOAD creates a key of any type from its elements. RESTORE and `kvapp import` become such
+ * calls:
+ *
+ *     KV.LOAD key mode type expiry element...
+ *
+ *     mode      NEW       the key must not exist
+ *               REPLACE   the value replaces another one, of whatever type
+ *               MORE      adds elements to the value of an earlier call
+ *     type      string, list, set, zset, hash, expiring-hash or stream
+ *     expiry    milliseconds since 1970, or +N for N milliseconds from now; 0: never
+ *     element   the strings that src/state/rdb/value.h describes
+ *
+ * Anybody may send the call, so it checks every element before it changes anything.
+ */
+#ifndef STATE_COMMANDS_DUMP_LOAD_H
+#define STATE_COMMANDS_DUMP_LOAD_H
+
+#include "base/limits.h"
+#include "state/commands/arguments.h"
+#include "state/rdb/value.h"
+
+enum { LOAD_NUMBER = 2602 }; /* of the row */
+
+void execute_load(struct store *store, struct reader *arguments, struct reply *reply);
+
+/* Whether a call with these arguments creates a string. */
+bool load_is_string(struct reader arguments);
+
+/* Whether a call with these arguments, some of which refer to uploads, gets OPTION_LARGE_MEMBERS at
+ * this feature level. In a hash or stream, an upload may be just a large value. */
+bool load_may_upload_members(struct reader arguments, uint32_t level);
+
+/* Whether a call with these arguments has the mode MORE. */
+bool load_is_continuation(struct reader arguments);
+
+/* As large_elements_fit, for a call with these arguments. */
+bool load_elements_fit(struct reader arguments, size_t member_max);
+
+/* The same for one part of a stream, which is an entry. */
+bool load_entry_fits(struct slice part, size_t member_max);
+
+/* Returns the call's `last` that gives a cache the key's idle seconds or its frequency; -1: not
+ * this one. Uses are no part of the state, so older servers may ignore them. */
+static inline int64_t load_use(int64_t idle_s, int64_t frequency)
+{
+    return frequency >= 0 ? -1 - frequency : idle_s < INT64_MAX ? idle_s + 1 : idle_s;
+}
+
+/* What KV.LOAD answers if the key exists, as RESTORE does. */
+extern const char load_busy_error[];
+
+/* ---- load_arguments.c: the arguments of such calls, from a serialised value ---- */
+
+/* Whether the elements of this kind of value may be large. */
+bool load_has_large_elements(enum rdb_kind kind);
+
+/* Bytes of the arguments of one call, unless it has a single element. */
+enum { LOAD_PART_SIZE = LIMIT(1152 * 1024, 6 * 1024) };
+
+/* The first words of a call. */
+struct load_words {
+    struct slice key;
+    struct slice mode;
+    struct slice expiry;
+};
+
+/* Collects the elements that rdb_read_value returns. */
+struct load_arguments {
+    struct rdb_sink sink;
+    struct load_words words;
+    enum rdb_kind kind;
+    /* Set: reading ends with the first element that is too large. NULL: the rest is read, too. */
+    const struct rdb_input *strict;
+    uint64_t now_ms;      /* Fields of a hash that expire up to then are left out. */
+    struct buf arguments; /* of the present call */
+    uint64_t count;       /* elements so far, of all calls */
+    uint64_t part_count;  /* those of the present call */
+    uint64_t too_large;   /* bytes of the largest element that no call can have; 0: none */
+    struct buf group;     /* of a stream: the newest group and consumer, which the next call */
+    struct buf consumer;  /* repeats */
+    /* Takes the arguments of a call when there is another one behind it. Returns false to stop. */
+    bool (*part)(struct load_arguments *load);
+};
+
+/* Begins with no element. The caller has set the words, the kind and `part`. */
+void load_arguments_begin(struct load_arguments *load);
+void load_arguments_done(struct load_arguments *load);
+
+#endif

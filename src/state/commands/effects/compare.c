@@ -1,0 +1,270 @@
+/* Compares databases, keys, strings and function libraries. */
+#include "state/commands/effects/compare.h"
+
+#include "state/commands/dump/dump.h"
+#include "state/rdb/write.h"
+#include "state/tree/elements_diff.h"
+#include "state/tree/item_record.h"
+
+/* ---- whole values ---- */
+
+void emit_expiry(struct emitter *out, struct emitter_key key, const struct item *item)
+{
+    if (item->facts.expires_ms == 0) {
+        emitter_key_command(out, "PERSIST", key);
+    } else {
+        emitter_key_command(out, "PEXPIREAT", key);
+        emitter_number(out, (int64_t)item->facts.expires_ms);
+    }
+}
+
+static void emit_string(struct emitter *out, struct emitter_key key, const struct item *item)
+{
+    const struct string_value string = string_value_of(item);
+    emitter_key_command(out, "SET", key);
+    emitter_string(out, &string, 0, string.size);
+    if (item->facts.expires_ms != 0) {
+        emitter_word(out, "PXAT");
+        emitter_number(out, (int64_t)item->facts.expires_ms);
+    }
+}
+
+/* Only RESTORE can create every stream, such as one with pending entries that were deleted. */
+static void emit_restore(struct emitter *out, struct emitter_key key, const struct item *item)
+{
+    if (!emitter_fits(out, item_weight(item))) {
+        return;
+    }
+    struct buf payload = {0};
+    const enum rdb_type type = dump_type(item, 0);
+    buf_put_u8(&payload, (uint8_t)type);
+    dump_value(item, 0, type, &payload);
+    rdb_put_footer(&payload, 0, RDB_VERSION_USUAL);
+    emitter_key_command(out, "RESTORE", key);
+    emitter_number(out, 0);
+    emitter_bytes(out, buf_slice(&payload));
+    buf_done(&payload);
+}
+
+/* Emits nothing and returns false if the whole value must be sent instead. */
+static bool try_to_compare(struct emitter *out, struct emitter_key key,
+                           const struct collection *before, const struct item *item)
+{
+    const struct collection after = collection_of_item(item, 0);
+    const struct emitter_state mark = emitter_mark(out);
+    const bool is_expressed = after.type == TYPE_STREAM
+                                  ? compare_stream(out, key, before, &after)
+                                  : compare_collection(out, key, before, &after);
+    if (!is_expressed) {
+        emitter_rewind(out, &mark);
+    }
+    emitter_end_command(out);
+    return is_expressed;
+}
+
+void emit_value(struct emitter *out, struct emitter_key key, const struct item *item)
+{
+    if (item_is_string(item)) {
+        emit_string(out, key, item);
+        return;
+    }
+    const struct collection empty = collection_new(item->type & ITEM_TYPE);
+    if (!try_to_compare(out, key, &empty, item)) {
+        emit_restore(out, key, item);
+    }
+    if (item->facts.expires_ms != 0) {
+        emit_expiry(out, key, item);
+    }
+}
+
+/* ---- strings ---- */
+
+static void emit_range(struct emitter *out, struct emitter_key key,
+                       const struct string_value *string, size_t from, size_t size)
+{
+    emitter_key_command(out, "SETRANGE", key);
+    emitter_number(out, (int64_t)from);
+    emitter_string(out, string, from, size < string->size - from ? size : string->size - from);
+}
+
+/* Emits the changed blocks of a large string. Returns false if the string must be sent whole. A
+ * small one always is: a replica may have changed the cached count of a HyperLogLog. */
+static bool compare_strings(struct emitter *out, struct emitter_key key, const struct item *before,
+                            const struct item *after)
+{
+    if (!item_has_trees(before) || !item_has_trees(after)) {
+        return before->type == after->type && slice_equal(before->value, after->value);
+    }
+    const struct string_value old = string_value_of(before);
+    const struct string_value new = string_value_of(after);
+    if (new.size < old.size) {
+        return false;
+    }
+    if (new.size > old.size) {
+        emit_range(out, key, &new, new.size - 1, 1); /* Blocks of zeros have no elements. */
+    }
+    struct elements_diff diff;
+    elements_diff_begin(&diff, &old.blocks, &new.blocks);
+    while (!out->state.is_lost && elements_diff_next(&diff)) {
+        const struct slice number =
+            diff.after.has_element ? diff.after.element.key : diff.before.element.key;
+        size_t block = 0;
+        for (size_t i = 0; i < number.size; i++) {
+            block = block << 8 | number.data[i];
+        }
+        if (number.size > 0) {
+            emit_range(out, key, &new, block * STRING_BLOCK_SIZE, STRING_BLOCK_SIZE);
+        }
+    }
+    return true;
+}
+
+/* ---- keys ---- */
+
+static bool compare_values(struct emitter *out, struct emitter_key key, const struct item *before,
+                           const struct item *after)
+{
+    if ((before->type & ITEM_TYPE) != (after->type & ITEM_TYPE) ||
+        before->facts.create != after->facts.create) {
+        return false;
+    }
+    if (item_is_string(after)) {
+        return compare_strings(out, key, before, after);
+    }
+    const struct collection old = collection_of_item(before, 0);
+    return try_to_compare(out, key, &old, after);
+}
+
+/* `before` is NULL if the key is new. */
+static void compare_key(struct emitter *out, uint8_t database, const struct item *before,
+                        const struct item *after)
+{
+    const struct emitter_key key = {database, after->key};
+    if (before != NULL && compare_values(out, key, before, after)) {
+        if (before->facts.expires_ms != after->facts.expires_ms) {
+            emit_expiry(out, key, after);
+        }
+        return;
+    }
+    if (before != NULL && !item_is_string(after)) {
+        emitter_key_command(out, "DEL", key);
+    }
+    emit_value(out, key, after);
+}
+
+static const struct item *item_of(const struct elements_diff_side *side, struct item *room)
+{
+    if (!side->has_element) {
+        return NULL;
+    }
+    record_read(&side->element, room);
+    return room;
+}
+
+static bool is_omitted(const struct replicated_database *database, struct slice key)
+{
+    return database->omitted.size > 0 && slice_equal(key, database->omitted);
+}
+
+/* Deletes a key that has become the change stream, and sends a key that no longer is. */
+static void compare_omitted(struct emitter *out, uint8_t database,
+                            const struct replicated_database *before,
+                            const struct replicated_database *after)
+{
+    struct item room;
+    if (after->omitted.size > 0 && items_get(before->items, after->omitted, &room) != NULL) {
+        emitter_key_command(out, "DEL", (struct emitter_key){database, after->omitted});
+    }
+    const struct emitter_key key = {database, before->omitted};
+    const struct item *item = key.name.size > 0 ? items_get(after->items, key.name, &room) : NULL;
+    if (item == NULL) {
+        return;
+    }
+    /* A standby site may have its own change stream under this name, which rejects XADD. */
+    emitter_key_command(out, "DEL", key);
+    if ((item->type & ITEM_TYPE) != TYPE_STREAM) {
+        emit_value(out, key, item);
+        return;
+    }
+    emit_restore(out, key, item);
+    if (item->facts.expires_ms != 0) {
+        emit_expiry(out, key, item);
+    }
+}
+
+static void compare_keys(struct emitter *out, uint8_t database,
+                         const struct replicated_database *before,
+                         const struct replicated_database *after)
+{
+    struct elements_diff diff;
+    struct item rooms[2];
+    elements_diff_begin(&diff, &before->items->elements, &after->items->elements);
+    while (!out->state.is_lost && elements_diff_next(&diff)) {
+        const struct slice key =
+            diff.after.has_element ? diff.after.element.key : diff.before.element.key;
+        if (is_omitted(before, key) || is_omitted(after, key)) {
+            continue;
+        }
+        const struct item *old = item_of(&diff.before, &rooms[0]);
+        const struct item *new = item_of(&diff.after, &rooms[1]);
+        if (new != NULL) {
+            compare_key(out, database, old, new);
+        } else {
+            emitter_key_command(out, "DEL", (struct emitter_key){database, key});
+        }
+    }
+}
+
+/* ---- function libraries ---- */
+
+/* Returns the next library of `libraries` that `others` lacks, or has with another text. */
+static const struct item *next_library(const struct items *libraries, const struct items *others,
+                                       struct elements_place *place, struct item *room)
+{
+    for (const struct item *library; (library = items_next(libraries, place, room)) != NULL;) {
+        struct item other_room;
+        const struct item *other = items_get(others, library->key, &other_room);
+        if (other == NULL || !slice_equal(other->value, library->value)) {
+            return library;
+        }
+    }
+    return NULL;
+}
+
+/* Deletes first, because a function may have moved to another library. */
+static void compare_libraries(struct emitter *out, const struct items *before,
+                              const struct items *after)
+{
+    struct elements_place place;
+    struct item room;
+    items_seek(before, slice_of(NULL, 0), &place);
+    while (next_library(before, after, &place, &room) != NULL) {
+        emitter_command(out, "FUNCTION");
+        emitter_word(out, "DELETE");
+        emitter_bytes(out, room.key);
+    }
+    items_seek(after, slice_of(NULL, 0), &place);
+    while (next_library(after, before, &place, &room) != NULL) {
+        struct reader record = reader_of(room.value);
+        emitter_command(out, "FUNCTION");
+        emitter_word(out, "LOAD");
+        emitter_bytes(out, reader_sized(&record));
+    }
+}
+
+void compare_database(struct emitter *out, unsigned number,
+                      const struct replicated_database *before,
+                      const struct replicated_database *after)
+{
+    if (!slice_equal(before->omitted, after->omitted)) {
+        compare_omitted(out, (uint8_t)number, before, after);
+    }
+    if (before->items->elements.root == after->items->elements.root) {
+        return;
+    }
+    if (number < DATABASES) {
+        compare_keys(out, (uint8_t)number, before, after);
+    } else if (number == LIBRARIES_DATABASE) {
+        compare_libraries(out, before->items, after->items);
+    }
+}

@@ -1,0 +1,262 @@
+#include "state/commands/effects/effects.h"
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "state/commands/call.h"
+#include "state/commands/dump/load.h"
+#include "state/commands/effects/compare.h"
+#include "state/commands/effects/verbatim.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/internal_call.h"
+#include "state/commands/reply_value.h"
+#include "state/values/savepoint.h"
+
+#include <stdlib.h>
+
+struct effects {
+    struct emitter out;
+    struct emitter_state transaction; /* at the start of the transaction */
+    /* the current write */
+    verbatim_function *emit; /* NULL: the states are compared */
+    uint64_t digest_before;  /* with `emit` */
+    struct savepoint before; /* without it */
+    /* A large RESTORE is several KV.LOAD calls. They share `before` and are compared as one write,
+     * so that a long stream can be sent whole. */
+    bool is_loading;
+};
+
+struct effects *effects_new(void)
+{
+    struct effects *effects = memory_new(1, sizeof *effects);
+    effects->out.limit = EFFECTS_LIMIT_DEFAULT;
+    return effects;
+}
+
+void effects_free(struct effects *effects)
+{
+    if (effects != NULL) {
+        emitter_done(&effects->out);
+        free(effects);
+    }
+}
+
+void effects_set_limit(struct effects *effects, size_t size)
+{
+    effects->out.limit = size;
+}
+
+struct slice effects_bytes(const struct effects *effects)
+{
+    if (effects == NULL || effects->out.bytes.size == 0) {
+        return slice_of(NULL, 0);
+    }
+    const struct emitter *out = &effects->out;
+    return slice_of(out->bytes.data + out->start, out->bytes.size - out->start);
+}
+
+bool effects_are_lost(const struct effects *effects)
+{
+    return effects != NULL && effects->out.state.is_lost;
+}
+
+struct buf effects_take(struct effects *effects)
+{
+    const struct buf bytes = effects->out.bytes;
+    effects->out.bytes = (struct buf){0};
+    return bytes;
+}
+
+/* ---- entries and transactions ---- */
+
+static void end_loading(struct store *store)
+{
+    if (store->effects->is_loading) {
+        store->effects->is_loading = false;
+        effects_after_change(store);
+    }
+}
+
+void effects_begin_entry(struct effects *effects)
+{
+    emitter_begin_entry(&effects->out);
+}
+
+void effects_end_entry(struct store *store)
+{
+    end_loading(store);
+    emitter_end_entry(&store->effects->out, &store->map);
+}
+
+void effects_begin_transaction(struct store *store)
+{
+    end_loading(store);
+    store->effects->transaction = emitter_mark(&store->effects->out);
+}
+
+void effects_roll_back(struct store *store)
+{
+    struct effects *effects = store->effects;
+    if (effects->is_loading) {
+        effects->is_loading = false;
+        savepoint_release(&effects->before, &store->map);
+    }
+    emitter_rewind(&effects->out, &effects->transaction);
+}
+
+/* ---- comparing states ---- */
+
+/* The keys that a replica has in each database, borrowed from the savepoint. */
+struct replica {
+    struct replicated_database databases[STORED_DATABASES];
+};
+
+static const struct items no_items = {
+    .elements = {.is_sorted = true, .has_values = true, .has_items = true}};
+
+static struct replicated_database replicated(const struct database databases[], unsigned number,
+                                             const struct setting settings[])
+{
+    struct replicated_database database = {.items = &databases[number].items};
+    const struct setting *setting = &settings[SETTING_CHANGES_STREAM];
+    if (number == 0 && setting->number > 0) {
+        const struct slice name = slice_of(setting->text, (size_t)setting->number);
+        struct item room;
+        const struct item *item = items_get(database.items, name, &room);
+        if (item != NULL && (item->type & ITEM_TYPE) == TYPE_STREAM) {
+            database.omitted = name;
+        }
+    }
+    return database;
+}
+
+static struct replica replica_of(const struct savepoint *before)
+{
+    struct replica replica;
+    for (unsigned i = 0; i < STORED_DATABASES; i++) {
+        replica.databases[i] = i < before->database_count
+                                   ? replicated(before->databases, i, before->settings)
+                                   : (struct replicated_database){.items = &no_items};
+    }
+    return replica;
+}
+
+/* Emits whatever the replica still lacks, and releases the savepoint. */
+static void end_comparison(struct store *store, const struct replica *replica)
+{
+    struct map *map = &store->map;
+    for (unsigned i = 0; i < map->database_count; i++) {
+        const struct replicated_database after = replicated(map->databases, i, map->settings);
+        compare_database(&store->effects->out, i, &replica->databases[i], &after);
+    }
+    savepoint_release(&store->effects->before, map);
+}
+
+void effects_before_change(struct store *store)
+{
+    end_loading(store);
+    savepoint_begin(&store->effects->before, &store->map);
+}
+
+void effects_after_change(struct store *store)
+{
+    const struct replica replica = replica_of(&store->effects->before);
+    end_comparison(store, &replica);
+}
+
+/* ---- whole databases ---- */
+
+static void emit_flush(struct emitter *out, uint8_t database, struct replica *replica)
+{
+    if (database == ALL_DATABASES) {
+        emitter_command(out, "FLUSHALL");
+    } else {
+        emitter_command_in(out, database, "FLUSHDB");
+    }
+    for (unsigned i = 0; i < DATABASES; i++) {
+        if (database == ALL_DATABASES || database == i) {
+            replica->databases[i] = (struct replicated_database){.items = &no_items};
+        }
+    }
+}
+
+static bool has_swapped(const struct command *command, const struct reply *reply)
+{
+    return command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER &&
+           reply->status == 0 && reply->data.data[0] == VALUE_OK;
+}
+
+/* SWAPDB leaves keys with the change stream's name in place here, but not at a replica. The
+ * comparison that follows it corrects that. */
+static void emit_swap(struct emitter *out, struct reader arguments, struct replica *replica)
+{
+    int64_t numbers[2];
+    emitter_command(out, "SWAPDB");
+    for (size_t i = 0; i < 2; i++) {
+        CHECK(number_parse(reader_sized(&arguments), &numbers[i]));
+        emitter_number(out, numbers[i]);
+    }
+    emitter_note_swap(out, (uint8_t)numbers[0], (uint8_t)numbers[1]);
+    const struct replicated_database first = replica->databases[numbers[0]];
+    replica->databases[numbers[0]] = replica->databases[numbers[1]];
+    replica->databases[numbers[1]] = first;
+}
+
+/* ---- writes ---- */
+
+/* Whether the write is to uploads or to etcd's keyspace. */
+static bool is_invisible(const struct command *command)
+{
+    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS ||
+           command_is_internal(command);
+}
+
+static bool is_load(const struct command *command)
+{
+    return command->operation == OPERATION_CALL && command->number == LOAD_NUMBER;
+}
+
+/* Returns a number that changes if the command changes a key. */
+static uint64_t digest_of_keys(const struct map *map, const struct command *command)
+{
+    const uint8_t target = command_target_database(command);
+    return map->databases[command->database].items_digest +
+           (target != command->database ? 2 * map->databases[target].items_digest : 0);
+}
+
+void effects_before_write(struct store *store, const struct command *command)
+{
+    struct effects *effects = store->effects;
+    const bool continues = is_load(command) && load_is_continuation(reader_of(command->arguments));
+    if (effects->is_loading && continues) {
+        return;
+    }
+    end_loading(store);
+    effects->emit = verbatim_find(&store->map, command);
+    if (effects->emit != NULL) {
+        effects->digest_before = digest_of_keys(&store->map, command);
+    } else if (!is_invisible(command)) {
+        effects_before_change(store);
+        effects->is_loading = is_load(command) && !continues;
+    }
+}
+
+void effects_after_write(struct store *store, const struct command *command,
+                         const struct reply *reply)
+{
+    struct effects *effects = store->effects;
+    if (effects->emit != NULL) {
+        /* A write that lacks memory may have changed keys, but its transaction is rolled back. */
+        if (digest_of_keys(&store->map, command) != effects->digest_before &&
+            !reply_lacks_memory(reply)) {
+            effects->emit(&effects->out, &(struct executed_write){&store->map, command, reply});
+        }
+    } else if (!is_invisible(command) && !effects->is_loading) {
+        struct replica replica = replica_of(&effects->before);
+        if (command->operation == OPERATION_CLEAR && reply->status == 0) {
+            emit_flush(&effects->out, command->database, &replica);
+        } else if (has_swapped(command, reply)) {
+            emit_swap(&effects->out, reader_of(command->arguments), &replica);
+        }
+        end_comparison(store, &replica);
+    }
+}

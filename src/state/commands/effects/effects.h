@@ -1,0 +1,67 @@
+/*
+ * Effects: RESP commands that repeat a log entry's changes on a replica, which may be Redis 7.0.
+ *
+ *     [SELECT db] │ [MULTI] │ commands, with further SELECTs │ [EXEC] │ HPEXPIREAT ...
+ *
+ * They depend only on the state and the entry, and never on the effects of earlier entries. An
+ * entry that changes no key and no function library has none. A replica mirrors what is stored: it
+ * keeps an expired key or field until an entry removes or overwrites it.
+ *
+ * The change stream is omitted, because its ids are this cluster's revisions. A value of another
+ * type under its name is replicated, and so is the stream once it is disabled or renamed.
+ *
+ * A write is translated in one of two ways:
+ *
+ * - The commands listed in verbatim.c are passed on, since Redis executes them identically.
+ * - For everything else, compare.c compares the state with a savepoint from before the write, and
+ *   emits the difference. So a new command or option needs no code here.
+ *
+ * The expiries of hash fields come after EXEC. Redis before 7.4 counts them as errors, and would
+ * discard a transaction that contains one.
+ *
+ * Effects that exceed their limit are lost: they are empty, and effects_are_lost is true. The limit
+ * never changes the effects that are not lost, so it may differ between servers.
+ */
+#ifndef STATE_COMMANDS_EFFECTS_EFFECTS_H
+#define STATE_COMMANDS_EFFECTS_EFFECTS_H
+
+#include "state/commands/store.h"
+
+enum { EFFECTS_LIMIT_DEFAULT = 64 * 1024 * 1024 }; /* bytes */
+
+struct effects *effects_new(void);
+void effects_free(struct effects *effects); /* takes NULL */
+
+/* ---- for the consumer ---- */
+
+/* Sets how many bytes the effects of one entry may have. Their buffer may take twice as much
+ * memory, until the next entry. */
+void effects_set_limit(struct effects *effects, size_t size);
+
+/* These two are about the last entry, and take NULL. */
+struct slice effects_bytes(const struct effects *effects);
+bool effects_are_lost(const struct effects *effects);
+
+/* Moves the last entry's effects to the caller, which saves copying large ones. They are the last
+ * effects_bytes().size bytes of the returned buffer. */
+struct buf effects_take(struct effects *effects);
+
+/* ---- for the state machine, only if store->effects is set ---- */
+
+void effects_begin_entry(struct effects *effects);
+void effects_end_entry(struct store *store);
+
+/* Call these around each write that is no batch. The pairs do not nest. */
+void effects_before_write(struct store *store, const struct command *command);
+void effects_after_write(struct store *store, const struct command *command,
+                         const struct reply *reply);
+
+/* The same around changes that no command makes, such as a purge. */
+void effects_before_change(struct store *store);
+void effects_after_change(struct store *store);
+
+/* The second function drops the effects since the first one. */
+void effects_begin_transaction(struct store *store);
+void effects_roll_back(struct store *store);
+
+#endif

@@ -1,0 +1,90 @@
+/*
+ * The writes that a fork (kv_fork) notes. Its batches call fork_mark before each command and
+ * fork_note after it; other state machines have no notes, so both do nothing there.
+ */
+#ifndef STATE_COMMANDS_EXECUTOR_FORK_NOTES_H
+#define STATE_COMMANDS_EXECUTOR_FORK_NOTES_H
+
+#include "state/commands/call.h"
+#include "state/commands/command.h"
+#include "state/commands/reply_value.h"
+#include "state/commands/store.h"
+
+struct fork_notes {
+    bool is_for_script; /* A script calls the present command, so it cannot wait. */
+    size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
+    struct buf batches; /* what kv_fork_effects returns */
+    /* If not empty, the present call is noted with these arguments instead of its own. */
+    struct buf arguments;
+    uint64_t all_count;
+    bool may_be_cut;      /* A noted command may have done less because its reply was full. */
+    struct reply refusal; /* of the command that has exceeded a limit; status 0: none has */
+    size_t offered_size;  /* of the buffer given to fork_notes_offer; 0: none */
+    bool takes_offer;     /* `batches` lacks its last command until fork_notes_take. */
+    /* the last batch */
+    size_t at; /* where it begins, with its size */
+    uint32_t count;
+    uint64_t work;
+    size_t replies_size;
+};
+
+/* What a command may change: compared before and after it. */
+struct fork_mark {
+    uint64_t digest;
+    uint64_t work;
+};
+
+static inline struct fork_mark fork_mark(const struct store *store)
+{
+    const bool is_fork = store->notes != NULL;
+    return (struct fork_mark){
+        .digest = is_fork ? map_digest(&store->map) : 0,
+        .work = store->work.spent,
+    };
+}
+
+void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,
+                      size_t reply_size);
+
+void fork_note_replaced(struct store *store, const struct fork_mark *before, struct command call,
+                        size_t reply_size);
+
+/* Notes the command, encoded as in a batch, if it has changed something since the mark. */
+static inline void fork_note(struct store *store, const struct fork_mark *before,
+                             const struct command *command, struct slice bytes,
+                             const struct reply *reply)
+{
+    if (store->notes == NULL) {
+        return;
+    }
+    if (store->notes->arguments.size > 0) {
+        fork_note_replaced(store, before, *command, reply->data.size);
+        return;
+    }
+    /* Two databases may differ only in long strings, which a fork does not hash. */
+    const bool is_swap = command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER;
+    if (map_digest(&store->map) != before->digest ||
+        (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK)) {
+        fork_note_change(store, before, bytes, reply->data.size);
+    }
+}
+
+/* Notes that the present command does less than it was asked to, because its reply is full. The
+ * reply's size does not show that: the element that was left out may be much larger than the rest.
+ */
+void fork_note_cut(const struct store *store);
+
+/* Notes that the present command exceeds a limit that Redis does not have: kv_fork_refusal. */
+void fork_note_limit(const struct store *store, int status);
+
+/* Call these two before and after kv_fork_execute to avoid copying a single large command. The
+ * notes may take over its buffer, which leaves `commands` empty. */
+void fork_notes_offer(struct fork_notes *notes, const struct buf *commands);
+void fork_notes_take(struct fork_notes *notes, struct buf *commands);
+
+/* Frees the noted writes. The fork must not execute any more commands. */
+void fork_notes_drop(struct fork_notes *notes);
+
+void fork_notes_free(struct fork_notes *notes); /* takes NULL */
+
+#endif

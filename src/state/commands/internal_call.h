@@ -1,0 +1,59 @@
+/*
+ * Internal calls: the calls (call.h) of etcd's keyspace. Only servers make them. They are in no
+ * table of commands that clients see, command_check rejects them, and they have no session and are
+ * in no batch. This file knows their envelope, and src/state/etcd has their rows and their meaning.
+ *
+ *     request │ [caller] │ [upload]
+ *
+ * The request is as the client sent it. Calls of clients also say who the client is. From feature
+ * level 8 on, they are extended: they have a third argument. It is empty, or refers to an upload
+ * (large/uploads.h) with a request that does not fit an entry.
+ */
+#ifndef STATE_COMMANDS_INTERNAL_CALL_H
+#define STATE_COMMANDS_INTERNAL_CALL_H
+
+#include "state/commands/command_row.h"
+
+/* The feature levels that have etcd's keyspace, and extended calls. */
+enum { LEVEL_ETCD = 7, LEVEL_ETCD_EXTENDED = 8 };
+
+enum { INTERNAL_CALL_FIRST = 4001, INTERNAL_CALL_END = 4013 };
+
+struct internal_call {
+    struct slice request;
+    struct slice caller;
+    struct slice upload;
+    bool has_caller;
+    bool is_extended;
+};
+
+static inline bool command_is_internal(const struct command *command)
+{
+    return command_is_call(command->operation) && command->number >= INTERNAL_CALL_FIRST &&
+           command->number < INTERNAL_CALL_END;
+}
+
+/* Returns the row of the internal call with this number, or NULL. */
+const struct command_row *internal_call_row(int64_t number);
+
+static inline struct internal_call internal_call_read(struct reader *reader)
+{
+    struct internal_call arguments = {.request = reader_sized(reader)};
+    arguments.has_caller = reader->left > 0;
+    if (arguments.has_caller) {
+        arguments.caller = reader_sized(reader);
+    }
+    arguments.is_extended = reader->left > 0;
+    if (arguments.is_extended) {
+        arguments.upload = reader_sized(reader);
+    }
+    return arguments;
+}
+
+static inline struct internal_call internal_call_of(const struct command *call)
+{
+    struct reader reader = reader_of(call->arguments);
+    return internal_call_read(&reader);
+}
+
+#endif

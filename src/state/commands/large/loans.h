@@ -1,0 +1,100 @@
+/*
+ * A reply does not contain a large string or element. It has a *loan* in its place: the number of a
+ * frozen copy, which shares its blocks with the key's value and stays on the server that has
+ * executed the command. The client's connection then reads the copy piece by piece, as fast as its
+ * client takes them. So replies stay small wherever they are kept or sent.
+ *
+ *     loan    server u64 │ number u64 │ size u32 │ form u8
+ *
+ * Loans are no part of the state, and outlive a state that a snapshot replaces. One ends when its
+ * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
+ */
+#ifndef STATE_COMMANDS_LARGE_LOANS_H
+#define STATE_COMMANDS_LARGE_LOANS_H
+
+#include "base/hash_table.h"
+#include "base/list.h"
+#include "state/values/string_value.h"
+
+struct continuation;
+
+enum { LOAN_SIZE = 21, LOAN_SECONDS = 15 };
+
+/* What the client gets. */
+enum loan_form {
+    LOAN_PLAIN,
+    LOAN_DUMP, /* the string as DUMP returns it */
+};
+
+struct loan {
+    uint64_t server;
+    uint64_t number;
+    uint32_t size; /* of the string */
+    enum loan_form form;
+};
+
+void loan_encode(const struct loan *loan, struct buf *out);
+/* Returns false if the bytes are malformed. */
+bool loan_decode(struct slice bytes, struct loan *ret_loan);
+
+/* The loans of a server. */
+struct loans {
+    uint64_t server;
+    uint64_t next_number;
+    uint64_t first_number; /* of the request that is being executed */
+    struct list lent;      /* in the order of their numbers */
+    struct hash_table numbers;
+    uint64_t aged_ms; /* when they last became a second older */
+    struct elements_garbage garbage;
+    /* Whether this server may need the reply to the entry that is being applied. NULL: always. */
+    bool (*has_client)(struct loans *loans);
+};
+
+void loans_init(struct loans *loans);
+void loans_done(struct loans *loans);
+
+/* Lends `size` bytes of a string, from `from` on. With NULL for `loans` nobody can read them. */
+struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,
+                      size_t size);
+
+/* Keeps a continuation (executor/continuation.h) like a loan, and returns its number. */
+uint64_t loans_add_continuation(struct loans *loans, struct continuation *continuation);
+/* Hands it over to the caller. Returns NULL if it has ended. */
+struct continuation *loans_take_continuation(struct loans *loans, uint64_t number);
+
+/* Initializes `to`, and moves the loans from `first_number` on there. */
+void loans_split(struct loans *loans, struct loans *to);
+
+/* Appends `size` bytes of a loan, from `offset` on. Returns false if the loan has ended, or does
+ * not have these bytes. Takes NULL for `loans`. */
+bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size, struct buf *out);
+
+/* Renews the loans with the numbers from `first` to `last`, unless the first one has ended. */
+void loans_renew(struct loans *loans, uint64_t first, uint64_t last);
+
+/* Ends a loan that nobody will read. That of another server has to end by itself. */
+void loans_end(struct loans *loans, const struct loan *loan);
+/* Ends all loans from this number on. */
+void loans_end_from(struct loans *loans, uint64_t first);
+
+/* Call it once a turn: ends unused loans, and frees some blocks. Returns false if more are left. */
+bool loans_step(struct loans *loans, uint64_t now_ms);
+
+/*
+ * Gives the string of a loan its form, piece by piece:
+ *
+ *     loan_put_head ──► for each piece that the caller appends: loan_note_piece ──► loan_put_tail
+ */
+struct loan_writer {
+    struct loan loan;
+    size_t done; /* bytes of the string */
+    uint64_t checksum;
+};
+
+/* Returns the size of the string in its form. */
+size_t loan_formed_size(const struct loan *loan);
+struct loan_writer loan_put_head(const struct loan *loan, struct buf *out);
+void loan_note_piece(struct loan_writer *writer, struct slice piece);
+void loan_put_tail(struct loan_writer *writer, struct buf *out);
+
+#endif

@@ -1,0 +1,91 @@
+/*
+ * What commands work on: the map of keys, and what the command that is being executed may use of
+ * this server. Sessions and everything else in the state are out of their reach.
+ */
+#ifndef STATE_COMMANDS_STORE_H
+#define STATE_COMMANDS_STORE_H
+
+#include "state/commands/command.h"
+#include "state/commands/executor/work_budget.h"
+#include "state/values/collection.h"
+#include "state/values/links.h"
+#include "state/values/map.h"
+#include "state/values/string_value.h"
+
+struct command_row;
+struct drain;
+struct effects;
+struct held_value;
+struct loans;
+
+/* What KV.FOLLOW AT has made of the rest of an entry: admin/follow.h. */
+struct following {
+    enum { ENTRY_ORDINARY, ENTRY_FOLLOWED, ENTRY_FENCED } state;
+    char link[LINK_TEXT_SIZE];
+};
+
+struct store {
+    struct map map;
+    uint64_t index;                /* of the log entry that is being applied */
+    uint64_t revision_min;         /* After this entry, revisions continue above it; else 0. */
+    size_t room;                   /* bytes that the data of the reply may have */
+    struct drain *drain;           /* empties the page: executor/drain.h; or NULL */
+    size_t scratch_max;            /* of a read: see scratch_fits; 0: no limit */
+    bool lacks_scratch;            /* scratch_fits has returned false. */
+    bool can_undo;                 /* The transaction has a savepoint. */
+    bool has_met_limit;            /* A command of that transaction has called note_limit. */
+    bool may_have_grown;           /* The budget applies to a command of the transaction. */
+    struct work_budget work;       /* work that the command may still cause */
+    struct entry_budget budget;    /* of the entry: executor.h */
+    uint64_t weight_before;        /* map_weight when map.allocated was 0 */
+    const struct command_row *row; /* of the call that is being executed */
+    bool is_newer;                 /* The call has its row's second or third number. */
+    bool is_newest;                /* It has the third one. */
+    uint64_t random;               /* the random number that the server has chosen for a call */
+    uint64_t wait;                 /* the wait that the last entry was to serve; 0: none */
+    struct buf page;               /* the data of the reply, unless these are in an item */
+    struct buf value;              /* a new value, while it is computed */
+    struct buf replies;            /* the replies to the commands of a batch */
+    struct loans *loans;           /* of this server; NULL: nobody reads large strings of replies */
+    bool reads_may_lend;           /* The reply to a read may have a loan (large/loans.h), */
+    bool call_may_lend;            /* and so may that to the call that is being executed. */
+    struct string_value uploaded;  /* with blocks: it stands for the command's value (uploads.h) */
+    struct held_value *held;       /* large elements of the call: large/large_elements.h */
+    bool has_large_option;         /* The call has OPTION_LARGE. */
+    bool elements_may_lend;        /* The reply may have loans in place of large elements, */
+    uint64_t lent_size;            /* and has some for this many bytes. */
+    bool is_joined;                /* A JOIN is being executed. */
+    struct fork_notes *notes;      /* of a fork; else NULL */
+    struct effects *effects;       /* for replicas; NULL: there are none */
+    struct following following;
+};
+
+/* Whether a command may use so many bytes while it runs, for example to sort. If not, it must end
+ * with KV_ERR_REPLY_TOO_LARGE. Only reads have this limit. Outside the log, it depends on the free
+ * memory of their server. */
+static inline bool scratch_fits(struct store *store, uint64_t size)
+{
+    store->lacks_scratch = store->scratch_max != 0 && size > store->scratch_max;
+    return !store->lacks_scratch;
+}
+
+/* Whether the entry or fork follows the rules of LEVEL_WORK. */
+static inline bool executor_has_work_limit(const struct store *store)
+{
+    return store->budget.work_max != 0;
+}
+
+static inline void store_free_buffers(struct store *store)
+{
+    for (size_t i = 0; i < MAP_WAITS; i++) {
+        buf_done(&store->map.written[i].keys);
+    }
+    buf_done(&store->map.events);
+    buf_done(&store->map.unsettled_keys);
+    changes_done(&store->map.changes);
+    buf_done(&store->page);
+    buf_done(&store->value);
+    buf_done(&store->replies);
+}
+
+#endif

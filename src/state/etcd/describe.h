@@ -1,0 +1,13 @@
+/* Says what a logged call does, for people who look into a log. */
+#ifndef STATE_ETCD_DESCRIBE_H
+#define STATE_ETCD_DESCRIBE_H
+
+#include "state/commands/command.h"
+
+/* Appends a space and a key or value, in a form that is safe to show. */
+typedef void etcd_word_writer(struct buf *out, struct slice bytes);
+
+/* Appends what follows the name of the call, which has passed command_check_logged. */
+void etcd_call_describe(const struct command *call, etcd_word_writer *put_word, struct buf *out);
+
+#endif

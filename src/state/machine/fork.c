@@ -1,0 +1,189 @@
+/* Forks: what scripts run on. */
+#include "state/commands/executor/fork_notes.h"
+#include "state/machine/state.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "state/commands/admin/follow.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/large/loans.h"
+#include "state/commands/operations.h"
+#include "state/commands/reply_value.h"
+
+#include <stdlib.h>
+
+struct kv *kv_fork(const struct kv *kv)
+{
+    CHECK(!kv->is_suspended);
+    const struct map *map = &kv->store.map;
+    struct kv *fork = memory_new(1, sizeof *fork);
+    map_fork(&fork->store.map, map);
+    fork->store.index = fork->forked_index = kv->store.index;
+    list_init(&fork->sessions.recent);
+    list_init(&fork->sessions.holders);
+    fork->sessions.clock_ms = kv->sessions.clock_ms;
+    fork->sessions.digest = kv->sessions.digest;
+    fork->store.notes = memory_new(1, sizeof *fork->store.notes);
+    fork->store.notes->room = REPLY_SIZE_MAX;
+    return fork;
+}
+
+void kv_fork_begin(struct kv *fork, uint64_t time_ms)
+{
+    struct map *map = &fork->store.map;
+    follow_end_entry(&fork->store);
+    fork->store.index++;
+    map->revision++;
+    map->changes.is_written = false;
+    map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
+    /* As the entry will: a hash whose fields have all expired is a key until it is removed. */
+    (void)map_purge(map, EXPIRED_PER_ENTRY);
+    buf_clear(&fork->store.notes->batches);
+    fork->store.notes->count = 0;
+    fork->store.notes->all_count = 0;
+    fork->store.notes->may_be_cut = false;
+    fork->store.notes->refusal = (struct reply){0};
+}
+
+void kv_fork_limit(struct kv *fork, const struct entry_budget *budget)
+{
+    fork->store.budget = *budget;
+    fork->store.weight_before = map_weight(&fork->store.map);
+    fork->store.map.keeps_old_root = true;
+}
+
+bool kv_fork_check_growth(struct kv *fork)
+{
+    return net_growth_fits(&fork->store, &fork->store.notes->refusal);
+}
+
+const struct reply *kv_fork_refusal(const struct kv *fork)
+{
+    return fork->store.notes->refusal.status != 0 ? &fork->store.notes->refusal : NULL;
+}
+
+bool kv_fork_effects_need_room(const struct kv *fork)
+{
+    return fork->store.notes->may_be_cut;
+}
+
+struct entry_budget kv_fork_effects_budget(const struct kv *fork)
+{
+    /* The fork has already enforced the limits. */
+    const struct entry_budget unlimited = {
+        .weight_max = UINT64_MAX / 4, .work_max = UINT64_MAX / 4, .replies = REPLIES_DISCARDED};
+    return executor_has_work_limit(&fork->store) ? unlimited : (struct entry_budget){0};
+}
+
+static void note_status(const struct store *store, int status)
+{
+    if (status == KV_ERR_OUTCOME_UNKNOWN) { /* The reply has overflowed after the change. */
+        fork_note_limit(store, KV_ERR_REPLY_TOO_LARGE);
+    } else if (status == KV_ERR_REPLY_TOO_LARGE || status == KV_ERR_TOO_MUCH_WORK ||
+               status == KV_ERR_KEY_TOO_LARGE || status == KV_ERR_KEY_EMPTY) {
+        fork_note_limit(store, status);
+    }
+}
+
+/* Notes the first limit that a command of the batch has exceeded. */
+static void note_limits(const struct store *store, const struct reply *batch)
+{
+    uint64_t lent_size = 0;
+    note_status(store, batch->status);
+    for (struct reader replies = reader_of(batch->data); replies.left > 0;) {
+        struct reply reply;
+        struct loan loan;
+        CHECK(reply_decode(reader_sized(&replies), &reply) == 0);
+        note_status(store, reply.status);
+        lent_size += reply.is_loan && loan_decode(reply.data, &loan) ? loan.size : 0;
+    }
+    /* A script gets the strings of loans all at once. */
+    if (store->notes->is_for_script && lent_size + store->lent_size > store->notes->room) {
+        fork_note_limit(store, KV_ERR_REPLY_TOO_LARGE);
+    }
+}
+
+static bool only_reads(struct slice commands)
+{
+    for (struct reader reader = reader_of(commands); reader.left > 0;) {
+        if (operation_is_write(reader_sized(&reader).data[0])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void release_if_large(struct buf *buf)
+{
+    if (buf->capacity > VALUE_SIZE_MAX) {
+        buf_done(buf);
+    }
+}
+
+void kv_fork_release_reply(struct kv *fork)
+{
+    release_if_large(&fork->store.replies);
+}
+
+void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
+                     struct reply *ret_reply)
+{
+    const struct command batch = {.operation = OPERATION_BATCH, .commands = commands};
+    struct reply reply = {0};
+    fork->store.map.counts = (struct map_counts){0};
+    /* Below LEVEL_WORK, a write must have the room that it will have when it is applied. */
+    const size_t room = fork->store.notes->room;
+    const bool is_read = only_reads(commands);
+    const bool may_exceed_frame = executor_has_work_limit(&fork->store) && room > REPLY_SIZE_MAX;
+    fork->store.room = is_read || may_exceed_frame ? room : REPLY_SIZE_MAX;
+    fork->store.scratch_max = is_read ? 2 * room : 0;
+    fork->store.lent_size = 0;
+    fork->store.reads_may_lend = true;
+    fork->store.work.spent = 0;
+    fork->store.notes->is_for_script = is_for_script;
+    batch_execute(&fork->store, &batch, &reply);
+    note_limits(&fork->store, &reply);
+    release_if_large(&fork->store.page);
+    fork->applied_work = fork->store.work.spent;
+    *ret_reply = reply;
+}
+
+void kv_fork_limit_replies(struct kv *fork, size_t size)
+{
+    fork->store.notes->room = least(size, FORK_REPLY_SIZE_MAX);
+}
+
+bool kv_fork_lacks_changes(const struct kv *fork)
+{
+    return fork->store.map.changes.is_written && fork->store.index > fork->forked_index + 1;
+}
+
+uint64_t kv_fork_effects_count(const struct kv *fork)
+{
+    return fork->store.notes->all_count;
+}
+
+void kv_fork_keep_effects(struct kv *fork, uint64_t count)
+{
+    struct buf *all = &fork->store.notes->batches;
+    struct reader batches = reader_of(buf_slice(all));
+    size_t size = 0;
+    fork->store.notes->all_count = count;
+    while (count > 0) {
+        const size_t at = all->size - batches.left;
+        struct reader commands = reader_of(reader_sized(&batches));
+        const size_t batch_size = commands.left;
+        for (; count > 0 && commands.left > 0; count--) {
+            (void)reader_sized(&commands);
+        }
+        const size_t kept = batch_size - commands.left;
+        put_u32(all->data + at, (uint32_t)kept);
+        size = at + sizeof(uint32_t) + kept;
+    }
+    all->size = size;
+}
+
+struct slice kv_fork_effects(const struct kv *fork)
+{
+    return buf_slice(&fork->store.notes->batches);
+}

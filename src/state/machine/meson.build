@@ -1,0 +1,18 @@
+kv_sources = files(
+    'figures.c',
+    'fork.c',
+    'join.c',
+    'kv.c',
+    'series.c',
+    'session.c',
+    'session_snapshot.c',
+    'snapshot.c',
+    'snapshot_load.c',
+)
+kv_lib = static_library(
+    'kv',
+    kv_sources,
+    include_directories: inc,
+    dependencies: [base, access, commands],
+)
+kv = declare_dependency(link_with: kv_lib, include_directories: inc, dependencies: [base, access, commands])

@@ -1,0 +1,20 @@
+/* Types of newer versions of Redis and Valkey that kvapp does not have. They are only skipped. */
+#ifndef STATE_RDB_FOREIGN_H
+#define STATE_RDB_FOREIGN_H
+
+#include "state/rdb/input.h"
+
+struct rdb_foreign {
+    uint8_t type;
+    bool is_valkey;
+    const char *name; /* for users: "an array of Redis" */
+    void (*skip)(struct rdb_input *input);
+};
+
+/* Returns NULL if the type is not one of these. */
+const struct rdb_foreign *rdb_foreign_of(const struct rdb_input *input, uint8_t type);
+
+/* Returns the name of a type of which only the number is known; NULL for all others. */
+const char *rdb_unreadable_name(const struct rdb_input *input, uint8_t type);
+
+#endif

@@ -1,0 +1,80 @@
+/*
+ * Reads a value of Redis's serialised form, however it is packed, as a sequence of elements. Each
+ * element is a fixed number of strings:
+ *
+ *     string        the value
+ *     list, set     the element
+ *     hash          field │ value │ when it expires, only for RDB_KIND_HASH_EXPIRING
+ *     sorted set    member │ score, the 8 bytes of a double
+ *     stream        one string, which begins with its kind (enum stream_part)
+ *
+ * Numbers in these strings are little-endian. Times are milliseconds since 1970; 0: never.
+ */
+#ifndef STATE_RDB_VALUE_H
+#define STATE_RDB_VALUE_H
+
+#include "state/rdb/format.h"
+#include "state/rdb/input.h"
+
+/* What a value is for users. */
+enum rdb_kind {
+    RDB_KIND_STRING,
+    RDB_KIND_LIST,
+    RDB_KIND_SET,
+    RDB_KIND_SORTED_SET,
+    RDB_KIND_HASH,
+    RDB_KIND_HASH_EXPIRING, /* Some fields expire. */
+    RDB_KIND_STREAM,
+    RDB_KIND_MODULE,  /* Its elements are not returned. */
+    RDB_KIND_FOREIGN, /* The same for a type that kvapp does not have: foreign.h. */
+    RDB_KINDS,
+};
+
+/*
+ * The parts of a stream. Facts come behind the entries; consumers belong to the group before them,
+ * and pending entries to the consumer before them.
+ *
+ *     entry      'E' │ id │ names and values in turn, each with its size u32
+ *     facts      'F' │ last id │ largest deleted id │ entries that were ever added u64
+ *     group      'G' │ last delivered id │ entries read i64, -1: unknown │ name
+ *     consumer   'C' │ seen u64 │ active u64 │ name
+ *     pending    'P' │ id │ delivered u64 │ number of deliveries u64
+ *     id         milliseconds u64 │ sequence u64
+ */
+enum stream_part {
+    STREAM_PART_ENTRY = 'E',
+    STREAM_PART_FACTS = 'F',
+    STREAM_PART_GROUP = 'G',
+    STREAM_PART_CONSUMER = 'C',
+    STREAM_PART_PENDING = 'P',
+};
+
+/* The caller embeds this struct. */
+struct rdb_sink {
+    /* Takes an element, whose strings are borrowed. Returns false if it wants no more. */
+    bool (*take)(struct rdb_sink *sink, const struct slice *strings, size_t count);
+};
+
+/* Returns what a type of value is. For an unknown one, notes an error. */
+enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type);
+
+/* "string", "zset", as Redis's TYPE says it. */
+const char *rdb_kind_name(enum rdb_kind kind);
+
+/* Reads a value of this type. Returns false if the bytes are damaged, or the sink wants no more. */
+bool rdb_read_value(struct rdb_input *input, uint8_t type, struct rdb_sink *sink);
+
+enum { MODULE_NAME_SIZE = 10 }; /* with the NUL */
+
+/* Reads the name of a module's type, with which its values and data begin. */
+void rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE]);
+
+/* Skips what follows the name. */
+void rdb_skip_module_data(struct rdb_input *input);
+
+/* ---- for value.c ---- */
+
+/* stream.c: as rdb_read_value. */
+bool rdb_read_stream(struct rdb_input *input, uint8_t type, struct rdb_sink *sink);
+
+#endif

@@ -1,0 +1,77 @@
+/*
+ * The users as this server knows them: those of the state, with what their rules mean for its
+ * commands. The state has them as text, and only those that have changed are read again.
+ *
+ * Connections keep a reference to their account. It stays the same until its rules change; then the
+ * connection gets the new one (login.c).
+ */
+#ifndef STATE_REDIS_ACCOUNTS_H
+#define STATE_REDIS_ACCOUNTS_H
+
+#include "base/list.h"
+#include "protocol/resp/resp_decode.h"
+#include "protocol/resp/resp_write.h"
+#include "state/access/check.h"
+#include "state/tree/items.h"
+
+struct redis_index;
+
+struct map;
+
+struct account {
+    unsigned references;
+    char *name; /* with a zero byte */
+    struct user *user;
+    bool is_unlimited; /* The user may do everything. */
+    uint64_t create;   /* revision that created the user; 0 for a `default` that is not stored */
+    uint64_t modify;
+    struct list connections; /* those that use this account, while it is current */
+};
+
+/* An account never changes: new rules make a new one. The last reference frees it. */
+struct account *account_ref(struct account *account);
+void account_unref(struct account *account); /* may be NULL */
+
+struct accounts {
+    struct access_commands commands;
+    struct account **all; /* by name; there always is `default` */
+    size_t count;
+    struct items stored;  /* a frozen copy of the users from which they were made */
+    struct list outdated; /* connections whose account was replaced or deleted */
+    uint64_t digest;      /* of the users in the state from which they were made */
+    bool is_certain;      /* That state was not older than the server's start. */
+    bool is_known; /* The same, or it had all that this server had applied before its start. */
+    /* Replaces `nopass` of `default` until the cluster has the password of this server's options:
+     * "#" and a hash; empty: nothing does. */
+    char interim_password[1 + PASSWORD_HASH_SIZE + 1];
+    bool is_stale;   /* `interim_password` has changed since the accounts were made. */
+    bool is_waiting; /* Clients wait for the cluster-wide settings of this server's options. */
+};
+
+void accounts_init(struct accounts *accounts, const struct redis_index *index);
+void accounts_done(struct accounts *accounts);
+
+/* Reads the users of the state if they have changed. Returns whether they had. */
+bool accounts_update(struct accounts *accounts, const struct map *map);
+
+/* Sets `interim_password`, which takes effect with the next accounts_update. */
+void accounts_set_interim_password(struct accounts *accounts, const char *rule);
+
+struct account *accounts_find(const struct accounts *accounts, struct slice name); /* or NULL */
+struct account *accounts_default(const struct accounts *accounts);
+
+/* Whether one may log in with this name and password. */
+bool accounts_accept(const struct accounts *accounts, struct slice name, struct slice password);
+
+/* Whether the user may make the request. *ret_place: see user_check. */
+enum access_result accounts_check(const struct accounts *accounts, const struct account *account,
+                                  const struct command_row *row, const struct resp_request *request,
+                                  size_t *ret_place);
+
+/* Whether a SORT with patterns may be executed, which can read any key. Appends redis-server's
+ * error if not. */
+bool accounts_check_sort(const struct accounts *accounts, const struct account *account,
+                         const struct command_row *row, const struct resp_request *request,
+                         const struct resp_writer *writer);
+
+#endif

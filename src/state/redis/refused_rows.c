@@ -1,0 +1,79 @@
+/* Commands of Redis that make no sense here. Their rows have a refusal, which says what to do
+ * instead. */
+#include "state/redis/command_table.h"
+
+#define REFUSED(...) HANDLER(.refusal = __VA_ARGS__)
+#define HAS_NO_MASTER                                                                              \
+    "kvapp's servers elect their leader and connect to no address that a client names. FAILOVER "  \
+    "changes the leader, `kvapp client member` the members, and `kvapp import` reads Redis's data"
+#define HAS_NO_MODULES "kvapp has no modules. Scripts and functions can add commands"
+
+static const struct command_row rows[] = {
+    {.name = "kv.etcd",
+     .arity = 1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.4",
+     .complexity = "O(1)",
+     .summary = "Not callable: its name is the ACL permission for the etcd API",
+     .redis =
+         REFUSED("the rule +kv.etcd lets a user log in with a client of etcd, such as etcdctl")},
+    {.name = "migrate",
+     .arity = -6,
+     .flags = ROW_WRITES | ROW_MOVABLE_KEYS,
+     .keys = {3, 3, 1},
+     .group = "generic",
+     .since = "2.6.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: use DUMP and RESTORE to copy keys to another server",
+     .categories = "keyspace dangerous",
+     .redis = REFUSED("kvapp connects to no address that a client names. Read the keys with DUMP, "
+                      "and write them to the other server with RESTORE")},
+    {.name = "module|load",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: there are no modules",
+     .syntax = "path [arg...]",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "module|loadex",
+     .arity = -3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "7.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: there are no modules",
+     .syntax = "path [arg...]",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "module|unload",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "4.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: there are no modules",
+     .syntax = "name",
+     .redis = REFUSED(HAS_NO_MODULES)},
+    {.name = "replicaof",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
+     .group = "server",
+     .since = "5.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: the servers elect their leader",
+     .syntax = "host port:integer",
+     .redis = REFUSED(HAS_NO_MASTER)},
+    {.name = "slaveof",
+     .arity = 3,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_STALE,
+     .group = "server",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Not supported: the servers elect their leader",
+     .syntax = "host port:integer",
+     .redis = REFUSED(HAS_NO_MASTER)},
+};
+
+const struct command_rows redis_refused_rows = COMMAND_ROWS(rows);

@@ -1,0 +1,43 @@
+/*
+ * Turns requests of Redis's clients into commands of the store (state/commands/translation.h), and
+ * the store's replies into theirs (state/commands/rendering.h).
+ */
+#ifndef STATE_REDIS_TRANSLATE_H
+#define STATE_REDIS_TRANSLATE_H
+
+#include "state/commands/large/loans.h"
+#include "state/commands/rendering.h"
+#include "state/redis/command_table.h"
+
+/* As command_translate. The request has passed redis_check. Appends the commands and the notes, and
+ * sets *ret_form. Returns false if the request is wrong; then it has only appended an error,
+ * and set the form's flags to FORM_EXCEEDS_LIMIT or 0. */
+bool redis_translate(const struct command_row *row, const struct resp_request *request,
+                     const struct translation_context *context, const struct resp_writer *writer,
+                     struct buf *commands, struct buf *notes, struct reply_form *ret_form);
+
+/* Where a reply lacks the string of a loan. */
+struct reply_gap {
+    size_t at; /* offset in the writer's buffer */
+    struct loan loan;
+};
+
+/* Takes the store's replies to one request and appends one value. Returns 0, or the status that it
+ * has rendered as an error. */
+int redis_render(const struct reply_form *form, struct store_replies *replies,
+                 const struct rendering_context *context, const struct resp_writer *writer);
+
+/* Appends the reply to PING, outside of subscriptions. */
+void redis_render_ping(const struct resp_request *request, const struct resp_writer *writer);
+
+/* Appends the reply to TIME. `now_ms` is the cluster time. */
+void redis_render_time(uint64_t now_ms, const struct resp_writer *writer);
+
+/* Appends the error for a status that is not about the command itself: "UNKNOWN ...", "OOM ...",
+ * "CLUSTERDOWN ...", "TRYAGAIN ...". `sentence` explains it; NULL: the status's own sentence. */
+void redis_error_of(int status, const char *sentence, const struct resp_writer *writer);
+
+/* As redis_error_of, also for a status that is about the command or its key. */
+void redis_error_of_command(int status, const struct resp_writer *writer);
+
+#endif

@@ -1,0 +1,186 @@
+/*
+ * What the lua_*.c files share: the run of one script.
+ */
+#ifndef STATE_SCRIPTS_LUA_INTERNAL_H
+#define STATE_SCRIPTS_LUA_INTERNAL_H
+
+#include "state/scripts/lua_interpreter.h"
+#include "state/scripts/lua_memory.h"
+
+#include <lua.h>
+
+enum {
+    /* bytes of a string or table, which Lua copies without a pause */
+    BLOCK_SIZE_MAX = 513 * 1024 * 1024,
+    COPIED_PER_STEP = 256, /* bytes that are allocated or copied for one step */
+};
+
+/* Lua leaves C functions by longjmp, so anything that must be freed is kept here. */
+struct run {
+    struct lua_interpreter *interpreter;
+    const struct lua_script *script;
+    struct script_state *state;
+    const struct resp_writer *writer;
+    size_t answer_end;  /* the size that the writer's buffer may reach */
+    bool exceeds_size;  /* The answer, or the memory of a library, is too large. */
+    struct prng random; /* for math.random */
+    unsigned version;   /* of RESP, for the replies that the script gets: redis.setresp() */
+    struct lua_memory memory;
+    size_t logged_memory; /* bytes that its changes and messages need until they are logged */
+    bool takes_reply;     /* A reply is becoming Lua values, of which none is garbage. */
+    uint64_t steps;
+    uint64_t looked_steps; /* steps at the last look at the clock */
+    uint64_t steps_max;    /* of a run without a state; 0: no limit */
+    struct buf *functions; /* what the library that is being loaded has registered; NULL: none is */
+    size_t interval;       /* instructions between two calls of the hook */
+    bool ended;            /* The run has reached a limit, so every further instruction fails. */
+};
+
+/* ---- lua_interpreter.c ---- */
+
+/* Returns a Lua state with the environment of scripts, and with the script or library if it is to
+ * be run. run_done must follow. */
+lua_State *run_begin(struct run *run, bool is_run);
+void run_done(struct run *run);
+
+/* ---- lua_run.c ---- */
+
+/* Returns the run of a Lua state. */
+struct run *run_of(lua_State *lua);
+
+/* Begins to count instructions, before the script is called. */
+void run_count_steps(lua_State *lua);
+
+/* Adds to the steps of the run, which may pause. Beyond the limit it raises a Lua error and does
+ * not return. */
+void run_spend(lua_State *lua, uint64_t steps);
+
+/* As run_spend, but returns false instead of raising an error. */
+bool run_continues(lua_State *lua, uint64_t steps);
+
+/* Returns how many bytes a run may use. */
+size_t run_memory_max(const struct lua_interpreter *interpreter);
+
+/* Returns how many bytes the answer of a run may have: `most`, or fewer if memory is short. */
+size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most);
+
+/* Call these around a request of the script: they limit its reply to the memory that is left, and
+ * end the run if the request has exceeded a limit. */
+void run_begin_request(struct run *run);
+void run_end_request(lua_State *lua);
+
+/* Ends the run because of the limit that `text` explains. Does not return. */
+void run_exceed(lua_State *lua, const char *text);
+
+/* The lua_Alloc of a state, whose context is the run. A new state needs run_open_collector. */
+void *run_allocate(void *context, void *block, size_t old_size, size_t size);
+void run_open_collector(lua_State *lua);
+
+/* Frees all garbage now. */
+void run_collect(lua_State *lua);
+
+/* Whether the run has more than `size` bytes that are no garbage. May collect. */
+bool run_holds_more(lua_State *lua, size_t size);
+
+/* Ends the run if the present function of C cannot allocate so many bytes. */
+void run_need(lua_State *lua, uint64_t size);
+
+/* Limits the answer to the memory that the script has left. */
+void run_begin_answer(struct run *run);
+
+/* Pushes interpreter->reply, and frees that buffer if it is large. */
+void run_push_reply(lua_State *lua);
+
+/* Scratch space, in which a function puts a string together. scratch_add returns bytes that the
+ * caller fills. scratch_push pushes the string. */
+void scratch_begin(lua_State *lua);
+uint8_t *scratch_add(lua_State *lua, uint64_t size);
+void scratch_put(lua_State *lua, struct slice bytes);
+void scratch_push(lua_State *lua);
+
+/* ---- lua_environment.c ---- */
+
+/* Opens all libraries. To be called once in a new state, by lua_cpcall. */
+int open_environment(lua_State *lua);
+
+/* Compiles a script, or code that a script has made. Returns 0 and pushes a function, or returns
+ * an error of Lua and pushes its text. */
+int script_compile(lua_State *lua, struct slice text);
+
+/* As luaL_loadbuffer, but counts steps. */
+int compile_text(lua_State *lua, struct slice text, const char *name);
+
+/* Replaces the table on top of the stack by an empty one, through which scripts read it. */
+void protect_table(lua_State *lua);
+
+/* Makes it an error to read a field that the table on top of the stack does not have. */
+void refuse_missing(lua_State *lua);
+
+/* ---- lua_redis.c ---- */
+
+/* Creates the global table `redis`. Valkey's scripts call it `server`. */
+void open_redis(lua_State *lua);
+
+/* Pushes the table `redis` that a library has while it is loaded. */
+void push_library_functions(lua_State *lua);
+
+/* Raises an error without the place in the script, as Redis does in some functions. */
+int raise_text(lua_State *lua, const char *text);
+
+/* ---- lua_library.c ---- */
+
+/* redis.register_function() */
+int register_function(lua_State *lua);
+
+/* Runs the text of a library, which is that of the script. For lua_cpcall: the error is a text. */
+int load_library(lua_State *lua);
+
+/* Pushes a function that the library has registered. Returns false if there is none. */
+bool push_function(lua_State *lua, struct slice name);
+
+/* Creates the global tables `cmsgpack` and `struct`: lua_msgpack.c, lua_struct.c. */
+void open_msgpack(lua_State *lua);
+void open_struct(lua_State *lua);
+
+/* ---- lua_reply.c ---- */
+
+void push_slice(lua_State *lua, struct slice bytes);
+
+/* Pushes a table with one field, the form that statuses and errors have in Lua. */
+void push_field(lua_State *lua, const char *name, struct slice text);
+
+/* Pushes the next value of a reply. */
+void push_reply(lua_State *lua, struct reader *reply);
+
+/* Appends the value on top of the stack, which is `depth` tables deep in the reply. Returns false
+ * if the reply is too large. */
+bool put_value(lua_State *lua, unsigned depth, const struct resp_writer *writer);
+
+/* Returns the field of the table on top of the stack if it is a string, else NULL. Ignores
+ * metatables, whose functions would run here without a limit. */
+const char *text_field(lua_State *lua, const char *name);
+
+/* The field that the errors of redis.pcall() have, as in Redis. They are counted already. */
+extern const char error_is_of_call[];
+
+/* If the error in the table on top of the stack is that of a call, it is counted as the script's,
+ * and not as that of the call. */
+void count_error_once(lua_State *lua, const char *error);
+
+/* ---- lua_limits.c, lua_json.c ---- */
+
+/* Replaces the functions of the library `string` that search. */
+void open_patterns(lua_State *lua);
+
+/* Limits the functions of libraries that could run too long, or take too much memory. */
+void bound_libraries(lua_State *lua);
+void bound_json(lua_State *lua);
+
+/* Replaces a function of a library by another one, which can call it by call_original. */
+void replace_function(lua_State *lua, const char *library, const char *name,
+                      lua_CFunction function);
+
+/* Calls the library's own function with the same arguments, so its errors are worded as usual. */
+int call_original(lua_State *lua);
+
+#endif

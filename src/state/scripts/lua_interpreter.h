@@ -1,0 +1,67 @@
+/*
+ * Lua 5.1 with the environment of Redis's scripts: KEYS, ARGV and the table `redis`, and Lua's
+ * libraries base, string, table and math. Every run has a new Lua state (10 µs), so scripts cannot
+ * leave anything behind for the next one.
+ */
+#ifndef STATE_SCRIPTS_LUA_INTERPRETER_H
+#define STATE_SCRIPTS_LUA_INTERPRETER_H
+
+#include "state/scripts/lru_cache.h"
+#include "state/scripts/script_state.h"
+
+/* Memory that successive runs reuse. May be zero-initialised. */
+struct lua_interpreter {
+    uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
+    uint64_t steps_max;        /* the limit without busy_us; 0: the default */
+    size_t memory_max;         /* bytes that a run may use with all its buffers; 0: 512 MiB */
+    uint8_t *arena;            /* see lua_memory.h */
+    struct buf image;          /* of the arena with a new state; empty: there is none */
+    struct lru_cache images;   /* with a compiled script or a loaded library, by its text */
+    struct lua_State *lua;     /* the state in the image */
+    struct buf scratch;        /* a string that a library puts together */
+    struct buf arguments; /* arguments (struct slice) of the request that the script is making */
+    struct buf reply;     /* the reply to that request */
+    struct buf functions; /* what a library registers when it is loaded for a call */
+    uint64_t load_count;  /* calls of lua_interpreter_load */
+    bool has_met_limit;   /* A script or library was refused for its size, memory or time. */
+    bool stops_loading;   /* A pauser may set it. Then loading fails with a timeout. */
+};
+
+void lua_interpreter_done(struct lua_interpreter *interpreter);
+
+struct lua_script {
+    struct slice text;
+    struct slice function; /* the text is a library: calls this function of it; empty: a script */
+    const struct slice *keys;
+    size_t key_count;
+    const struct slice *arguments;
+    size_t argument_count;
+    bool read_only;
+    uint32_t seed; /* seed for math.random */
+};
+
+/* Checks that a script compiles, or appends the error. May pause (base/pause.h). */
+bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice text,
+                           const struct resp_writer *writer);
+
+/*
+ * Runs the text of a library, and appends the functions that it registers, as records
+ * (state/commands/functions.h). May pause (base/pause.h). Returns false if the
+ * text is wrong; then it has appended an error.
+ */
+bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text,
+                          struct buf *functions, const struct resp_writer *writer);
+
+/* Returns how many bytes the reply to a script may have with the memory that is free. */
+size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,
+                                   const struct script_state *state);
+
+/*
+ * Runs a script on the state and appends its reply or its error. What the script changed before an
+ * error remains, as in Redis. Returns false if a limit ended the script. Then the
+ * state must not be used any more.
+ */
+bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_script *script,
+                         struct script_state *state, const struct resp_writer *writer);
+
+#endif

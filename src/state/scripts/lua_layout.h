@@ -1,0 +1,70 @@
+/*
+ * The beginnings of the structs for which Lua installs no header. Lua 5.1 has had its last
+ * release, so they no longer change.
+ */
+#ifndef STATE_SCRIPTS_LUA_LAYOUT_H
+#define STATE_SCRIPTS_LUA_LAYOUT_H
+
+#include "base/assert.h"
+
+#include <lua.h>
+#include <stdint.h>
+
+STATIC_CHECK(LUA_VERSION_NUM == 501, "the structs are those of Lua 5.1");
+
+/* Its bytes follow, and then a zero. */
+struct string {
+    struct string *next; /* in its chain */
+    uint8_t type;
+    uint8_t marks;
+    uint8_t keyword;
+    uint32_t hash;
+    size_t size;
+};
+
+struct global_state {
+    struct string **chains;
+    uint32_t string_count;
+    int chain_count; /* a power of two */
+    lua_Alloc allocate;
+    void *context;
+    uint8_t white;
+    uint8_t collector_phase; /* 0 between two cycles */
+};
+
+struct thread {
+    void *next;
+    uint8_t type;
+    uint8_t marks;
+    uint8_t status;
+    void *top;
+    void *base;
+    struct global_state *global;
+};
+
+struct tagged_value {
+    uint64_t content;
+    int type;
+};
+
+struct table_field {
+    struct tagged_value value;
+    struct tagged_value key;
+    struct table_field *next;
+};
+
+STATIC_CHECK(sizeof(void *) == sizeof(uint64_t), "the fields are laid out for 64-bit systems");
+
+struct table {
+    void *next;
+    uint8_t type;
+    uint8_t marks;
+    uint8_t flags;
+    uint8_t size_log; /* the binary logarithm of the number of fields */
+    struct table *metatable;
+    struct tagged_value *array;
+    struct table_field *fields;
+    struct table_field *free_end; /* All unused fields are before this one. */
+};
+
+#endif

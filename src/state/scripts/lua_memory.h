@@ -1,0 +1,58 @@
+/*
+ * The memory of a Lua state, and when Lua collects its garbage.
+ *
+ *     the arena:  image │ blocks, in sizes that are rounded up │ not used yet     then: malloc
+ *
+ * Most scripts are short. They take a few blocks of the arena, and never collect: the next run
+ * copies an image over them. Lua collects once a run has allocated a MiB, and from then on each
+ * time that its memory has doubled, or above 32 MiB grown by half. It always does a whole cycle at
+ * once. All of this depends only on the sizes that Lua asks for, so a run is the same in the
+ * simulator.
+ */
+#ifndef STATE_SCRIPTS_LUA_MEMORY_H
+#define STATE_SCRIPTS_LUA_MEMORY_H
+
+#include "base/list.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+enum {
+    ARENA_SIZE = 16 * 1024 * 1024,
+    ARENA_STEP = 1024 * 1024, /* by which its writable part grows; a multiple of any page size */
+    SIZE_CLASSES = 80,
+};
+
+struct lua_memory {
+    uint8_t *arena;
+    size_t top;                      /* bytes of the arena that have been handed out */
+    size_t open_size;                /* bytes of the arena that are known to be writable */
+    void *free_blocks[SIZE_CLASSES]; /* of the arena; each begins with the address of the next */
+    struct list outside;             /* the blocks from malloc */
+    bool stays_inside;               /* It is to become an image, which has only the arena. */
+    size_t used;                     /* bytes that Lua has asked for and not freed */
+    size_t overhead;                 /* bytes that the blocks from malloc take besides */
+    size_t due;                      /* With more than this, it is time to collect. */
+};
+
+/* Only the first step of a new arena is writable, because `ulimit -d` also counts unused pages. */
+uint8_t *lua_arena_new(void);
+void lua_arena_free(uint8_t *arena);
+
+/* Makes the first `size` bytes writable. Returns false if there is no memory. */
+bool lua_arena_open(uint8_t *arena, size_t size);
+
+/* Begins with an image in the arena, which ends at `top` and in which Lua uses `used` bytes. */
+void lua_memory_begin(struct lua_memory *memory, uint8_t *arena, size_t top, size_t used);
+
+/* Frees the blocks outside of the arena, and its pages after the first two steps. The Lua
+ * state must not be used afterwards. */
+void lua_memory_done(struct lua_memory *memory);
+
+/* Allocates, resizes or frees a block, as lua_Alloc does. Returns NULL if there is no memory. */
+void *lua_memory_resize(struct lua_memory *memory, void *block, size_t old_size, size_t size);
+
+/* Whether it is time to collect. Says so once. */
+bool lua_memory_take_due(struct lua_memory *memory);
+
+#endif

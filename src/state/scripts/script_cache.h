@@ -1,0 +1,35 @@
+/*
+ * The scripts that clients have sent, by their SHA-1, for EVALSHA. Each server has its own cache,
+ * which it loses when it stops: a client that gets the error NOSCRIPT sends the script again.
+ */
+#ifndef STATE_SCRIPTS_SCRIPT_CACHE_H
+#define STATE_SCRIPTS_SCRIPT_CACHE_H
+
+#include "state/scripts/lru_cache.h"
+
+/* When the cache is full, the least recently used script is removed. */
+struct script_cache {
+    struct lru_cache texts;
+};
+
+enum {
+    SCRIPT_DIGEST_SIZE = 40, /* hexadecimal digits */
+    SCRIPT_CACHE_SIZE_MIN = 8 * 1024 * 1024,
+    SCRIPT_CACHE_SIZE_MAX = 128 * 1024 * 1024,
+};
+
+/* Computes a script's SHA-1 as text, with a zero byte at the end. */
+void script_digest(struct slice text, char ret_digest[SCRIPT_DIGEST_SIZE + 1]);
+
+void script_cache_clear(struct script_cache *cache);
+
+/* Adds a copy of a script that is not cached yet. The cache may take `size_max` bytes, but at least
+ * SCRIPT_CACHE_SIZE_MIN. */
+void script_cache_add(struct script_cache *cache, struct slice text,
+                      const char digest[SCRIPT_DIGEST_SIZE + 1], size_t size_max);
+
+/* Finds a script by its digest, in any case of letters. The text is borrowed until the next script
+ * is added. */
+bool script_cache_find(struct script_cache *cache, struct slice digest, struct slice *ret_text);
+
+#endif

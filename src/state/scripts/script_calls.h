@@ -1,0 +1,37 @@
+/*
+ * What a script has called, for INFO commandstats and errorstats. A script may run again, so its
+ * calls only count when it is logged.
+ */
+#ifndef STATE_SCRIPTS_SCRIPT_CALLS_H
+#define STATE_SCRIPTS_SCRIPT_CALLS_H
+
+#include "state/redis/command_stats.h"
+
+enum { SCRIPT_ERROR_SIZE = 32 /* bytes of an error that tell its kind: "-WRONGTYPE Opera..." */ };
+
+/* Calls that ended alike. */
+struct script_call {
+    const struct command_row *row; /* NULL: unknown commands */
+    enum command_outcome outcome;
+    uint64_t count;
+    uint64_t duration_us; /* of all of them */
+    uint64_t error_count; /* how many of their errors count */
+    char error[SCRIPT_ERROR_SIZE];
+};
+
+struct script_calls {
+    struct buf records; /* struct script_call */
+    size_t begin;       /* where those of the present script begin */
+};
+
+/* Begins the calls of another script. */
+void script_calls_next(struct script_calls *calls);
+
+/* Adds a call. `reply` is what the script gets. */
+void script_calls_add(struct script_calls *calls, const struct command_row *row, bool is_rejected,
+                      struct slice reply, uint64_t duration_us);
+
+/* The script returns the error of a call. It counts as the script's, so not again. */
+void script_calls_return_error(struct script_calls *calls, const char *error);
+
+#endif

@@ -1,0 +1,19 @@
+/*
+ * The first line of a script can say how it is to be run: "#!lua flags=no-writes,allow-oom".
+ */
+#ifndef STATE_SCRIPTS_SCRIPT_HEADER_H
+#define STATE_SCRIPTS_SCRIPT_HEADER_H
+
+#include "protocol/resp/resp_write.h"
+
+struct script_header {
+    size_t size; /* bytes, without the line break; 0: the script has no header */
+    bool is_read_only;
+    bool may_fill_memory; /* allow-oom */
+};
+
+/* Returns false if the header is wrong; then it has appended an error. `writer` may be NULL. */
+bool script_header_read(struct slice text, const struct resp_writer *writer,
+                        struct script_header *ret_header);
+
+#endif

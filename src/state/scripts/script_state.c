@@ -1,0 +1,407 @@
+#include "state/scripts/script_state.h"
+
+#include "base/limits.h"
+#include "base/prefault.h"
+#include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
+#include "state/commands/executor/fork_notes.h"
+#include "state/commands/store.h"
+#include "state/commands/stream/stream_commands.h"
+#include "state/machine/kv.h"
+#include "state/redis/command_table.h"
+#include "state/redis/message_limit.h"
+
+/* Work is counted as in state/commands/executor/work_budget.h. */
+enum {
+    WORK_PER_REQUEST = 512,   /* work of a request that does nothing */
+    REPLY_BYTES_PER_WORK = 2, /* bytes of a reply that count as one unit of work, because replies
+                                 are copied several times */
+};
+
+void script_state_begin(struct script_state *state, const struct redis_index *index,
+                        const struct kv *store, uint64_t now_ms)
+{
+    const uint64_t time_ms = kv_time_ms(store);
+    *state = (struct script_state){
+        .index = index,
+        .kv = kv_fork(store),
+        .now_ms = now_ms > time_ms ? now_ms : time_ms,
+        .answer_size_max = FORK_REPLY_SIZE_MAX,
+        .time.steps_end = UINT64_MAX,
+    };
+}
+
+void script_state_done(struct script_state *state)
+{
+    kv_free(state->kv);
+    account_unref(state->account);
+    buf_done(&state->limit_text);
+    buf_done(&state->messages);
+    buf_done(&state->upload_bytes);
+    buf_done(&state->calls.records);
+    *state = (struct script_state){0};
+}
+
+void script_state_next(struct script_state *state, uint64_t seed)
+{
+    kv_fork_begin(state->kv, state->now_ms);
+    prng_init(&state->random, seed);
+    state->stop = STOP_NONE;
+    state->has_ended = false;
+}
+
+void script_state_execute(struct script_state *state, struct slice commands, bool is_for_script,
+                          struct reply *ret_reply)
+{
+    kv_fork_limit_replies(state->kv, state->reply_room);
+    kv_fork_execute(state->kv, commands, is_for_script, ret_reply);
+    state->work += WORK_PER_REQUEST + commands.size + kv_applied_work(state->kv) +
+                   ret_reply->data.size / REPLY_BYTES_PER_WORK;
+}
+
+/* ---- limits ---- */
+
+void script_state_stop(struct script_state *state, enum script_stop stop)
+{
+    state->stop = state->stop == STOP_NONE ? stop : state->stop;
+}
+
+void script_state_exceed(struct script_state *state, struct slice text)
+{
+    if (state->stop == STOP_NONE) {
+        state->stop = STOP_LIMIT;
+        buf_clear(&state->limit_text);
+        buf_append_slice(&state->limit_text, text);
+    }
+}
+
+void script_state_put_stop(const struct script_state *state, size_t memory_max,
+                           const struct resp_writer *writer)
+{
+    static const char stopped[] = "the script was stopped and its changes were discarded";
+    if (state->stop == STOP_KILLED) {
+        resp_error(writer,
+                   "ERR Script killed by user with SCRIPT KILL... Its changes were discarded");
+    } else if (state->stop == STOP_TIME) {
+        resp_error(
+            writer,
+            "ERR %s: it took more than %u ms. Do less in one script, or raise --script-time-limit",
+            stopped, state->time.limit_ms);
+    } else if (state->stop == STOP_LIMIT) {
+        resp_error(writer, "ERR %s: %.*s", stopped, (int)state->limit_text.size,
+                   (const char *)state->limit_text.data);
+    } else {
+        resp_error(writer,
+                   "OOM %s: it needs more than the %zu MiB of memory that the leader has free. Use "
+                   "less data in one script, or add memory",
+                   stopped, memory_max / 1024 / 1024);
+    }
+}
+
+/* Stops the script with the error that the writer has from offset `begin` on. */
+static void stop_with_error(struct script_state *state, const struct resp_writer *writer,
+                            size_t begin)
+{
+    const size_t from = begin + strlen("-ERR ");
+    script_state_exceed(state, slice_of(writer->out->data + from, writer->out->size - from - 2));
+}
+
+/* Stops the script because the fork has refused its command. */
+static void stop_refused(struct script_state *state, const struct command_row *row,
+                         const struct reply *refusal)
+{
+    const bool is_too_large = refusal->status == KV_ERR_REPLY_TOO_LARGE;
+    const bool is_too_long = refusal->status == KV_ERR_TOO_MUCH_WORK;
+    const bool needs_upgrade = !executor_has_work_limit(kv_store(state->kv)) &&
+                               (!is_too_large || (row->flags & ROW_WRITES) != 0);
+    if (reply_lacks_memory(refusal) ||
+        (is_too_large && !needs_upgrade && state->reply_room < FORK_REPLY_SIZE_MAX)) {
+        script_state_stop(state, STOP_MEMORY);
+    } else if (is_too_long && !needs_upgrade) {
+        script_state_stop(state, STOP_TIME);
+    } else {
+        struct buf text = {0};
+        buf_print(&text, "%s in '%s'%s",
+                  is_too_large  ? "the reply would be too large"
+                  : is_too_long ? "too much work"
+                                : kvapp_err_sentence(refusal->status),
+                  row->name,
+                  needs_upgrade ? ". `kvapp client upgrade finish` raises the limit" : "");
+        script_state_exceed(state, buf_slice(&text));
+        buf_done(&text);
+    }
+}
+
+/* ---- the user ---- */
+
+bool script_state_set_user(struct script_state *state, struct slice name)
+{
+    account_unref(state->account);
+    state->account = NULL;
+    if (name.size == 0) {
+        return true;
+    }
+    struct account *account = state->accounts == NULL ? NULL : accounts_find(state->accounts, name);
+    state->account = account == NULL || account->is_unlimited ? NULL : account_ref(account);
+    return account != NULL;
+}
+
+bool script_state_permits(const struct script_state *state, const struct command_row *row,
+                          const struct resp_request *request)
+{
+    size_t place;
+    return state->account == NULL ||
+           accounts_check(state->accounts, state->account, row, request, &place) == USER_MAY;
+}
+
+/* Checks whether the user may make the request, or appends an error. */
+static bool check_user(struct script_state *state, const struct command_row *row,
+                       const struct resp_request *request, const struct resp_writer *writer)
+{
+    static const char *const texts[] = {
+        [USER_LACKS_COMMAND] = "can't run this command or subcommand",
+        [USER_LACKS_KEY] = "can't access at least one of the keys mentioned in the command "
+                           "arguments",
+        [USER_LACKS_CHANNEL] = "can't publish to the channel mentioned in the command",
+    };
+    size_t place = 0;
+    const enum access_result result =
+        state->account == NULL
+            ? USER_MAY
+            : accounts_check(state->accounts, state->account, row, request, &place);
+    if (result == USER_MAY) {
+        return state->account == NULL ||
+               accounts_check_sort(state->accounts, state->account, row, request, writer);
+    }
+    if (state->on_refused != NULL) {
+        state->on_refused(state, access_missing(result),
+                          place == 0 ? slice_of_string(row->name) : request->arguments[place]);
+    }
+    resp_error(writer, "ERR The user executing the script %s", texts[result]);
+    return false;
+}
+
+/* ---- requests of scripts ---- */
+
+bool script_state_allows(const struct command_row *row)
+{
+    return (row->flags & ROW_SHOWS_REVISION) == 0;
+}
+
+/* Checks that a script may make this request, or appends an error. */
+static bool is_allowed(const struct command_row *row, const struct resp_request *request,
+                       bool read_only, const struct resp_writer *writer)
+{
+    if (row == NULL) {
+        resp_error(writer, "ERR Unknown Redis command called from script");
+    } else if (!command_row_fits_arity(row, request->count)) {
+        resp_error(writer, "ERR Wrong number of args calling Redis command from script");
+    } else if ((row->flags & ROW_NOSCRIPT) != 0 && redis_id(row) != REDIS_SELECT) {
+        resp_error(writer, "ERR This Redis command is not allowed from script");
+    } else if (read_only && redis_may_write(row)) {
+        resp_error(writer, "ERR Write commands are not allowed from read-only scripts.");
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Checks that the servers can store and deliver a message, or appends an error. */
+static bool check_message(const struct script_state *state, enum channel_kind kind,
+                          struct slice channel, size_t size, const struct resp_writer *writer)
+{
+    const size_t all_max =
+        state->upload_size_max > FRAME_SIZE_MAX ? state->upload_size_max : FRAME_SIZE_MAX;
+    if (state->messages.size + size > all_max) {
+        resp_error(writer,
+                   "ERR the messages of a script can have at most %zu bytes with the memory that "
+                   "is free: publish less at once",
+                   all_max);
+    } else if (size > PUBLICATION_SIZE_MAX && state->level < LEVEL_MESSAGE_PARTS &&
+               !state->peers_take_parts && state->subscriptions != NULL &&
+               subscriptions_have_remote(state->subscriptions, kind, channel)) {
+        resp_error(writer,
+                   "ERR a message of more than %d bytes reaches the subscribers of other servers "
+                   "only after `kvapp client upgrade finish`",
+                   PUBLICATION_SIZE_MAX);
+    } else {
+        return true;
+    }
+    return false;
+}
+
+/* Notes a message, and returns how many clients would get it now. */
+static void publish(struct script_state *state, const struct resp_request *request,
+                    const struct command_row *row, const struct resp_writer *writer)
+{
+    const enum channel_kind kind = redis_id(row) == REDIS_PUBLISH ? CHANNEL_PLAIN : CHANNEL_SHARD;
+    const struct slice channel = request->arguments[1];
+    const struct slice message = request->arguments[2];
+    const size_t begin = writer->out->size;
+    if (!message_limit_check(channel.size, message.size, writer) ||
+        !check_message(state, kind, channel, channel.size + message.size, writer)) {
+        stop_with_error(state, writer, begin);
+        return;
+    }
+    buf_put_u32(&state->messages, kind);
+    buf_put_sized(&state->messages, channel);
+    buf_prefault(&state->messages, message.size);
+    buf_put_sized(&state->messages, message);
+    state->work += WORK_PER_REQUEST + channel.size + message.size;
+    resp_integer(writer, state->subscriptions == NULL ? 0
+                                                      : (int64_t)subscriptions_receivers(
+                                                            state->subscriptions, kind, channel));
+}
+
+static void execute_translated(struct script_state *state, const struct translation *translation,
+                               const struct resp_writer *writer)
+{
+    struct reply reply;
+    struct fork_notes *notes = kv_store(state->kv)->notes;
+    fork_notes_offer(notes, translation->commands);
+    script_state_execute(state, buf_slice(translation->commands), true, &reply);
+    fork_notes_take(notes, translation->commands);
+    const struct reply *refusal = kv_fork_refusal(state->kv);
+    if (refusal != NULL) {
+        stop_refused(state, translation->row, refusal);
+        redis_error_of_command(refusal->status, writer);
+        return;
+    }
+    struct store_replies replies = {.reader = reader_of(reply.data)};
+    const struct rendering_context rendering = {.now_ms = state->now_ms,
+                                                .map = kv_map(state->kv),
+                                                .notes = buf_slice(translation->notes),
+                                                .loans = kv_store(state->kv)->loans};
+    const size_t begin = writer->out->size;
+    const int status = redis_render(&translation->form, &replies, &rendering, writer);
+    kv_fork_release_reply(state->kv);
+    /* From LEVEL_LARGE_STRINGS on, strings have the same limit as in Redis. */
+    if (status == KV_ERR_REPLY_TOO_LARGE ||
+        (status == KV_ERR_VALUE_TOO_LARGE && state->level < LEVEL_LARGE_STRINGS)) {
+        stop_with_error(state, writer, begin);
+    }
+    const size_t size = writer->out->size - begin;
+    if (size > reply.data.size + VALUE_SIZE_MAX) { /* It has the strings of loans. */
+        state->work += (size - reply.data.size) / REPLY_BYTES_PER_WORK;
+    }
+}
+
+/* Executes a request with commands of the store. */
+static void execute(struct script_state *state, const struct command_row *row,
+                    const struct resp_request *request, const struct resp_writer *writer)
+{
+    const uint64_t time_ms = (row->flags & ROW_USES_TIME) != 0 ? state->now_ms : 0;
+    const struct translation_context context = {
+        .random = (row->flags & ROW_USES_RANDOM) != 0 ? prng_next(&state->random) : time_ms,
+        .now_ms = state->now_ms,
+        .level = state->level,
+        .database = state->database,
+        .map = kv_map(state->kv),
+        .size_max = state->upload_size_max,
+    };
+    struct buf commands = {0};
+    struct buf notes = {0};
+    struct translation translation = {.row = row,
+                                      .arguments = request->arguments,
+                                      .count = request->count,
+                                      .context = &context,
+                                      .commands = &commands,
+                                      .notes = &notes};
+    if (command_translate(&translation)) {
+        execute_translated(state, &translation, writer);
+    } else {
+        const size_t begin = writer->out->size;
+        resp_error(writer, "%.*s", (int)translation.error.size,
+                   (const char *)translation.error.data);
+        if ((translation.form.flags & FORM_EXCEEDS_LIMIT) != 0) {
+            stop_with_error(state, writer, begin);
+        }
+        buf_done(&translation.error);
+    }
+    buf_done(&commands);
+    buf_done(&notes);
+}
+
+/* Executes a request that is not about keys. Returns false if scripts cannot use its command. */
+static bool execute_other(struct script_state *state, const struct command_row *row,
+                          const struct resp_request *request, const struct resp_writer *writer)
+{
+    switch (redis_id(row)) {
+    case REDIS_TIME:
+        redis_render_time(state->now_ms, writer);
+        return true;
+    case REDIS_SELECT:
+        if (redis_parse_database(request->arguments[1], writer, &state->database)) {
+            resp_status(writer, "OK");
+        }
+        return true;
+    case REDIS_PUBLISH:
+    case REDIS_SPUBLISH:
+        publish(state, request, row, writer);
+        return true;
+    case REDIS_ECHO:
+        resp_bulk(writer, request->arguments[1]);
+        return true;
+    case REDIS_PING:
+        redis_render_ping(request, writer);
+        return true;
+    case REDIS_INFO:
+        if (state->info != NULL) {
+            state->info(state, request, writer);
+        }
+        return state->info != NULL;
+    default:
+        if (row->redis->describe != NULL) {
+            row->redis->describe(state->index, request, writer);
+        }
+        return row->redis->describe != NULL;
+    }
+}
+
+/* Whether memory is too short for the command, as in Redis: a script that has written before is not
+ * stopped half way. Appends the error. */
+static bool lacks_memory(struct script_state *state, const struct command_row *row,
+                         const struct resp_writer *writer)
+{
+    const bool lacks = (row->flags & ROW_DENYOOM) != 0 && state->is_full && !state->may_fill;
+    state->may_fill = state->may_fill || (!lacks && (row->flags & ROW_WRITES) != 0);
+    if (lacks) {
+        resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
+    }
+    return lacks;
+}
+
+/* Returns false if the script may not make the request. */
+static bool call(struct script_state *state, const struct command_row *row,
+                 const struct resp_request *request, bool read_only,
+                 const struct resp_writer *writer)
+{
+    if (!is_allowed(row, request, read_only, writer) || !check_user(state, row, request, writer) ||
+        lacks_memory(state, row, writer)) {
+        return false;
+    }
+    const bool is_for_store = redis_id(row) == REDIS_FOR_STORE;
+    if (is_for_store && script_state_allows(row)) {
+        execute(state, row, request, writer);
+    } else if (is_for_store || !execute_other(state, row, request, writer)) {
+        resp_error(writer, "ERR kvapp does not allow '%s' in scripts", row->name);
+        return false;
+    }
+    return true;
+}
+
+void script_state_call(struct script_state *state, const struct resp_request *request,
+                       bool read_only, const struct resp_writer *writer)
+{
+    const struct command_row *row = redis_find(state->index, request);
+    const uint64_t begun_us = state->clock_us == NULL ? 0 : state->clock_us(state);
+    const size_t before = writer->out->size;
+    state->work = WORK_PER_REQUEST;
+    const bool is_allowed = call(state, row, request, read_only, writer);
+    const struct slice reply = slice_of(writer->out->data + before, writer->out->size - before);
+    if (is_allowed && state->on_call != NULL) {
+        state->on_call(state, request);
+    }
+    script_calls_add(&state->calls, row, !is_allowed, reply,
+                     state->clock_us == NULL ? 0 : state->clock_us(state) - begun_us);
+}

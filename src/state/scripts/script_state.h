@@ -1,0 +1,129 @@
+/*
+ * What scripts read and write: a fork of the state machine (state/machine/kv.h).
+ *
+ *     the store ──► fork ◄──reads, writes── script
+ *                    │
+ *                    └──► the writes that changed something ──► the log
+ *
+ * A state is valid until the store changes. Several scripts can run on it one after the other. Each
+ * sees the changes of the earlier ones, and their changes are logged in the same order.
+ */
+#ifndef STATE_SCRIPTS_SCRIPT_STATE_H
+#define STATE_SCRIPTS_SCRIPT_STATE_H
+
+#include "base/prng.h"
+#include "state/commands/large/uploads.h"
+#include "state/machine/kv.h"
+#include "state/redis/accounts.h"
+#include "state/redis/command_table.h"
+#include "state/redis/subscriptions.h"
+#include "state/redis/translate.h"
+#include "state/scripts/script_calls.h"
+#include "state/scripts/script_time.h"
+
+/* Why a script or transaction is stopped, so that it has no effect. */
+enum script_stop {
+    STOP_NONE,
+    STOP_KILLED, /* by SCRIPT KILL */
+    STOP_TIME,
+    STOP_MEMORY, /* It needs more memory than the server has free. */
+    STOP_LIMIT,  /* any other limit: see `limit_text` */
+};
+
+struct script_state {
+    const struct redis_index *index;
+    struct kv *kv;      /* the fork */
+    uint64_t work;      /* work that the last request caused, counted as in
+                           state/commands/executor/work_budget.h */
+    uint64_t now_ms;    /* cluster time */
+    uint32_t level;     /* the feature level that the cluster uses */
+    uint8_t database;   /* the one that the script uses */
+    uint64_t steps;     /* steps (script_time.h) of all scripts and commands so far */
+    struct prng random; /* for commands with ROW_USES_RANDOM */
+    /* Answers INFO; NULL: scripts cannot use it. */
+    void (*info)(struct script_state *state, const struct resp_request *request,
+                 const struct resp_writer *writer);
+    /* Notes that a script was not allowed to do something; may be NULL. */
+    void (*on_refused)(struct script_state *state, const char *reason, struct slice object);
+    const struct accounts *accounts;     /* NULL: scripts have no users */
+    struct account *account;             /* of the running script; NULL: it may do everything */
+    struct subscriptions *subscriptions; /* NULL: nobody has subscribed to anything */
+    /* Called every few milliseconds while scripts run, so that the server can send heartbeats and
+     * answer reads. NULL: scripts do not pause. */
+    void (*pause)(struct script_state *state);
+    /* Whether clients wait for something that was written since the last call. Then the next script
+     * of a pipeline must see what they have taken. NULL: nobody waits. */
+    bool (*is_waited)(struct script_state *state);
+    struct script_time time;
+    bool is_full;  /* Memory is short: a script may only call what needs more of it if it has */
+    bool may_fill; /* the flag allow-oom, or has written before. */
+    size_t answer_size_max; /* bytes that the server of the next script's client can receive */
+    bool peers_take_parts;  /* The other servers can receive a message of any size. */
+    /* The state has changes that are not logged, so no other script may use it. */
+    bool is_spent;
+    /* Set during a pause to end the script. Its result is not used. */
+    bool is_cancelled;
+    bool has_ended; /* Only its changes remain to be logged, so it cannot be killed. */
+    enum script_stop stop;
+    struct buf limit_text;
+    struct slice running; /* the request of the script that runs (script.h); empty: none */
+    uint64_t begun_us;    /* when it began */
+    uint64_t (*clock_us)(const struct script_state *state); /* measures calls; NULL: nobody does */
+    /* Hears of each request that the script may make, with the database that it uses then; NULL:
+     * nobody wants to know. */
+    void (*on_call)(struct script_state *state, const struct resp_request *request);
+    struct map_counts reads;   /* what reads outside of scripts have found, for INFO */
+    struct script_calls calls; /* of scripts whose changes are not logged yet */
+    /* For changes that are too large for a series: how many bytes they may have, and the upload
+     * that takes them. The owner of the state sets the limit and the id. */
+    size_t upload_size_max;
+    struct upload upload;
+    struct buf upload_bytes;
+    /* What scripts have published: records with the kind as u32, channel and message, both sized.
+     * The owner of the state publishes it when the changes are committed. */
+    struct buf messages;
+    size_t reply_room; /* bytes of the reply to the next command, for which there is memory */
+};
+
+enum {
+    WORK_PER_STEP = 80
+}; /* units of work (state/commands/executor/work_budget.h) that count as one step */
+
+void script_state_begin(struct script_state *state, const struct redis_index *index,
+                        const struct kv *store, uint64_t now_ms);
+void script_state_done(struct script_state *state);
+
+/* Begins the next script or transaction. `seed` is for commands that choose something at random. */
+void script_state_next(struct script_state *state, uint64_t seed);
+
+/* These stop the running script or transaction, unless it is already stopped. `text` explains the
+ * limit. */
+void script_state_stop(struct script_state *state, enum script_stop stop);
+void script_state_exceed(struct script_state *state, struct slice text);
+
+/* Appends the error of a stopped script. `memory_max` is the memory that it could use. */
+void script_state_put_stop(const struct script_state *state, size_t memory_max,
+                           const struct resp_writer *writer);
+
+/* Whether a script, and a transaction with one, can use the command: not if it returns revisions,
+ * since a large script's are known only when it is logged. */
+bool script_state_allows(const struct command_row *row);
+
+/* Sets the user of the next script; an empty name stands for one who may do everything. Returns
+ * false if there is no such user. */
+bool script_state_set_user(struct script_state *state, struct slice name);
+
+/* Whether the user of the running script may make the request. */
+bool script_state_permits(const struct script_state *state, const struct command_row *row,
+                          const struct resp_request *request);
+
+/* Executes commands, encoded as in a batch, and returns the reply to a batch. `is_for_script`: see
+ * kv_fork_execute. */
+void script_state_execute(struct script_state *state, struct slice commands, bool is_for_script,
+                          struct reply *ret_reply);
+
+/* Executes a request that a script makes, and appends the reply or an error. */
+void script_state_call(struct script_state *state, const struct resp_request *request,
+                       bool read_only, const struct resp_writer *writer);
+
+#endif

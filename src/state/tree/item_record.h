@@ -1,0 +1,76 @@
+/*
+ * How an item is packed: as an element (elements.h) with the key, and a record as its value.
+ *
+ *     marks u8 │ modify │ [REWRITTEN: create, version] │ [EXPIRES: expires_ms u64]
+ *     │ [TYPE_OF_FIELDS: fields_ms u64] │ value
+ *
+ * Revisions and versions have four bytes, or eight in a WIDE record. Most keys were written once
+ * and never expire, so that their record takes five bytes besides the value.
+ *
+ * A string of more than INSIDE_MAX bytes, and each collection, is outside (struct outside_value),
+ * so that a write to another item of the leaf copies little. The record then has its address, and
+ * behind it the item's digest, if the item has trees or a string of DIGEST_VALUE_SIZE_MIN bytes.
+ */
+#ifndef STATE_TREE_ITEM_RECORD_H
+#define STATE_TREE_ITEM_RECORD_H
+
+#include "base/assert.h"
+#include "state/tree/elements_node.h"
+#include "state/tree/item.h"
+
+enum {
+    RECORD_TYPE = ITEM_TYPE,
+    TYPE_OF_FIELDS = VALUE_TYPES, /* in place of the type: a hash, some of whose fields expire */
+    RECORD_REWRITTEN = 0x08,
+    RECORD_EXPIRES = 0x10,
+    RECORD_OUTSIDE = 0x20,
+    RECORD_WIDE = 0x40,
+    RECORD_HAS_TREES = ITEM_HAS_TREES,
+
+    INSIDE_MAX = 256,
+    RECORD_SIZE_MAX = 1 + 5 * 8 + INSIDE_MAX,
+};
+
+/* Packs an item and returns the size. Of an outside value, the record only has the address; the
+ * caller counts the reference. */
+size_t record_write(const struct item *item, uint8_t out[RECORD_SIZE_MAX]);
+
+/* Reads an element. */
+void record_read(const struct element *element, struct item *ret_item);
+
+/* Whether the value of the record is outside. */
+static inline bool record_is_outside(struct slice record)
+{
+    return (record.data[0] & RECORD_OUTSIDE) != 0;
+}
+
+/* Whether the key expires, or some of its fields. */
+static inline bool record_expires(struct slice record)
+{
+    return (record.data[0] & RECORD_EXPIRES) != 0 ||
+           (record.data[0] & RECORD_TYPE) == TYPE_OF_FIELDS;
+}
+
+/* Returns when the key or the first of its fields expires, or UINT64_MAX. */
+uint64_t record_expiry(struct slice record);
+
+/* Returns what a leaf with the record holds: bits of enum node_holds. */
+static inline uint8_t record_holds(struct slice record)
+{
+    return (uint8_t)((record_is_outside(record) ? HOLDS_OUTSIDE : 0) |
+                     (record_expires(record) ? HOLDS_EXPIRIES : 0));
+}
+
+/* Drops a reference to an outside value. With the last one, frees it and drops its trees. */
+void outside_drop(struct outside_value *outside, bool has_trees, struct elements_garbage *garbage);
+
+/* ---- for all records of a leaf, whose bytes these are ---- */
+
+/* Adds a reference to each outside value. */
+void records_share(struct slice leaf);
+/* Drops the leaf's reference to each outside value. */
+void records_drop(struct slice leaf, struct elements_garbage *garbage);
+
+STATIC_CHECK((int)TYPE_OF_FIELDS <= (int)RECORD_TYPE, "the marks have room for it");
+
+#endif

@@ -1,0 +1,79 @@
+/*
+ * The stream of changes: an ordinary stream in the first database, to which the state machine
+ * appends what each log entry has changed. So it is replicated and saved like every other key.
+ *
+ *     id       the revision, and a number that counts its changes from 0 on
+ *     fields   db, event, key, revision: the key's new one, or 0 if the key is gone
+ *
+ * The map notes a change wherever it writes or deletes a key, so no command can forget one. The
+ * notes are appended at the end of the log entry, when no command has the stream open. Changes of
+ * the stream's own key are left out.
+ *
+ * Events about more than a key have an empty key and the revision 0:
+ *
+ *     flushdb, flushall   The stream outlives them, with its groups. The db of flushall is -1.
+ *     swapdb              The field `with` has the other database. The stream stays.
+ *     reset               Changes before this one may be missing.
+ *     stop                The stream was turned off.
+ */
+#ifndef STATE_VALUES_CHANGES_H
+#define STATE_VALUES_CHANGES_H
+
+#include "base/bytes.h"
+
+struct map;
+
+/* The stream's name and length are settings (settings.h). */
+struct change_notes {
+    struct buf notes; /* the fields of each new entry, with their size */
+    size_t appended;  /* bytes of the notes that are in the stream already */
+    struct buf scratch;
+    bool needs_reset; /* The stream was turned on, deleted or replaced. */
+    bool is_fork;     /* Nothing is noted: the store does that when it applies the effects. */
+    bool is_written;  /* for a fork: a command has written the stream's key */
+};
+
+void changes_done(struct change_notes *changes);
+
+/* Returns the stream's key, which is empty while there is no stream. */
+struct slice changes_name(const struct map *map);
+
+bool changes_is_stream(const struct map *map, unsigned database, struct slice key);
+
+struct changes_size {
+    uint64_t length; /* entries */
+    uint64_t memory; /* bytes */
+};
+
+/* Returns zeros if the change stream is off, or its key holds no stream. */
+struct changes_size changes_size(const struct map *map);
+
+/* Returns why the stream cannot get this name, or NULL. Selects the first database. */
+const char *changes_refuse_name(struct map *map, struct slice name);
+
+/* Call this before the stream gets the name. Ends the present stream if it has another one. */
+void changes_will_rename(struct map *map, struct slice name);
+
+/* The remaining functions do nothing while there is no stream. */
+
+/* Makes the next entry a `reset`. */
+void changes_note_gap(struct map *map);
+
+enum map_change {
+    MAP_PUT,     /* The key got a whole value. */
+    MAP_UPDATED, /* Elements of its collection have changed. */
+    MAP_DELETED,
+};
+
+/* Notes a change of a key in the selected database, under the name that map->event has for it. */
+void changes_note(struct map *map, enum map_change kind, struct slice key);
+
+/* Notes that a database was emptied, or all of them if `database` is negative. */
+void changes_note_flush(struct map *map, int database);
+void changes_note_swap(struct map *map, unsigned first, unsigned second);
+
+/* Appends what was noted, and trims the stream. While the key has another type of value, the notes
+ * are lost; `reset` says so later. Returns whether it has appended something. */
+bool changes_append(struct map *map);
+
+#endif

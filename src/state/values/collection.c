@@ -1,0 +1,407 @@
+/*
+ * How collections are stored: as a run of elements in their item, or if they are too large for that
+ * as trees (item.h). A command sees only trees or runs; collection_close chooses the form.
+ */
+#include "state/values/collection.h"
+
+#include "base/assert.h"
+#include "state/values/element_value.h"
+#include "state/values/map.h"
+#include "state/values/sorted_set.h"
+#include "state/values/stream.h"
+#include "state/values/string_value.h"
+#include "state/values/usage.h"
+
+/* The digest of a stream's members is multiplied by this, so that it differs from that of the same
+ * elements in the other tree. */
+static const uint64_t MEMBERS_FACTOR = UINT64_C(0x9e3779b97f4a7c15);
+
+static const char *const names[] = {
+    [TYPE_STRING] = "string",   [TYPE_HASH] = "hash", [TYPE_SET] = "set",
+    [TYPE_SORTED_SET] = "zset", [TYPE_LIST] = "list", [TYPE_STREAM] = "stream",
+};
+
+const char *value_type_name(enum value_type type)
+{
+    return names[type];
+}
+
+/* ---- the form of a value ---- */
+
+struct collection collection_new(enum value_type type)
+{
+    const bool is_stream = type == TYPE_STREAM;
+    return (struct collection){
+        .type = type,
+        .elements = {.is_sorted = type != TYPE_LIST,
+                     .has_values = type == TYPE_HASH || type == TYPE_STRING || is_stream,
+                     .has_digest = is_stream},
+        .members = {.is_sorted = true, .has_values = true, .has_digest = is_stream},
+    };
+}
+
+static struct collection collection_of(unsigned type, struct slice value)
+{
+    struct collection collection = collection_new(type & ITEM_TYPE);
+    if ((type & ITEM_HAS_TREES) == 0) {
+        collection.elements.run = value;
+        return collection;
+    }
+    struct item_trees trees;
+    CHECK(value.size == sizeof trees);
+    memcpy(&trees, value.data, sizeof trees);
+    collection.elements.root = trees.elements;
+    collection.elements.count = trees.count;
+    collection.elements.memory = trees.memory;
+    collection.elements.bytes = trees.bytes;
+    collection.elements.digest = trees.digest;
+    collection.elements.has_digest = true;
+    collection.members.root = trees.members;
+    collection.members.count = trees.members_count;
+    collection.members.memory = trees.members_memory;
+    collection.members.bytes = trees.members_bytes;
+    return collection;
+}
+
+/* Whether the elements are stored as a run. Streams and large strings always have trees. All
+ * servers store the same elements alike, since work is counted from the size of a value. */
+static bool is_stored_as_run(const struct collection *collection, uint8_t room[RUN_SIZE_MAX],
+                             struct slice *ret_run)
+{
+    return collection->type != TYPE_STREAM && collection->type != TYPE_STRING &&
+           elements_as_run(&collection->elements, room, ret_run);
+}
+
+struct collection collection_of_item(const struct item *item, uint64_t time_ms)
+{
+    struct collection collection = collection_of(item->type, item->value);
+    if (item->fields_ms != 0) {
+        collection.elements.has_expiries = true;
+        collection.expired_ms = item->fields_ms <= time_ms ? time_ms : 0;
+    }
+    return collection;
+}
+
+const struct elements *collection_by_key(const struct collection *collection)
+{
+    return collection->members.root != NULL ? &collection->members : &collection->elements;
+}
+
+/*
+ * Returns the digest of both trees. While a stream is open, `elements.digest` is the stored digest
+ * of both with the changes to the elements, and `members.digest` has only the changes to the
+ * members. Since all of them are sums, the result is the same.
+ */
+static uint64_t digest_of(const struct collection *collection)
+{
+    return collection->elements.digest + MEMBERS_FACTOR * collection->members.digest;
+}
+
+static uint64_t recompute_digest(const struct collection *collection)
+{
+    const bool is_stream = collection->type == TYPE_STREAM;
+    return elements_digest(&collection->elements) +
+           (is_stream ? MEMBERS_FACTOR * elements_digest(&collection->members) : 0);
+}
+
+uint64_t collection_digest(unsigned type, struct slice value)
+{
+    if ((type & ITEM_HAS_TREES) == 0) {
+        return collection_digest_recompute(type, value);
+    }
+    struct item_trees trees;
+    memcpy(&trees, value.data, sizeof trees);
+    return trees.digest;
+}
+
+uint64_t collection_digest_recompute(unsigned type, struct slice value)
+{
+    const struct collection collection = collection_of(type, value);
+    return recompute_digest(&collection);
+}
+
+/* Asserts the invariants of a stream. The digest covers both trees. */
+static void check_stream(struct collection *stream)
+{
+    CHECK(stream->elements.digest == recompute_digest(stream));
+    stream->elements.has_digest = false;
+    stream->members.has_digest = false;
+    elements_check(&stream->elements);
+    elements_check(&stream->members);
+    CHECK(stream_is_sound(stream));
+}
+
+void collection_check(const struct item *item)
+{
+    if (item_has_trees(item)) {
+        struct collection collection = collection_of(item->type, item->value);
+        if (collection.type == TYPE_STREAM) {
+            check_stream(&collection);
+            return;
+        }
+        uint8_t room[RUN_SIZE_MAX];
+        struct slice run;
+        elements_check(&collection.elements);
+        CHECK(!is_stored_as_run(&collection, room, &run));
+        CHECK(collection.type != TYPE_STRING ||
+              string_value_check(&collection.elements) > VALUE_SIZE_MAX);
+        CHECK((collection.type == TYPE_SORTED_SET) == (collection.members.root != NULL));
+        if (collection.members.root != NULL) {
+            elements_check(&collection.members);
+            sorted_set_check(&collection);
+        }
+    }
+}
+
+/* ---- opening ---- */
+
+/* Returns the collection of an item, which is NULL for an empty one, or false if it has another
+ * type. */
+static bool open_item(const struct map *map, const struct item *item, struct slice key,
+                      enum value_type type, struct collection *ret_collection)
+{
+    if (item != NULL && (item->type & ITEM_TYPE) != type) {
+        return false;
+    }
+    *ret_collection =
+        item == NULL ? collection_new(type) : collection_of_item(item, map_expiry_time(map));
+    ret_collection->key = key;
+    return true;
+}
+
+bool collection_read(struct map *map, struct slice key, enum value_type type,
+                     struct collection *ret_collection)
+{
+    struct item room;
+    return open_item(map, map_read(map, key, &room), key, type, ret_collection);
+}
+
+bool collection_open(struct map *map, struct slice key, enum value_type type,
+                     struct collection *ret_collection)
+{
+    struct item_place *place;
+    const struct item *item = map_locate_known(map, key, &place);
+    if (item != NULL && item_has_trees(item) && (item->type & ITEM_TYPE) == type) {
+        item = items_own_value(&map->database->items, place, &map->garbage);
+    }
+    if (!open_item(map, item, key, type, ret_collection)) {
+        return false;
+    }
+    ret_collection->elements.garbage = &map->garbage;
+    ret_collection->members.garbage = &map->garbage;
+    return true;
+}
+
+void collection_prefetch(const struct items *items, struct slice key, const struct slice elements[],
+                         size_t count)
+{
+    struct item room;
+    const struct item *item = items_get(items, key, &room);
+    const unsigned type = item == NULL ? TYPE_STRING : item->type;
+    if (type == (TYPE_HASH | ITEM_HAS_TREES) || type == (TYPE_SET | ITEM_HAS_TREES)) {
+        const struct collection collection = collection_of_item(item, 0);
+        elements_prefetch(&collection.elements, elements, count);
+    }
+}
+
+/* ---- closing ---- */
+
+/* Returns when the first field expires, as items store it: 0 if none does. */
+static uint64_t first_expiry(const struct collection *collection)
+{
+    const uint64_t earliest_ms = elements_earliest(&collection->elements);
+    return earliest_ms == UINT64_MAX ? 0 : earliest_ms;
+}
+
+static struct item_trees trees_of(const struct collection *collection)
+{
+    return (struct item_trees){
+        .elements = collection->elements.root,
+        .members = collection->members.root,
+        .count = collection->elements.count,
+        .members_count = collection->members.count,
+        .memory = collection->elements.memory,
+        .members_memory = collection->members.memory,
+        .bytes = collection->elements.bytes,
+        .members_bytes = collection->members.bytes,
+        .digest = digest_of(collection),
+    };
+}
+
+uint64_t collection_weight(const struct collection *collection)
+{
+    const struct item_trees trees = trees_of(collection);
+    return item_trees_weight(&trees);
+}
+
+/* Drops the trees of a collection that is stored as a run, or is gone. */
+static void drop_trees(struct map *map, const struct collection *collection)
+{
+    elements_drop(collection->elements.root, &map->garbage);
+    elements_drop(collection->members.root, &map->garbage);
+}
+
+/*
+ * Takes the trees out of the stored item, which still has the old roots: they belong to
+ * `collection` now. The item keeps the digest, by which the map knows it.
+ */
+static void detach_trees(struct map *map, struct item_place *place, const struct item *item)
+{
+    const struct item_trees none = {.digest = item_trees(item).digest};
+    struct item detached = *item;
+    detached.value = slice_of(&none, sizeof none);
+    items_set_trees(&map->database->items, place, &detached);
+}
+
+void collection_close(struct map *map, struct collection *collection)
+{
+    collection_create(map, collection, 0);
+}
+
+void collection_create(struct map *map, struct collection *collection, uint64_t expires_ms)
+{
+    struct item_place *place;
+    const struct item *item = map_locate_known(map, collection->key, &place);
+    expires_ms = item == NULL ? expires_ms : item->facts.expires_ms;
+    const bool had_trees = item != NULL && item_has_trees(item);
+    uint8_t room_for_run[RUN_SIZE_MAX];
+    struct slice run = {0};
+    const bool is_run = is_stored_as_run(collection, room_for_run, &run);
+    if (had_trees && !is_run) {
+        const struct item_trees trees = trees_of(collection);
+        map_update_trees(map, place, &trees, first_expiry(collection));
+        return;
+    }
+    if (had_trees) {
+        detach_trees(map, place, item);
+        item = map_locate_known(map, collection->key, &place);
+    }
+    if (is_run && run.size > 0) {
+        map_put_typed(map, place, collection->key, run, collection->type, expires_ms,
+                      first_expiry(collection));
+    } else if (is_run && item != NULL) {
+        event_written(map, collection->type, collection->key, false);
+        map_delete(map, item);
+    } else if (!is_run) {
+        collection->elements.digest = elements_digest(&collection->elements);
+        const struct item_trees trees = trees_of(collection);
+        map_put_typed(map, place, collection->key, slice_of(&trees, sizeof trees),
+                      collection->type | ITEM_HAS_TREES, expires_ms, first_expiry(collection));
+        return;
+    }
+    drop_trees(map, collection);
+}
+
+void collection_discard(struct map *map, struct collection *collection)
+{
+    drop_trees(map, collection);
+}
+
+/* ---- loading ---- */
+
+/* Adds an element behind all others. Returns false if it does not belong there. */
+static bool append(struct collection *collection, struct elements *elements,
+                   const struct element *element)
+{
+    struct elements_place place;
+    if (!elements->is_sorted) {
+        elements_seek(elements, elements_count(elements), &place);
+    } else if (elements_find(elements, element->key, &place) ||
+               elements_rank(elements, &place) != elements_count(elements)) {
+        return false;
+    }
+    if (collection->type == TYPE_SORTED_SET) {
+        return sorted_set_append(collection, element);
+    }
+    elements_insert(elements, &place, element);
+    return true;
+}
+
+bool collection_append_run(struct collection *collection, struct slice run, bool to_members)
+{
+    struct reader reader = reader_of(run);
+    struct element element;
+    struct elements *elements = to_members ? &collection->members : &collection->elements;
+    if (to_members && collection->type != TYPE_STREAM) {
+        return false;
+    }
+    const bool has_members = collection->type != TYPE_LIST && collection->type != TYPE_STRING;
+    const size_t size_max = has_members ? MEMBER_SIZE_MAX + COMMAND_SIZE_MAX : COMMAND_SIZE_MAX;
+    while (run_next(&reader, elements->has_values, &element)) {
+        if (element.key.size + element.value.size > size_max ||
+            (element.expires_ms != 0 && collection->type != TYPE_HASH) ||
+            !append(collection, elements, &element)) {
+            return false;
+        }
+    }
+    return run.size > 0 && !reader.failed;
+}
+
+bool collection_append_large(struct collection *collection, struct slice run, bool to_members,
+                             const struct elements *blocks)
+{
+    struct elements *elements = to_members ? &collection->members : &collection->elements;
+    const bool may_be_large = to_members
+                                  ? collection->type == TYPE_STREAM
+                                  : collection->type == TYPE_LIST || collection->type == TYPE_HASH;
+    const struct string_value string = {.size = string_value_check(blocks), .blocks = *blocks};
+    struct reader reader = reader_of(run);
+    struct element element;
+    if (!may_be_large || string.size <= (collection->type == TYPE_LIST ? VALUE_SIZE_MAX : 0) ||
+        !run_next(&reader, elements->has_values, &element) || reader.left > 0) {
+        return false;
+    }
+    struct slice *last = elements->has_values ? &element.value : &element.key;
+    if (last->size > 0 || element.key.size > MEMBER_SIZE_MAX ||
+        (element.expires_ms != 0 && collection->type != TYPE_HASH)) {
+        return false;
+    }
+    struct large_element handle;
+    *last = element_value_of(&string, &handle).bytes;
+    element.is_large = true;
+    return append(collection, elements, &element);
+}
+
+bool collection_load_end(struct map *map, struct items_loader *loader,
+                         struct collection *collection, struct slice key,
+                         const struct item_facts *facts)
+{
+    struct elements_garbage garbage = {0};
+    uint8_t room[RUN_SIZE_MAX];
+    struct slice run = {0};
+    const bool is_sound =
+        collection->type == TYPE_STRING
+            ? map != NULL && string_value_check(&collection->elements) > VALUE_SIZE_MAX
+            : collection->type != TYPE_STREAM || stream_is_sound(collection);
+    if (map != NULL && is_sound && !is_stored_as_run(collection, room, &run)) {
+        collection->elements.digest = elements_digest(&collection->elements);
+        const struct item_trees trees = trees_of(collection);
+        map_load(map, loader, key, slice_of(&trees, sizeof trees),
+                 collection->type | ITEM_HAS_TREES, facts, first_expiry(collection));
+        return true;
+    }
+    if (map != NULL && is_sound) {
+        map_load(map, loader, key, run, collection->type, facts, first_expiry(collection));
+    }
+    elements_drop(collection->elements.root, &garbage);
+    elements_drop(collection->members.root, &garbage);
+    size_t nodes = SIZE_MAX;
+    (void)elements_free_step(&garbage, &nodes);
+    return is_sound;
+}
+
+uint64_t collection_replace(struct map *map, struct collection *collection)
+{
+    struct item room;
+    const struct item *item = map_find(map, collection->key, &room);
+    const uint64_t count = elements_count(&collection->elements);
+    map->event.is_replacing = item != NULL && count > 0;
+    const uint64_t uses = map->event.is_replacing ? usage_save(map, collection->key) : 0;
+    if (item != NULL) {
+        map_delete(map, item);
+    }
+    collection_close(map, collection);
+    usage_inherit(map, collection->key, uses);
+    map->event.is_replacing = false;
+    return count;
+}

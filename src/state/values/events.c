@@ -1,0 +1,95 @@
+#include "state/values/events.h"
+
+#include "state/values/map.h"
+
+static const char letters[] = "KEg$lshzxetnd";
+
+enum {
+    /* what the letter A stands for */
+    EVENTS_ALL = EVENT_GENERIC | EVENT_STRING | EVENT_LIST | EVENT_SET | EVENT_HASH |
+                 EVENT_SORTED_SET | EVENT_EXPIRED | EVENT_EVICTED | EVENT_STREAM | EVENT_MODULE,
+};
+
+static const enum event_class class_of_type[VALUE_TYPES] = {
+    [TYPE_STRING] = EVENT_STRING,         [TYPE_HASH] = EVENT_HASH, [TYPE_SET] = EVENT_SET,
+    [TYPE_SORTED_SET] = EVENT_SORTED_SET, [TYPE_LIST] = EVENT_LIST, [TYPE_STREAM] = EVENT_STREAM,
+};
+
+/* ---- letters ---- */
+
+bool event_classes_parse(struct slice text, uint32_t *ret_classes)
+{
+    uint32_t classes = 0;
+    for (size_t i = 0; i < text.size; i++) {
+        const char *at = text.data[i] == '\0' ? NULL : strchr(letters, text.data[i]);
+        if (at == NULL && text.data[i] != 'A') {
+            return false;
+        }
+        classes |= at == NULL ? (uint32_t)EVENTS_ALL : UINT32_C(1) << (at - letters);
+    }
+    *ret_classes = classes;
+    return true;
+}
+
+void event_classes_format(uint32_t classes, struct buf *out)
+{
+    const bool has_all = (classes & EVENTS_ALL) == EVENTS_ALL;
+    if (has_all) {
+        buf_put_u8(out, 'A');
+    }
+    /* Redis puts K and E last. */
+    static const char order[] = "g$lshzxetdnKE";
+    for (const char *at = order; *at != '\0'; at++) {
+        const uint32_t class = UINT32_C(1) << (strchr(letters, *at) - letters);
+        if ((classes & class) != 0 && !(has_all && (class & EVENTS_ALL) != 0)) {
+            buf_put_u8(out, (uint8_t)*at);
+        }
+    }
+}
+
+/* ---- noting ---- */
+
+void event_begin(struct map *map, const char *written, const char *deleted, enum event_class class)
+{
+    map->event = (struct event_names){.written = written, .deleted = deleted, .class = class};
+}
+
+void event_rename(struct map *map, const char *written)
+{
+    map->event.written = written != NULL ? written : map->event.written;
+    map->event.is_silent = written == NULL;
+}
+
+void event_silence(struct map *map)
+{
+    map->event.is_silent = true;
+}
+
+void event_note(struct map *map, enum event_class class, const char *name, struct slice key)
+{
+    if ((map->notify & class) != 0 && name != NULL && map_is_for_clients(map)) {
+        buf_put_u8(&map->events, map_selected(map));
+        buf_put_sized(&map->events, slice_of_string(name));
+        buf_put_sized(&map->events, key);
+    }
+}
+
+void event_written(struct map *map, unsigned type, struct slice key, bool is_new)
+{
+    const enum event_class class = class_of_type[type & ITEM_TYPE];
+    if (is_new && !map->event.is_replacing) {
+        event_note(map, EVENT_NEW, "new", key);
+    }
+    if (!map->event.is_silent) {
+        event_note(map, map->event.class != 0 ? map->event.class : class, map->event.written, key);
+    }
+}
+
+void event_deleted(struct map *map, struct slice key)
+{
+    const bool is_by_server = (map->event.class & (EVENT_EXPIRED | EVENT_EVICTED)) != 0;
+    const enum event_class class = is_by_server ? map->event.class : EVENT_GENERIC;
+    if (!map->event.is_silent && !map->event.is_replacing) {
+        event_note(map, class, map->event.deleted, key);
+    }
+}

@@ -1,0 +1,64 @@
+/*
+ * Keyspace notifications: what happened to keys, in the order of the log, for clients that have
+ * subscribed to it. Every server notes the same events when it applies an entry. Which classes of
+ * events are noted is part of the state, so that CONFIG SET holds for the whole cluster.
+ *
+ * An operation or call says what its writes are called (event_begin); the map notes an event for
+ * each key that it writes or deletes.
+ */
+#ifndef STATE_VALUES_EVENTS_H
+#define STATE_VALUES_EVENTS_H
+
+#include "state/tree/item.h"
+
+struct map;
+
+/* The bits of map->notify, in the order of their letters in notify-keyspace-events. */
+enum event_class {
+    EVENT_KEYSPACE = 1 << 0,   /* K: messages to __keyspace@0__:key */
+    EVENT_KEYEVENT = 1 << 1,   /* E: messages to __keyevent@0__:event */
+    EVENT_GENERIC = 1 << 2,    /* g */
+    EVENT_STRING = 1 << 3,     /* $ */
+    EVENT_LIST = 1 << 4,       /* l */
+    EVENT_SET = 1 << 5,        /* s */
+    EVENT_HASH = 1 << 6,       /* h */
+    EVENT_SORTED_SET = 1 << 7, /* z */
+    EVENT_EXPIRED = 1 << 8,    /* x */
+    EVENT_EVICTED = 1 << 9,    /* e */
+    EVENT_STREAM = 1 << 10,    /* t */
+    EVENT_NEW = 1 << 11,       /* n: a key is created */
+    EVENT_MODULE = 1 << 12,    /* d: there are none */
+};
+
+/* What the command that is being executed calls its events. */
+struct event_names {
+    const char *written;
+    const char *deleted;
+    enum event_class class; /* 0: that of the value's type */
+    bool is_silent;         /* Only the stream of changes has these events. */
+    bool is_replacing;      /* The key is deleted and then written, which counts as one write. */
+};
+
+/* Reads the letters of notify-keyspace-events. Returns false if there is another one. */
+bool event_classes_parse(struct slice letters, uint32_t *ret_classes);
+
+/* Writes the letters as Redis shows them. */
+void event_classes_format(uint32_t classes, struct buf *out);
+
+/* Says what the next writes and deletions are called. */
+void event_begin(struct map *map, const char *written, const char *deleted, enum event_class class);
+
+/* Changes what the next writes are called. NULL: as event_silence. */
+void event_rename(struct map *map, const char *written);
+
+/* Keeps the next writes and deletions from subscribers, until they get another name. */
+void event_silence(struct map *map);
+
+/* Notes an event, if its class is wanted. */
+void event_note(struct map *map, enum event_class class, const char *name, struct slice key);
+
+/* A key was written or deleted. `type` is that of its item. */
+void event_written(struct map *map, unsigned type, struct slice key, bool is_new);
+void event_deleted(struct map *map, struct slice key);
+
+#endif

@@ -1,0 +1,43 @@
+/*
+ * The fields of a hash, which may expire by themselves.
+ *
+ * A field stops existing with the first log entry whose cluster time has reached its expiry, and is
+ * removed later, as keys are (map.h): until then it is stored, but every command must act as if it
+ * were not. So look fields up with these functions, and check each one with hash_has when you walk
+ * through the elements. A hash all of whose fields have expired is gone when the last of them has
+ * been removed.
+ *
+ * Writing a value removes the expiry of its field, unless the command keeps it.
+ */
+#ifndef STATE_VALUES_HASH_FIELDS_H
+#define STATE_VALUES_HASH_FIELDS_H
+
+#include "state/values/collection.h"
+
+/* Whether a stored field exists. */
+static inline bool hash_has(const struct collection *hash, const struct element *field)
+{
+    return field->expires_ms == 0 || field->expires_ms > hash->expired_ms;
+}
+
+/* Finds a field. Returns false if it does not exist. */
+bool hash_get(const struct collection *hash, struct slice field, struct element *ret_field);
+
+/* Sets a field that expires at this cluster time; 0: never. Returns whether it is new. */
+bool hash_put(struct collection *hash, struct slice field, struct element_value value,
+              uint64_t expires_ms);
+
+/* Removes a field. Returns false if it does not exist; then the hash has not changed. */
+bool hash_delete(struct collection *hash, struct slice field);
+
+/* Returns how many fields exist. Takes long if many have expired and are not removed yet. */
+uint64_t hash_count(const struct collection *hash);
+
+/* Returns a new hash (collection_new) with those fields of the other one that exist. */
+struct collection hash_without_expired(const struct collection *hash);
+
+/* Removes expired fields, and the key if no other is left. Returns how much work that was, at most
+ * `work_max`: as much as to remove so many keys. `key` may belong to an item of the map. */
+uint64_t hash_purge(struct map *map, struct slice key, uint64_t work_max);
+
+#endif

@@ -1,0 +1,277 @@
+/*
+ * The map: databases of keys with their expiries, and the digest of all items. Most functions work
+ * on the selected database (map_select).
+ *
+ * A key stops existing with the first log entry whose cluster time has reached the key's expiry.
+ * Its item is removed later, because each entry removes only a few (map_purge). So look keys up
+ * with map_find, and check each item with map_is_expired when you walk through the tree. The same
+ * holds for the fields of a hash: hash_fields.h.
+ */
+#ifndef STATE_VALUES_MAP_H
+#define STATE_VALUES_MAP_H
+
+#include "base/limits.h"
+#include "state/tree/items.h"
+#include "state/values/changes.h"
+#include "state/values/events.h"
+#include "state/values/settings.h"
+
+struct usage;
+
+enum {
+    /* Clients cannot select the databases behind theirs: */
+    USERS_DATABASE = DATABASES, /* state/commands/admin/users.h */
+    LIBRARIES_DATABASE,         /* state/commands/functions.h */
+    FUNCTIONS_DATABASE,
+    BACKUPS_DATABASE,   /* state/commands/admin/backups.h */
+    SETTINGS_DATABASE,  /* state/values/settings.h */
+    ETCD_KEYS_DATABASE, /* src/state/etcd */
+    ETCD_HISTORY_DATABASE,
+    ETCD_CHANGES_DATABASE,
+    ETCD_LEASES_DATABASE,
+    ETCD_FACTS_DATABASE,
+    UPLOADS_DATABASE,   /* state/commands/large/uploads.h */
+    ETCD_AUTH_DATABASE, /* state/etcd/auth.h */
+    MIGRATION_DATABASE, /* state/values/links.h */
+    STORED_DATABASES,
+};
+
+/* Each database has its own keys. Clients of the native protocol use the first one. */
+struct database {
+    struct items items;
+    uint64_t items_digest; /* sum of the digests of all items */
+    uint64_t collections;  /* items that are no strings */
+    uint64_t large_strings;
+};
+
+/* Who wants to know of written keys. The map notes them separately for each. */
+enum map_waits {
+    WAITS_FOR_ELEMENTS, /* of lists, sorted sets and streams (node/waits/waits.h) */
+    WAITS_FOR_ENTRIES,  /* of streams alone (node/waits/stream_waits.h) */
+    WRITES_FOR_COPIES, /* all keys, for clients that keep copies (front/redis/clients/tracking.h) */
+    MAP_WAITS,
+};
+
+/* Keys that were written: records of database u8 and key (size u32, bytes). A record with the
+ * database WRITTEN_ALL stands for all keys. */
+enum { WRITTEN_ALL = UINT8_MAX };
+
+struct written_keys {
+    bool is_noted;
+    struct buf keys;
+};
+
+/* Bits for the keyspaces that follow a source: state/commands/admin/follow.h. */
+enum followed_keyspace { FOLLOWED_REDIS = 1, FOLLOWED_ETCD = 2 };
+
+struct map_counts {
+    uint64_t hits;    /* keys whose value or facts were read, and that exist */
+    uint64_t misses;  /* the same for keys that do not exist */
+    uint64_t expired; /* expired keys of clients that were removed */
+    uint64_t expired_fields;
+    uint64_t evicted;
+};
+
+struct map {
+    struct database databases[STORED_DATABASES];
+    unsigned database_count;         /* those that exist: no command has used the others yet */
+    struct database *database;       /* the selected one */
+    struct elements_garbage garbage; /* deleted trees, which are freed in steps */
+    uint64_t revision; /* of the writes of the entry that is being applied: see kv_revision */
+    uint64_t time_ms;  /* cluster time */
+    struct setting settings[SETTINGS];
+    unsigned followed;  /* bits of enum followed_keyspace */
+    bool keeps_expired; /* The present write is a source's, for which nothing has expired. */
+    /* A transaction's savepoint or a fork keeps the old root, so that all writes can be undone.
+     * Overwriting a value then frees nothing, and `allocated` is the weight of what was written. */
+    bool keeps_old_root;
+    uint64_t allocated;
+    bool defers_digests;       /* The caller will settle them: item_digest.h. */
+    struct buf unsettled_keys; /* each with its size */
+    struct usage *usage;       /* when keys were used, which is no part of the state; or NULL */
+    bool notes_usage;          /* Writes are noted there. Those of a fork are not. */
+
+    /* What has happened to keys in the last entry. */
+    uint32_t notify;          /* the events that are noted: bits of enum event_class */
+    struct event_names event; /* what the present command calls them */
+    struct buf events;        /* database u8, name and key, both sized */
+    struct change_notes changes;
+    struct map_counts counts;
+    struct written_keys written[MAP_WAITS]; /* in all entries since they were taken */
+};
+
+/* Creates the first `count` databases, as far as they do not exist. */
+void map_create_databases(struct map *map, unsigned count);
+
+/* Makes a zeroed map share the trees of `map`. Later writes to either do not affect the other. */
+void map_fork(struct map *fork, const struct map *map);
+
+/* Selects the database that the following calls use. */
+static inline void map_select(struct map *map, unsigned number)
+{
+    if (number >= map->database_count) {
+        map_create_databases(map, number + 1);
+    }
+    map->database = &map->databases[number];
+}
+
+/* Returns the number of the selected database. */
+static inline uint8_t map_selected(const struct map *map)
+{
+    return (uint8_t)(map->database - map->databases);
+}
+
+static inline bool map_has_change_stream(const struct map *map)
+{
+    return map->settings[SETTING_CHANGES_STREAM].number != 0;
+}
+
+/* Whether clients can select the present database. */
+static inline bool map_is_for_clients(const struct map *map)
+{
+    return map->database < map->databases + DATABASES;
+}
+
+static inline enum eviction_policy map_policy(const struct map *map)
+{
+    return (map->followed & FOLLOWED_REDIS) != 0
+               ? POLICY_NOEVICTION
+               : (enum eviction_policy)map->settings[SETTING_MAXMEMORY_POLICY].number;
+}
+
+/* Whether a full cache may lose this key, as far as its name and database tell. */
+bool map_may_evict(const struct map *map, unsigned database, struct slice key);
+
+/* Returns the digest of all databases. The second function computes it from all items. */
+uint64_t map_digest(const struct map *map);
+uint64_t map_digest_recompute(const struct map *map);
+
+/* Returns the time with which expiries are compared. */
+static inline uint64_t map_expiry_time(const struct map *map)
+{
+    return map->keeps_expired ? 0 : map->time_ms;
+}
+
+static inline bool map_is_past(const struct map *map, uint64_t expires_ms)
+{
+    return expires_ms <= map_expiry_time(map);
+}
+
+/* Whether the item's expiry has been reached: it is stored, but its key does not exist. */
+static inline bool map_is_expired(const struct map *map, const struct item *item)
+{
+    return item->facts.expires_ms != 0 && map_is_past(map, item->facts.expires_ms);
+}
+
+/* Returns the item of a key, or NULL if the key does not exist. The result is in `room`; its slices
+ * are valid until the next write to the map. */
+const struct item *map_find(const struct map *map, struct slice key, struct item *room);
+
+/* As map_find, but in any database, which need not exist. Also returns an expired key. */
+const struct item *map_find_stored(const struct map *map, unsigned database, struct slice key,
+                                   struct item *room);
+
+/* As map_find, for a command that returns the key's value or facts. Counts whether the key exists.
+ */
+const struct item *map_read(struct map *map, struct slice key, struct item *room);
+
+/* Counts a read key as a hit, or as a miss if `item` is NULL. */
+void map_count_read(struct map *map, const struct item *item);
+
+/* As map_find, and also returns the key's place for map_put, which must then be the next write to
+ * the map. */
+const struct item *map_locate(const struct map *map, struct slice key,
+                              struct item_place *ret_place);
+
+/* As map_locate, but with a place that belongs to the map: items_find_known. */
+const struct item *map_locate_known(struct map *map, struct slice key,
+                                    struct item_place **ret_place);
+
+/*
+ * Writes the key for which map_locate found the place. Sets its revisions and version according to
+ * the entry that is being applied. expires_ms is 0 or in the future. `value` may belong to an item
+ * of the map. `key` must not, because it is read again after the write, which may move items.
+ */
+void map_put(struct map *map, struct item_place *place, struct slice key, struct slice value,
+             uint64_t expires_ms);
+
+/* Selects the database, and writes a string that never expires. For the server's own records. */
+void map_put_in(struct map *map, unsigned database, struct slice key, struct slice value);
+
+/* As map_put, with a value of any type, in the form in which items store it (state/tree/item.h). If
+ * the value has trees, the new item takes over the caller's reference to each. `fields_ms` is when
+ * the first field of a hash expires, or 0. */
+void map_put_typed(struct map *map, struct item_place *place, struct slice key, struct slice value,
+                   unsigned type, uint64_t expires_ms, uint64_t fields_ms);
+
+/* Corrects map->allocated after a put: `weight` of the new value was in memory before. */
+static inline void map_count_shared(struct map *map, uint64_t weight)
+{
+    map->allocated -= weight < map->allocated ? weight : map->allocated;
+}
+
+/* As map_put, with the value of an item of the map, whatever its type. */
+void map_put_copy(struct map *map, struct item_place *place, struct slice key,
+                  const struct item *source, uint64_t expires_ms);
+
+/* Stores a string with the facts that `item` has, for a database whose revisions are no log
+ * indexes. Shares the value if item->outside is set. */
+void map_put_with_facts(struct map *map, struct item_place *place, const struct item *item);
+
+/* Deletes the key that was found at the place. */
+void map_delete_at(struct map *map, struct item_place *place);
+
+/* Stores the changed trees of the item at the place, which had trees before, as a write to the key.
+ */
+void map_update_trees(struct map *map, struct item_place *place, const struct item_trees *trees,
+                      uint64_t fields_ms);
+
+/* Returns the bytes of the long string at the place (item_digest.h), extended with zeros to `size`.
+ * They are only copied if they are shared. If the string grows or the caller changes it,
+ * map_put_edited must be the next write to the map. */
+uint8_t *map_edit_string(struct map *map, struct item_place *place, size_t size);
+void map_put_edited(struct map *map, struct item_place *place, struct slice key);
+
+/* Deletes the key of a stored item. */
+void map_delete(struct map *map, const struct item *item);
+
+/* Returns the number of items in all databases, users included. */
+uint64_t map_count(const struct map *map);
+
+/* Returns the weight of all items (item_weight): an estimate of their memory that is equal on all
+ * servers. Copies that share memory count in full. */
+uint64_t map_weight(const struct map *map);
+
+/* Deletes all keys of the database and returns how many there were. map_lazy_free_step frees their
+ * memory. */
+uint64_t map_clear(struct map *map);
+
+/* As map_clear, but keeps the stream of changes. */
+uint64_t map_flush(struct map *map);
+
+/* Exchanges the keys of two databases, except those that have the name of the stream of changes. */
+void map_swap(struct map *map, unsigned first, unsigned second);
+
+/* Removes up to `count_max` expired keys of all databases, or fields that are as much work, and
+ * returns how many. */
+uint64_t map_purge(struct map *map, uint64_t count_max);
+
+/* Returns the earliest expiry of a key or field in all databases, or UINT64_MAX if there is none.
+ */
+uint64_t map_next_expiry(const struct map *map);
+
+/* Adds an item of a snapshot behind all others of the database, with all of its facts. The value is
+ * as for map_put_typed. */
+void map_load(struct map *map, struct items_loader *loader, struct slice key, struct slice value,
+              unsigned type, const struct item_facts *facts, uint64_t fields_ms);
+
+/* Drops all databases. map_lazy_free_step frees their memory. */
+void map_drop(struct map *map);
+
+/* Frees up to `nodes` nodes of deleted trees. Returns true when nothing is left to free. */
+bool map_lazy_free_step(struct map *map, size_t nodes);
+
+/* Asserts every invariant of all trees, and that they agree. */
+void map_check(const struct map *map);
+
+#endif

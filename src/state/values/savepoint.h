@@ -1,0 +1,35 @@
+/*
+ * A savepoint lets the executor undo changes to the map. The trees are copy-on-write, so it only
+ * keeps their roots. While it exists, the first write to a node copies that node.
+ *
+ *     savepoint_begin ──► writes ──► savepoint_release or savepoint_rollback
+ *
+ * Savepoints may be nested, and end within the entry in which they began.
+ */
+#ifndef STATE_VALUES_SAVEPOINT_H
+#define STATE_VALUES_SAVEPOINT_H
+
+#include "state/values/map.h"
+
+struct savepoint {
+    unsigned database_count;
+    struct database databases[STORED_DATABASES];
+    struct setting settings[SETTINGS];
+    unsigned followed;
+    uint32_t notify;
+    uint64_t allocated;
+    struct map_counts counts;
+    size_t events_size;
+    struct change_notes changes; /* Its buffers are used only for their sizes. */
+};
+
+void savepoint_begin(struct savepoint *savepoint, struct map *map);
+
+/* Keeps the changes. */
+void savepoint_release(struct savepoint *savepoint, struct map *map);
+
+/* Undoes the changes and drops their events. Items and places found since then become invalid. Keys
+ * stay noted as written (map->written): a needless wake-up or invalidation does no harm. */
+void savepoint_rollback(struct savepoint *savepoint, struct map *map);
+
+#endif

@@ -1,0 +1,45 @@
+/*
+ * Chooses the keys that a full cache loses, by the policy of the cluster. As in Redis, they are the
+ * least valuable ones of a sample: `maxmemory-samples` keys are looked at for each one that goes.
+ * The sample is spread over all keys of all databases.
+ */
+#ifndef STATE_VALUES_VICTIMS_H
+#define STATE_VALUES_VICTIMS_H
+
+#include "state/values/map.h"
+#include "state/values/usage.h"
+
+struct victim {
+    struct slice key; /* valid until the next write to the map */
+    uint64_t revision;
+    uint64_t memory; /* about what its deletion frees */
+    uint64_t worth;  /* by the policy; the least goes first */
+    uint8_t database;
+};
+
+struct victim_search {
+    const struct map *map;
+    const struct usage *usage;
+    struct prng *chance;
+    uint64_t memory;        /* that should be freed */
+    uint64_t written_after; /* Only keys with a later revision may go. */
+    uint64_t spared_from;   /* Keys with this revision or a later one stay; 0: no such limit */
+    unsigned first_database;
+};
+
+static inline bool policy_needs_expiry(enum eviction_policy policy)
+{
+    return policy < POLICY_ALLKEYS_LRU;
+}
+
+/* Whether the policy lets this key go. */
+bool victim_is_allowed(const struct map *map, unsigned database, const struct item *item);
+
+/*
+ * Returns the victims, the least valuable one first; the caller frees them. They may have less
+ * memory than was asked for, since a call takes a few milliseconds at most. There are none if no
+ * key may go.
+ */
+struct victim *victims_choose(const struct victim_search *search, size_t *ret_count);
+
+#endif

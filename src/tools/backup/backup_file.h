@@ -1,0 +1,27 @@
+/*
+ * A backup that the user names. Commands read it more than once, so bytes from a pipe, from
+ * standard input ("-") or from a bucket (s3://) are first stored in a temporary file
+ * (tools/common/spool.h). A folder or a bucket of regular backups stands for its newest one.
+ */
+#ifndef TOOLS_BACKUP_BACKUP_FILE_H
+#define TOOLS_BACKUP_BACKUP_FILE_H
+
+#include "tools/common/spool.h"
+
+struct backup_file {
+    const char *name; /* the name for messages, borrowed */
+    const char *path; /* the path to open */
+    char *chosen;     /* the URL in a bucket, or the newest file of a folder; NULL: neither */
+    bool spooled;
+    struct spool spool;
+};
+
+/* Returns false with a message in `error` if the file cannot be read. The caller must not call
+ * backup_file_close then. */
+bool backup_file_open(struct backup_file *file, const char *word, char *error, size_t error_size);
+void backup_file_close(struct backup_file *file);
+
+/* If a message begins with the path, replaces the path by the user's name for the file. */
+void backup_file_name_it(const struct backup_file *file, char *sentence, size_t size);
+
+#endif

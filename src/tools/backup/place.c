@@ -1,0 +1,303 @@
+#include "tools/backup/place.h"
+
+#include "base/memory.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define NAME_START "kvapp-"
+
+enum { UPLOAD_S_MAX = 24 * 3600 }; /* An older upload that is not complete was given up. */
+
+/* ---- names ---- */
+
+void backup_place_write_name(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index)
+{
+    struct tm parts;
+    char text[32];
+    (void)gmtime_r(&time, &parts);
+    (void)strftime(text, sizeof text, "%Y%m%dT%H%M%SZ", &parts);
+    (void)snprintf(name, BACKUP_NAME_SIZE, NAME_START "%s-%" PRIu64 ".backup", text, index);
+}
+
+bool backup_place_read_name(const char *name, struct placed_backup *ret_backup)
+{
+    struct tm parts = {0};
+    const char *at = strptime(name, NAME_START "%Y%m%dT%H%M%SZ-", &parts);
+    if (at == NULL) {
+        return false;
+    }
+    struct placed_backup found = {.time = timegm(&parts), .index = strtoull(at, NULL, 10)};
+    backup_place_write_name(found.name, found.time, found.index);
+    if (strcmp(found.name, name) != 0) {
+        return false;
+    }
+    *ret_backup = found;
+    return true;
+}
+
+char *backup_place_path(const struct backup_place *place, const char *name)
+{
+    const size_t size = strlen(place->name) + strlen(name) + 2;
+    char *path = memory_new(1, size);
+    (void)snprintf(path, size, "%s/%s", place->name, name);
+    return path;
+}
+
+/* ---- life ---- */
+
+/* Stores the message of the bucket, or for errno, and returns false. */
+static bool fail(struct backup_place *place, const char *name, const char *what)
+{
+    (void)snprintf(place->error, sizeof place->error, "%.200s%s%s %s: %s", place->name,
+                   name[0] == '\0' ? "" : "/", name, what,
+                   place->is_bucket ? place->s3.error : strerror(errno));
+    return false;
+}
+
+static bool init_bucket(struct backup_place *place, const char *url)
+{
+    if (!s3_init(&place->s3, url)) {
+        /* The URL may have keys by mistake, so the message does not repeat it. */
+        (void)snprintf(place->error, sizeof place->error, "%s", place->s3.error);
+        return false;
+    }
+    struct buf identity = {0};
+    buf_print(&identity, "%s%s/%s", place->s3.settings.address, place->s3.settings.root,
+              place->s3.prefix);
+    buf_put_u8(&identity, 0);
+    place->identity = (char *)identity.data;
+    return true;
+}
+
+static bool init_folder(struct backup_place *place, const char *path)
+{
+    struct stat found;
+    const bool exists = stat(path, &found) == 0;
+    if (!exists || !S_ISDIR(found.st_mode)) {
+        const bool has_cause = !exists && errno != ENOENT;
+        (void)snprintf(place->error, sizeof place->error,
+                       "%s is not a folder%s%s; --every and --keep need one that exists, or "
+                       "s3://BUCKET/PREFIX",
+                       path, has_cause ? ": " : "", has_cause ? strerror(errno) : "");
+        return false;
+    }
+    char *whole = realpath(path, NULL);
+    place->identity = whole != NULL ? whole : memory_copy_string(path);
+    return true;
+}
+
+bool backup_place_init(struct backup_place *place, const char *word)
+{
+    *place = (struct backup_place){.is_bucket = s3_is_url(word)};
+    if (!(place->is_bucket ? init_bucket(place, word) : init_folder(place, word))) {
+        return false;
+    }
+    place->name = memory_copy_string(word);
+    for (size_t size = strlen(word); size > 1 && word[size - 1] == '/'; size--) {
+        place->name[size - 1] = '\0';
+    }
+    return true;
+}
+
+void backup_place_done(struct backup_place *place)
+{
+    if (place->is_bucket) {
+        s3_done(&place->s3);
+    }
+    free(place->identity);
+    free(place->name);
+}
+
+/* ---- the backups that are there ---- */
+
+static void add_to_list(void *context, const char *name, uint64_t size)
+{
+    struct placed_backups *list = context;
+    struct placed_backup found;
+    if (backup_place_read_name(name, &found)) {
+        found.size = size;
+        list->at = memory_make_room(list->at, list->count, &list->capacity, sizeof *list->at);
+        list->at[list->count++] = found;
+    }
+}
+
+static bool list_folder(const char *path, struct placed_backups *list)
+{
+    DIR *folder = opendir(path);
+    if (folder == NULL) {
+        return false;
+    }
+    for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
+        struct stat found;
+        if (strncmp(entry->d_name, NAME_START, strlen(NAME_START)) == 0 &&
+            fstatat(dirfd(folder), entry->d_name, &found, AT_SYMLINK_NOFOLLOW) == 0 &&
+            S_ISREG(found.st_mode)) {
+            add_to_list(list, entry->d_name, (uint64_t)found.st_size);
+        }
+    }
+    (void)closedir(folder);
+    return true;
+}
+
+bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list)
+{
+    struct placed_backups list = {0};
+    if (place->is_bucket ? s3_list(&place->s3, NAME_START, add_to_list, &list)
+                         : list_folder(place->name, &list)) {
+        *ret_list = list;
+        return true;
+    }
+    free(list.at);
+    return fail(place, "", "cannot be listed");
+}
+
+const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until)
+{
+    const struct placed_backup *newest = NULL;
+    for (size_t i = 0; i < list->count; i++) {
+        const struct placed_backup *one = &list->at[i];
+        const bool is_newer = newest == NULL || one->time > newest->time ||
+                              (one->time == newest->time && one->index > newest->index);
+        newest = is_newer && one->time <= until ? one : newest;
+    }
+    return newest;
+}
+
+char *backup_place_find_newest(struct backup_place *place)
+{
+    struct placed_backups list;
+    if (!backup_place_list(place, &list)) {
+        return NULL;
+    }
+    /* The clock of this machine may be a little behind that of the one which took the backup. */
+    const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
+    if (newest == NULL) {
+        (void)snprintf(place->error, sizeof place->error, "%s: %s", place->name,
+                       place->is_bucket ? "there is no such file, and no backup below it"
+                                        : "is a directory without regular backups; name a file "
+                                          "that `kvapp client backup` has made");
+    }
+    char *path = newest == NULL ? NULL : backup_place_path(place, newest->name);
+    free(list.at);
+    return path;
+}
+
+bool backup_place_read(struct backup_place *place, const char *name, size_t size, struct buf *out)
+{
+    if (place->is_bucket) {
+        if (s3_get_first(&place->s3, name, size, out)) {
+            return true;
+        }
+        /* An object that is gone, archived or unreadable is no reason to keep all others. */
+        const enum s3_failure failure = place->s3.failure;
+        place->archived_count += failure == S3_ARCHIVED;
+        (void)fail(place, name, "cannot be read");
+        if (failure == S3_REFUSED) {
+            memcpy(place->unreadable, place->error, sizeof place->unreadable);
+        }
+        return failure == S3_MISSING || failure == S3_REFUSED || failure == S3_ARCHIVED;
+    }
+    char *path = backup_place_path(place, name);
+    const int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file >= 0) {
+        const ssize_t got = read(file, buf_reserve(out, size), size);
+        out->size += got < 0 ? 0 : (size_t)got;
+        (void)close(file);
+    }
+    free(path);
+    return true;
+}
+
+bool backup_place_delete(struct backup_place *place, const char *name)
+{
+    char *path = backup_place_path(place, name);
+    const bool is_gone = place->is_bucket
+                             ? s3_delete(&place->s3, name) || place->s3.failure == S3_MISSING
+                             : unlink(path) == 0 || errno == ENOENT;
+    if (!is_gone) {
+        (void)fail(place, name, "is an old backup that cannot be deleted");
+    }
+    free(path);
+    return is_gone;
+}
+
+uint64_t backup_place_room(const struct backup_place *place)
+{
+    struct statvfs about;
+    return !place->is_bucket && statvfs(place->name, &about) == 0
+               ? (uint64_t)about.f_bavail * about.f_frsize
+               : UINT64_MAX;
+}
+
+/* ---- buckets ---- */
+
+static bool is_given_up(const char *name)
+{
+    struct placed_backup backup;
+    return backup_place_read_name(name, &backup) && backup.time < time(NULL) - UPLOAD_S_MAX;
+}
+
+bool backup_place_upload(struct backup_place *place, const char *name, int file, uint64_t size)
+{
+    if (!s3_put(&place->s3, name, file, size)) {
+        return fail(place, name, "cannot be written");
+    }
+    if (size > S3_PART_SIZE) {
+        s3_delete_parts(&place->s3, NAME_START, is_given_up);
+    }
+    return true;
+}
+
+static char *download_newest(struct backup_place *place, int file)
+{
+    char *url = backup_place_find_newest(place);
+    const char *name = url == NULL ? NULL : strrchr(url, '/') + 1;
+    if (url != NULL && !s3_get(&place->s3, name, file)) {
+        (void)fail(place, name, "cannot be read");
+        free(url);
+        return NULL;
+    }
+    return url;
+}
+
+char *backup_place_download(struct backup_place *place, int file)
+{
+    struct s3 *s3 = &place->s3;
+    if (s3->prefix[0] == '\0') {
+        return download_newest(place, file);
+    }
+    const bool is_read = s3_get(s3, "", file);
+    /* Some servers, such as SeaweedFS, return an empty object for a directory. A key with
+     * permissions for PREFIX/ alone is denied PREFIX itself. */
+    const bool may_be_directory = is_read ? lseek(file, 0, SEEK_END) == 0
+                                          : s3->failure == S3_MISSING || s3->failure == S3_DENIED;
+    struct placed_backup named;
+    if (may_be_directory && !backup_place_read_name(strrchr(place->name, '/') + 1, &named)) {
+        return download_newest(place, file);
+    }
+    if (is_read) {
+        return memory_copy_string(place->name);
+    }
+    (void)fail(place, "", "cannot be read");
+    return NULL;
+}
+
+/* ---- progress ---- */
+
+void backup_progress_show(uint64_t done, uint64_t size)
+{
+    (void)fprintf(stderr, "\r%" PRIu64 " of %" PRIu64 " MiB ", done >> 20, size >> 20);
+}
+
+void backup_progress_end(void)
+{
+    (void)fputs("\r\033[K", stderr);
+}

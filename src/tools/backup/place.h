@@ -1,0 +1,88 @@
+/*
+ * A place with several backups: a folder, or s3://BUCKET/PREFIX. Each backup there is named after
+ * its time (UTC) and the last revision that it contains:
+ *
+ *     kvapp-20261222T130000Z-4711.backup
+ *
+ * If two clusters would choose the same name, the later one takes that of the next second.
+ *
+ * After a failure, calls return false, and `error` has the message.
+ */
+#ifndef TOOLS_BACKUP_PLACE_H
+#define TOOLS_BACKUP_PLACE_H
+
+#include "tools/backup/s3/s3.h"
+
+#include <time.h>
+
+enum { BACKUP_NAME_SIZE = 64, BACKUP_ERROR_SIZE = 1024 };
+
+struct backup_place {
+    char *name;     /* as the user has written it, without a slash at its end */
+    char *identity; /* the same for all who write there, wherever they were started */
+    bool is_bucket;
+    struct s3 s3;
+    size_t archived_count;              /* objects that backup_place_read has found in an archive */
+    size_t unrelated_count;             /* backups of other clusters with the same id: rotation.h */
+    char unreadable[BACKUP_ERROR_SIZE]; /* the last error in reading an object, or empty */
+    char error[BACKUP_ERROR_SIZE];
+};
+
+struct placed_backup {
+    char name[BACKUP_NAME_SIZE];
+    time_t time;
+    uint64_t index;
+    uint64_t size; /* bytes */
+};
+
+/* The caller frees `at`. */
+struct placed_backups {
+    struct placed_backup *at;
+    size_t count;
+    size_t capacity;
+};
+
+/* Checks that the folder exists, or reads the settings of the bucket. There is nothing to release
+ * after a failure. */
+bool backup_place_init(struct backup_place *place, const char *word);
+void backup_place_done(struct backup_place *place);
+
+void backup_place_write_name(char name[BACKUP_NAME_SIZE], time_t time, uint64_t index);
+
+/* Parses what backup_place_write_name has written. Returns false for any other name. */
+bool backup_place_read_name(const char *name, struct placed_backup *ret_backup);
+
+/* Returns the path or URL of a file there; the caller frees it. */
+char *backup_place_path(const struct backup_place *place, const char *name);
+
+/* Lists the regular files or objects that have the name of a backup, in any order. */
+bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list);
+
+/* Returns the backup with the latest time that is not after `until`, or NULL. */
+const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until);
+
+/* Returns the path or URL of the newest backup, which the caller frees; or NULL. */
+char *backup_place_find_newest(struct backup_place *place);
+
+/* Appends the first `size` bytes of a backup. Appends fewer, or none, if it is somebody else's. */
+bool backup_place_read(struct backup_place *place, const char *name, size_t size, struct buf *out);
+
+bool backup_place_delete(struct backup_place *place, const char *name);
+
+/* Returns the free bytes; UINT64_MAX: not known. */
+uint64_t backup_place_room(const struct backup_place *place);
+
+/* ---- buckets ---- */
+
+/* Stores the first `size` bytes of the file under this name. */
+bool backup_place_upload(struct backup_place *place, const char *name, int file, uint64_t size);
+
+/* Writes the object that the place names into the file, or else the newest backup below it.
+ * Returns its URL, which the caller frees; or NULL. */
+char *backup_place_download(struct backup_place *place, int file);
+
+/* Shows on standard error how far a backup is; backup_progress_end clears that line. */
+void backup_progress_show(uint64_t done, uint64_t size);
+void backup_progress_end(void);
+
+#endif

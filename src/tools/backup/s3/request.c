@@ -1,0 +1,111 @@
+#include "tools/backup/s3/request.h"
+
+#include "tools/backup/s3/exchange.h"
+#include "tools/backup/s3/failure.h"
+#include "tools/backup/s3/xml.h"
+#include "tools/common/clock.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum {
+    ATTEMPTS_MAX = 5,
+    FIRST_PAUSE_MS = 200, /* It doubles with each attempt, plus up to half of it as jitter. */
+    RETRY_AFTER_S_MAX = 300,
+    NAP_US = 20 * 1000, /* how often to check for Ctrl-C */
+    NS_PER_MS = 1000000,
+};
+
+/*
+ * The status alone proves nothing. S3 may send 200 before it does the work, and spaces meanwhile.
+ * If the work then fails, the body has an error or simply ends.
+ */
+static bool has_succeeded(struct s3 *s3, struct s3_request *request)
+{
+    const char *body = (const char *)request->answer.data;
+    const bool is_object = strcmp(request->target.method, "GET") == 0 && request->result == NULL;
+    if (request->response.status / 100 != 2 || (!is_object && xml_has_whole(body, "Error"))) {
+        s3_fail_by_response(s3, request);
+        return false;
+    }
+    if (request->result == NULL || xml_has_whole(body, request->result)) {
+        return true;
+    }
+    if (strcasestr(body, "<html") != NULL) {
+        return s3_fail_as_other_server(s3);
+    }
+    return s3_fail(s3, S3_PASSING, "%s ended its response without a complete %s",
+                   s3->settings.address, request->result);
+}
+
+/* Changes a request that this server refuses into one that it may accept. Returns whether it has.
+ */
+static bool adapt(struct s3 *s3, struct s3_request *request)
+{
+    const unsigned status = request->response.status;
+    if (s3->failure == S3_PATH_STYLE) {
+        return s3_settings_try_virtual_host(&s3->settings);
+    }
+    if (request->only_creates && s3->failure == S3_REFUSED && (status == 400 || status == 501)) {
+        request->only_creates = false; /* Not all servers have conditional writes. */
+        return true;
+    }
+    return false;
+}
+
+/* Waits before the next attempt. Returns false if there is to be none. */
+static bool back_off(struct s3 *s3, const struct s3_request *request)
+{
+    if (s3->retry_after_s > RETRY_AFTER_S_MAX) {
+        const size_t size = strlen(s3->error);
+        (void)snprintf(s3->error + size, sizeof s3->error - size,
+                       "; it asks to try again in %" PRIu64 " seconds", s3->retry_after_s);
+        return false;
+    }
+    if (request->retries + 1 == ATTEMPTS_MAX) {
+        return false;
+    }
+    uint64_t pause_ms = (uint64_t)FIRST_PAUSE_MS << request->retries;
+    pause_ms += clock_now_ns() % (pause_ms / 2);
+    pause_ms = pause_ms > s3->retry_after_s * 1000 ? pause_ms : s3->retry_after_s * 1000;
+    const uint64_t until_ns = clock_now_ns() + pause_ms * NS_PER_MS;
+    while (clock_now_ns() < until_ns) {
+        if (s3->interrupted != NULL && s3->interrupted()) {
+            return s3_fail(s3, S3_REFUSED, "interrupted");
+        }
+        (void)usleep(NAP_US);
+    }
+    return true;
+}
+
+bool s3_request_run(struct s3 *s3, struct s3_request *request)
+{
+    struct s3_checksums sums;
+    if (!s3_exchange_checksum(s3, request, &sums)) {
+        return false;
+    }
+    for (;;) {
+        s3->retry_after_s = 0;
+        if (s3_exchange_run(s3, request, &sums) && has_succeeded(s3, request)) {
+            return true;
+        }
+        if (request->is_brief) {
+            return false;
+        }
+        if (s3->failure == S3_PASSING && back_off(s3, request)) {
+            request->retries++;
+        } else if (!adapt(s3, request)) {
+            return false;
+        }
+        http_response_done(&request->response);
+        request->response = (struct http_response){0};
+        buf_clear(&request->answer);
+    }
+}
+
+void s3_request_done(struct s3_request *request)
+{
+    http_response_done(&request->response);
+    buf_done(&request->answer);
+}

@@ -1,0 +1,33 @@
+/* One request to S3. It waits for the response, and retries after a transient failure. */
+#ifndef TOOLS_BACKUP_S3_REQUEST_H
+#define TOOLS_BACKUP_S3_REQUEST_H
+
+#include "protocol/http/http_response.h"
+#include "tools/backup/s3/s3.h"
+#include "tools/backup/s3/signature.h"
+
+struct s3_request {
+    struct s3_target target;
+    /* The body is `text`, or `size` bytes of `file` from `offset` on. */
+    struct slice text;
+    int file;
+    uint64_t offset;
+    uint64_t size;
+    /* An object that is fetched goes into `file`. Other responses go into `answer`. */
+    bool fills_file;
+    size_t first_bytes; /* asks only for so many bytes of the object; 0: for all */
+    bool is_brief;      /* It only tidies up, so it gets one attempt with a short timeout. */
+    bool only_creates;  /* fails with S3_EXISTS if the object exists, on servers that support it */
+    const char *result; /* the XML element that a successful response has; NULL: none */
+
+    unsigned retries; /* after transient failures */
+    struct http_response response;
+    struct buf answer; /* ends with a zero byte, which does not count */
+};
+
+/* Returns whether the server has done it; otherwise see s3->failure and s3->error. Call
+ * s3_request_done in both cases. */
+bool s3_request_run(struct s3 *s3, struct s3_request *request);
+void s3_request_done(struct s3_request *request);
+
+#endif

@@ -1,0 +1,14 @@
+/* Finds elements in the XML of S3's responses, which is flat and has no CDATA. Pure. */
+#ifndef TOOLS_BACKUP_S3_XML_H
+#define TOOLS_BACKUP_S3_XML_H
+
+#include <stdbool.h>
+
+/* Whether the text has an element with this name, including its end. */
+bool xml_has_whole(const char *text, const char *name);
+
+/* Finds the next element with this name from *at on, moves *at past it, and returns its unescaped
+ * text, which the caller frees; NULL: there is none. */
+char *xml_next(const char **at, const char *name);
+
+#endif

@@ -1,0 +1,122 @@
+/*
+ * The cluster says whose turn it is, so several programs may run for the same place. A cluster that
+ * cannot tell, because it is older or its disks are full, must have backups all the more: then the
+ * newest file in the place decides.
+ *
+ * The program runs for months, so each round reads the password, the certificates and the settings
+ * of the bucket again.
+ */
+#include "tools/backup/schedule.h"
+
+#include "base/number.h"
+#include "tools/backup/job.h"
+#include "tools/backup/notes.h"
+#include "tools/common/clock.h"
+#include "tools/common/interrupt.h"
+
+#include <stdlib.h>
+
+enum { NS_PER_MS = 1000000, RETRY_MS_MAX = 60 * 1000, SPOKEN_WAIT_MS_MIN = 10 * 1000 };
+
+struct schedule {
+    struct cli *cli;
+    uint64_t every_ms;
+    uint64_t keep;
+    /* If deleting has not helped, as on a file system with snapshots, each retry would delete more.
+     * So after that, room is not made again before this time. */
+    uint64_t make_room_ns;
+    bool has_spoken;    /* The user knows that the program works. */
+    bool has_explained; /* The notes about a failure were printed. */
+};
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+/* The pause after a failure. */
+static uint64_t retry_ms(const struct schedule *schedule)
+{
+    return smaller(schedule->every_ms / 4, RETRY_MS_MAX);
+}
+
+/* Returns the time until the next backup is due, by the names of those in the place. */
+static uint64_t wait_by_names_ms(struct backup_place *place, uint64_t every_ms)
+{
+    struct placed_backups list;
+    if (!backup_place_list(place, &list)) {
+        return 0;
+    }
+    const time_t now = time(NULL);
+    const struct placed_backup *newest = placed_backups_newest(&list, now);
+    const uint64_t age_ms = newest == NULL ? every_ms : (uint64_t)(now - newest->time) * 1000;
+    free(list.at);
+    return every_ms - smaller(age_ms, every_ms);
+}
+
+/* Returns the time until this program should ask again; 0: it takes a backup now. */
+static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *place)
+{
+    struct cli *cli = schedule->cli;
+    uint64_t wait_ms;
+    const bool is_told = backup_notes_ask_turn(cli, place->identity, schedule->every_ms, &wait_ms);
+    wait_ms = is_told ? wait_ms : wait_by_names_ms(place, schedule->every_ms);
+    if (!schedule->has_spoken && wait_ms >= SPOKEN_WAIT_MS_MIN && !cli->output.quiet) {
+        char text[DURATION_TEXT_SIZE];
+        (void)fprintf(cli->remarks,
+                      "Note: %s has a recent backup, or is getting one; this program takes the "
+                      "next one in %s, unless another one does\n",
+                      place->name, number_describe_duration(wait_ms, text));
+    }
+    schedule->has_spoken = true;
+    return is_told ? wait_ms : smaller(wait_ms, retry_ms(schedule));
+}
+
+/* Takes a backup if it is time. Returns when the next round begins. */
+static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
+{
+    const uint64_t wait_ms = wait_ms_for(schedule, place);
+    const uint64_t began_ns = clock_now_ns();
+    if (wait_ms > 0 || cli_is_interrupted(schedule->cli)) {
+        return began_ns + wait_ms * NS_PER_MS;
+    }
+    struct backup_job job = {
+        .cli = schedule->cli,
+        .place = place,
+        .keep = schedule->keep,
+        .every_ms = schedule->every_ms,
+        .may_make_room = began_ns >= schedule->make_room_ns,
+    };
+    if (backup_job_run(&job) == EXIT_NO_ANSWER && !schedule->has_explained) {
+        schedule->has_explained = true;
+        cli_explain_failure(schedule->cli);
+    }
+    const uint64_t next_ns = began_ns + schedule->every_ms * NS_PER_MS;
+    if (job.is_stored) {
+        return next_ns;
+    }
+    schedule->make_room_ns = job.has_made_room ? next_ns : schedule->make_room_ns;
+    /* A bucket may ask for a longer pause, but it cannot suspend the backups. */
+    const uint64_t asked_ms = smaller(place->s3.retry_after_s, schedule->every_ms / 1000) * 1000;
+    const uint64_t pause_ms = asked_ms > retry_ms(schedule) ? asked_ms : retry_ms(schedule);
+    return clock_now_ns() + pause_ms * NS_PER_MS;
+}
+
+void backup_schedule_run(struct cli *cli, const char *word, uint64_t every_ms, uint64_t keep)
+{
+    struct schedule schedule = {.cli = cli, .every_ms = every_ms, .keep = keep};
+    uint64_t next_ns = 0;
+    while (cli_wait_until(cli, next_ns)) {
+        struct backup_place place;
+        cli_read_login_again(cli);
+        if (backup_place_init(&place, word)) {
+            place.s3.interrupted = cli->interrupted;
+            next_ns = run_round(&schedule, &place);
+            backup_place_done(&place);
+        } else {
+            (void)output_usage(&cli->output, "Error: %s", place.error);
+            (void)fflush(cli->output.out);
+            next_ns = clock_now_ns() + retry_ms(&schedule) * NS_PER_MS;
+        }
+    }
+}

@@ -1,0 +1,46 @@
+/*
+ * Makes X.509 certificates of three kinds: an authority, which signs itself and all others;
+ * servers, which show theirs to clients and to each other; and clients. This file only computes;
+ * certificate_files.h keeps the results.
+ */
+#ifndef TOOLS_CERT_CERTIFICATE_H
+#define TOOLS_CERT_CERTIFICATE_H
+
+#include <openssl/x509v3.h>
+#include <stdbool.h>
+#include <stdint.h>
+
+enum certificate_kind { CERTIFICATE_AUTHORITY, CERTIFICATE_SERVER, CERTIFICATE_CLIENT };
+
+struct certificate_request {
+    enum certificate_kind kind;
+    /* A server's host name or IP address; the user of a client; NULL: an authority, which is named
+     * after its key, so that two of them can be told apart. */
+    const char *name;
+    const GENERAL_NAMES *more_names; /* of a server; NULL: none */
+    uint32_t days;                   /* from now on; fewer if the authority ends before */
+};
+
+/* The authority that signs. Both are NULL for an authority, which signs itself. */
+struct certificate_issuer {
+    X509 *certificate;
+    EVP_PKEY *key;
+};
+
+/* Return NULL after an error, which is in OpenSSL's queue. A server keeps the names of its
+ * `previous` certificate, which may be NULL. */
+EVP_PKEY *certificate_key_new(void);
+X509 *certificate_new(const struct certificate_request *request, EVP_PKEY *key,
+                      const struct certificate_issuer *issuer, const X509 *previous);
+
+/* Appends a host name, which may begin with "*.", or an IP address. Returns false if the text is
+ * neither. */
+bool certificate_names_add(GENERAL_NAMES *names, const char *host);
+
+/* Whether the certificate has all of these names. */
+bool certificate_has_names(const X509 *certificate, const GENERAL_NAMES *names);
+
+/* Returns how many whole days are left until the end. Negative: it has ended. */
+int certificate_days_left(const X509 *certificate);
+
+#endif

@@ -1,0 +1,281 @@
+#include "tools/cert/certificate_files.h"
+
+#include "kvapp/err.h"
+#include "tools/common/destination.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    AUTHORITY_DAYS = 3650,
+    MODE_CERTIFICATE = 0644,
+    MODE_KEY = 0600,
+    MODE_DIRECTORY = 0755,
+};
+
+__attribute__((format(printf, 2, 3))) static int refuse(struct certificate_directory *directory,
+                                                        const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(directory->error, sizeof directory->error, format, arguments);
+    va_end(arguments);
+    return KV_ERR_INVALID;
+}
+
+static int refuse_openssl(struct certificate_directory *directory, const char *path)
+{
+    const char *reason = ERR_reason_error_string(ERR_peek_last_error());
+    ERR_clear_error();
+    return refuse(directory, "%s cannot be made: %s", path,
+                  reason == NULL ? "OpenSSL gives no reason" : reason);
+}
+
+/* ---- reading ---- */
+
+/* Without a password, encrypted keys are refused. OpenSSL would ask for one otherwise. */
+static int no_password(char *buffer, int size, int writes, void *context)
+{
+    (void)buffer;
+    (void)size;
+    (void)writes;
+    (void)context;
+    return -1;
+}
+
+/* Opens a file that may be missing: *ret_file is NULL then. */
+static int open_file(struct certificate_directory *directory, const char *path, FILE **ret_file)
+{
+    *ret_file = fopen(path, "re");
+    return *ret_file != NULL || errno == ENOENT
+               ? 0
+               : refuse(directory, "%s cannot be read: %s", path, strerror(errno));
+}
+
+static int read_certificate(struct certificate_directory *directory, const char *path,
+                            X509 **ret_certificate)
+{
+    FILE *file;
+    int err = open_file(directory, path, &file);
+    if (file != NULL) {
+        *ret_certificate = PEM_read_X509(file, NULL, no_password, NULL);
+        (void)fclose(file);
+        err = *ret_certificate != NULL ? 0 : refuse(directory, "%s is not a certificate", path);
+    }
+    return err;
+}
+
+static int read_key(struct certificate_directory *directory, const char *path, EVP_PKEY **ret_key)
+{
+    FILE *file;
+    int err = open_file(directory, path, &file);
+    if (file != NULL) {
+        *ret_key = PEM_read_PrivateKey(file, NULL, no_password, NULL);
+        (void)fclose(file);
+        err = *ret_key != NULL ? 0 : refuse(directory, "%s is not a key without a password", path);
+    }
+    return err;
+}
+
+/* ---- writing ---- */
+
+static int write_file(struct certificate_directory *directory, const char *path, BIO *text,
+                      mode_t mode)
+{
+    char temporary[CERTIFICATE_PATH_SIZE + 8];
+    (void)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
+    const int file = mkostemp(temporary, O_CLOEXEC);
+    if (file < 0) {
+        return refuse(directory, "%s cannot be written: %s", path, strerror(errno));
+    }
+    char *bytes;
+    const long size = BIO_get_mem_data(text, &bytes);
+    bool written = destination_write(file, slice_of(bytes, (size_t)size)) &&
+                   fchmod(file, mode) == 0 && fsync(file) == 0;
+    written = close(file) == 0 && written;
+    if (!written || rename(temporary, path) != 0) {
+        const int number = errno;
+        (void)unlink(temporary);
+        return refuse(directory, "%s cannot be written: %s", path, strerror(number));
+    }
+    return 0;
+}
+
+static int make_key(struct certificate_directory *directory, const char *path, EVP_PKEY **ret_key)
+{
+    BIO *text = BIO_new(BIO_s_mem());
+    *ret_key = certificate_key_new();
+    int err = 0;
+    if (text == NULL || *ret_key == NULL ||
+        PEM_write_bio_PrivateKey(text, *ret_key, NULL, NULL, 0, NULL, NULL) != 1) {
+        err = refuse_openssl(directory, path);
+    } else {
+        err = write_file(directory, path, text, MODE_KEY);
+    }
+    BIO_free(text);
+    return err;
+}
+
+/* Replaces *certificate, which may be NULL. */
+static int make_certificate(struct certificate_directory *directory, const char *path,
+                            const struct certificate_request *request, EVP_PKEY *key,
+                            X509 **certificate)
+{
+    BIO *text = BIO_new(BIO_s_mem());
+    X509 *made = certificate_new(request, key, &directory->authority, *certificate);
+    int err = 0;
+    if (text == NULL || made == NULL || PEM_write_bio_X509(text, made) != 1) {
+        err = refuse_openssl(directory, path);
+    } else {
+        err = write_file(directory, path, text, MODE_CERTIFICATE);
+    }
+    BIO_free(text);
+    if (err != 0) {
+        X509_free(made);
+        return err;
+    }
+    X509_free(*certificate);
+    *certificate = made;
+    return 0;
+}
+
+/* ---- pairs ---- */
+
+/* Checks that the files of a pair, each of which may be missing, belong together. */
+static int check_pair(struct certificate_directory *directory, const struct certificate_pair *pair,
+                      X509 *certificate, EVP_PKEY *key)
+{
+    if (certificate == NULL) {
+        return 0;
+    }
+    const struct certificate_issuer *authority = &directory->authority;
+    int err = 0;
+    if (key == NULL && authority->key == NULL) {
+        err = refuse(directory,
+                     "%s is missing, and only it can sign certificates for %s. Bring it back, or "
+                     "make a new authority with another --dir",
+                     pair->key, pair->certificate);
+    } else if (key == NULL) {
+        err = refuse(directory,
+                     "%s is there without its key, %s. Bring the key back, or delete the "
+                     "certificate to get a new pair",
+                     pair->certificate, pair->key);
+    } else if (X509_check_private_key(certificate, key) != 1) {
+        err = refuse(directory, "%s is not the key of %s. Delete both to get a new pair", pair->key,
+                     pair->certificate);
+    } else if (authority->key != NULL && X509_verify(certificate, authority->key) != 1) {
+        err =
+            refuse(directory,
+                   "%s was signed by another authority than %s/ca.pem. Delete it to get a new one",
+                   pair->certificate, directory->path);
+    }
+    ERR_clear_error();
+    return err;
+}
+
+static void write_end(const X509 *certificate, char out[CERTIFICATE_DATE_SIZE])
+{
+    struct tm end;
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1 ||
+        strftime(out, CERTIFICATE_DATE_SIZE, "%Y-%m-%d", &end) == 0) {
+        out[0] = '\0';
+    }
+}
+
+static int name_files(struct certificate_directory *directory, const char *name,
+                      struct certificate_pair *pair)
+{
+    const int size = snprintf(pair->key, sizeof pair->key, "%s/%s-key.pem", directory->path, name);
+    (void)snprintf(pair->certificate, sizeof pair->certificate, "%s/%s.pem", directory->path, name);
+    return size < (int)sizeof pair->key
+               ? 0
+               : refuse(directory, "the path %.100s... is too long", directory->path);
+}
+
+/* Makes what is missing or ends soon. The certificate and the key belong to the caller, also after
+ * an error. */
+static int ensure_pair(struct certificate_directory *directory, const char *name,
+                       const struct certificate_request *request, struct certificate_pair *pair,
+                       struct certificate_issuer *both)
+{
+    int err = name_files(directory, name, pair);
+    err = err != 0 ? err : read_certificate(directory, pair->certificate, &both->certificate);
+    err = err != 0 ? err : read_key(directory, pair->key, &both->key);
+    err = err != 0 ? err : check_pair(directory, pair, both->certificate, both->key);
+    if (err != 0) {
+        return err;
+    }
+    const bool exists = both->certificate != NULL;
+    const bool is_old = exists && request->kind != CERTIFICATE_AUTHORITY &&
+                        (certificate_days_left(both->certificate) < CERTIFICATE_RENEW_DAYS ||
+                         !certificate_has_names(both->certificate, request->more_names));
+    pair->change = !exists ? CERTIFICATE_MADE : is_old ? CERTIFICATE_RENEWED : CERTIFICATE_KEPT;
+    pair->key_change = both->key == NULL ? CERTIFICATE_MADE : CERTIFICATE_KEPT;
+    if (both->key == NULL) {
+        err = make_key(directory, pair->key, &both->key);
+    }
+    if (err == 0 && pair->change != CERTIFICATE_KEPT) {
+        err =
+            make_certificate(directory, pair->certificate, request, both->key, &both->certificate);
+    }
+    if (err == 0) {
+        write_end(both->certificate, pair->end);
+    }
+    return err;
+}
+
+/* mkdir() of a directory that exists can fail with EACCES on NFS, so its error does not count. */
+static bool has_directory(const char *path)
+{
+    struct stat about;
+    const int number = mkdir(path, MODE_DIRECTORY) == 0 ? 0 : errno;
+    const bool exists = number == 0 || (stat(path, &about) == 0 && S_ISDIR(about.st_mode));
+    errno = number;
+    return exists;
+}
+
+int certificate_directory_open(struct certificate_directory *directory, const char *path,
+                               struct certificate_pair *ret_authority)
+{
+    *directory = (struct certificate_directory){.path = path};
+    if (!has_directory(path)) {
+        return refuse(directory, "the directory %s cannot be made: %s", path, strerror(errno));
+    }
+    const struct certificate_request request = {.kind = CERTIFICATE_AUTHORITY,
+                                                .days = AUTHORITY_DAYS};
+    struct certificate_issuer authority = {0};
+    int err = ensure_pair(directory, "ca", &request, ret_authority, &authority);
+    directory->authority = authority;
+    if (err == 0 && certificate_days_left(authority.certificate) < CERTIFICATE_RENEW_DAYS) {
+        err = refuse(directory,
+                     "%s ends on %s, and all that it has signed ends with it. Make a new authority "
+                     "with another --dir. Let servers and clients trust both for a while: a file "
+                     "for --tls-ca can contain several",
+                     ret_authority->certificate, ret_authority->end);
+    }
+    return err;
+}
+
+void certificate_directory_done(struct certificate_directory *directory)
+{
+    X509_free(directory->authority.certificate);
+    EVP_PKEY_free(directory->authority.key);
+    directory->authority = (struct certificate_issuer){0};
+}
+
+int certificate_directory_add(struct certificate_directory *directory, const char *name,
+                              const struct certificate_request *request,
+                              struct certificate_pair *ret_pair)
+{
+    struct certificate_issuer both = {0};
+    const int err = ensure_pair(directory, name, request, ret_pair, &both);
+    X509_free(both.certificate);
+    EVP_PKEY_free(both.key);
+    return err;
+}

@@ -1,0 +1,49 @@
+/*
+ * A directory with an authority and the certificates that it has signed. Each certificate is a file
+ * NAME.pem, and its key NAME-key.pem, which only its owner can read. A file is replaced by
+ * renaming, and a renewed certificate keeps its key. So a server that reads the pair at any time
+ * gets two files that belong together.
+ */
+#ifndef TOOLS_CERT_CERTIFICATE_FILES_H
+#define TOOLS_CERT_CERTIFICATE_FILES_H
+
+#include "tools/cert/certificate.h"
+
+#include <stddef.h>
+
+enum {
+    CERTIFICATE_PATH_SIZE = 512,
+    CERTIFICATE_DATE_SIZE = 16,
+    CERTIFICATE_RENEW_DAYS = 60, /* Certificates that end within this time are renewed. */
+};
+
+enum certificate_change { CERTIFICATE_KEPT, CERTIFICATE_MADE, CERTIFICATE_RENEWED };
+
+struct certificate_directory {
+    const char *path;
+    struct certificate_issuer authority;
+    char error[1024]; /* for the user, after a call that failed */
+};
+
+/* One certificate with its key, as it is in the directory now. */
+struct certificate_pair {
+    enum certificate_change change; /* of the certificate */
+    enum certificate_change key_change;
+    char certificate[CERTIFICATE_PATH_SIZE];
+    char key[CERTIFICATE_PATH_SIZE];
+    char end[CERTIFICATE_DATE_SIZE]; /* such as 2027-12-31 */
+};
+
+/* Makes the directory and the authority in it, unless they exist. Returns 0 or a KV_ERR_*. Call
+ * certificate_directory_done in both cases. */
+int certificate_directory_open(struct certificate_directory *directory, const char *path,
+                               struct certificate_pair *ret_authority);
+void certificate_directory_done(struct certificate_directory *directory);
+
+/* Makes the pair with this name unless it exists, and renews a certificate that ends soon or lacks
+ * a name. Refuses files that do not belong together. Returns 0 or a KV_ERR_*. */
+int certificate_directory_add(struct certificate_directory *directory, const char *name,
+                              const struct certificate_request *request,
+                              struct certificate_pair *ret_pair);
+
+#endif

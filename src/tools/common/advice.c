@@ -1,0 +1,112 @@
+#include "tools/common/advice.h"
+
+#include "kvapp/err.h"
+
+#include <stddef.h>
+#include <string.h>
+
+static const char login_advice[] =
+    "specify the user with --user, and the password with $KVAPP_PASSWORD or --password-file";
+
+/* Returns the cure if TLS or the login is the cause. The phrases are those of src/io/tls_error.c
+ * and of the server; test/e2e/test_client_tls.py makes each of these errors. */
+static const char *find_access_advice(const char *detail)
+{
+    static const struct {
+        const char *phrase;
+        const char *cure;
+    } rows[] = {
+        {"requires TLS", "add --tls-ca FILE with the servers' CA certificate"},
+        {"does not speak TLS", "start the servers with --tls-cert, or omit --tls and --tls-ca"},
+        {"requires a certificate",
+         "specify one with --tls-cert and --tls-key; `kvapp cert --user NAME` creates one"},
+        {"this side does not trust", "specify the servers' CA certificate with --tls-ca"},
+        {"is not valid for the name", "in --cluster, use a name that the certificate covers, or "
+                                      "create a certificate for this name with `kvapp cert`"},
+        {"refused the certificate",
+         "create a new one with `kvapp cert --user NAME` in the directory of the servers' CA"},
+        {"password is wrong, or missing", login_advice},
+        {"refuses the login", login_advice},
+        {"the certificate is that of a user",
+         "create the user with `acl setuser`, or re-enable it with `on`"},
+        {"no file with a key is named", "specify the key file with --tls-key"},
+        {") that expired on",
+         "create a new CA with `kvapp cert --dir DIR`, then reissue the certificates"},
+        {"is not valid before", "check the clocks of both machines, or wait until then"},
+        {") expired on", "renew it with `kvapp cert` in the directory of the servers' CA"},
+    };
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        if (strstr(detail, rows[i].phrase) != NULL) {
+            return rows[i].cure;
+        }
+    }
+    return NULL;
+}
+
+int advice_unreachable_status(const char *detail)
+{
+    return find_access_advice(detail) == login_advice ? KV_ERR_LOGIN : KV_ERR_CONNECTION;
+}
+
+bool advice_is_leader_out_of_reach(const char *detail)
+{
+    return strstr(detail, "which this client cannot reach") != NULL; /* src/client/endpoints.c */
+}
+
+const char *advice_for(int status, const char *detail, bool in_shell)
+{
+    /* TLS with a bucket fails in the same words, and has other cures. */
+    const char *about_access = strstr(detail, "s3://") != NULL ? NULL : find_access_advice(detail);
+    if (about_access != NULL) {
+        return about_access;
+    }
+    switch (status) {
+    case KV_ERR_KEY_EMPTY:
+        return "use another key, or upgrade the servers";
+    case KV_ERR_KEY_TOO_LARGE:
+        return "use a shorter key";
+    case KV_ERR_VALUE_TOO_LARGE:
+        return "split the value over several keys";
+    case KV_ERR_REPLY_TOO_LARGE:
+        return "request less data at a time, such as part of a string with `getrange`, or use a "
+               "Redis client";
+    case KV_ERR_NO_LEADER:
+    case KV_ERR_TIMEOUT:
+        if (advice_is_leader_out_of_reach(detail)) {
+            return "this client connects directly to the leader. Run it in the servers' network, "
+                   "or forward the leader's port; or use a Redis client, whose requests any server "
+                   "forwards";
+        }
+        return in_shell
+                   ? "check with 'status' that a majority of the servers is running"
+                   : "check with 'kvapp client status' that a majority of the servers is running";
+    case KV_ERR_CONNECTION:
+    case KV_ERR_ADDRESS:
+        return "check that the servers are running, and that --cluster lists their --bind "
+               "addresses: the client itself adds 1000, or --client-port-offset, to the ports";
+    case KV_ERR_OUTCOME_UNKNOWN:
+        return "read the key to find out";
+    case KV_ERR_REFUSED:
+        return strstr(detail, "a cluster of its own") != NULL ? NULL : "use --force to override";
+    case KV_ERR_SESSION_UNKNOWN:
+        return "read the key to find out whether the write was applied, then try again";
+    case KV_ERR_FOREIGN:
+        return "check the addresses in --cluster";
+    case KV_ERR_VERSION:
+    case KV_ERR_COMMAND_UNKNOWN:
+        return "use the same version of kvapp for clients and servers";
+    case KV_ERR_LOGIN:
+        return login_advice;
+    case KV_ERR_FORBIDDEN:
+        return strstr(detail, "etcdserver: ") != NULL
+                   ? "etcd's keys need `acl setuser NAME +kv.etcd`, or a role if etcd's own "
+                     "authentication is enabled"
+                   : "an administrator can grant the permission with `acl setuser`";
+    case KV_ERR_FULL: /* The reply of a server that lacks memory already contains advice. */
+        return strstr(detail, "of memory left") != NULL
+                   ? NULL
+                   : "free space on the servers, or delete keys";
+    default:
+        return NULL;
+    }
+}

@@ -1,0 +1,19 @@
+/* What a user can do about an error. */
+#ifndef TOOLS_COMMON_ADVICE_H
+#define TOOLS_COMMON_ADVICE_H
+
+#include <stdbool.h>
+
+/* Returns advice for a status of the client library with its kvapp_client_error, or NULL if these
+ * are enough. */
+const char *advice_for(int status, const char *detail, bool in_shell);
+
+/* Returns the status for "no server could be reached", whose reasons are given: KV_ERR_LOGIN if the
+ * servers refused the login, else KV_ERR_CONNECTION. */
+int advice_unreachable_status(const char *detail);
+
+/* Whether the detail of an error says that the servers know a leader, but this client cannot
+ * connect to it, as behind a forwarded port. */
+bool advice_is_leader_out_of_reach(const char *detail);
+
+#endif

@@ -1,0 +1,63 @@
+/* The subcommands `client` and `bench`. Both return the program's exit status. */
+#ifndef TOOLS_COMMON_CLI_H
+#define TOOLS_COMMON_CLI_H
+
+#include "base/limits.h"
+#include "kvapp/client.h"
+#include "tools/common/password.h"
+
+enum { BACKUP_START_SIZE = 4096 }; /* covers the header and the membership */
+
+/* The cluster that a backup was taken from. */
+struct backup_origin {
+    uint64_t cluster_id;
+    struct backup_member {
+        uint64_t id;
+        uint64_t incarnation; /* 0: not recorded yet, or an unused element */
+    } members[MEMBERS_MAX];
+};
+
+struct backup_facts {
+    struct backup_origin origin;
+    uint64_t index; /* of the last log entry in the backup */
+};
+
+/* What src/tools/shell needs to know about files of backups. It must not depend on src/storage, so
+ * src/server/process passes these functions. */
+struct backup_functions {
+    /* Checks every byte. Returns 0, or KV_ERR_DAMAGED, KV_ERR_VERSION or KV_ERR_IO with a message
+     * that names the file. */
+    int (*verify)(const char *path, char *error, size_t error_size);
+    /* Parses the first BACKUP_START_SIZE bytes of a backup. Returns false if they are invalid. */
+    bool (*read)(struct slice bytes, struct backup_facts *ret_facts);
+};
+
+int cli_client_main(const struct options *options, const struct backup_functions *backups);
+int cli_bench_main(const struct options *options);
+
+/* Prints the complete help of a subcommand. */
+void cli_print_help(FILE *out, const struct subcommand *subcommand);
+
+/* Prints the help of a command of `kvapp client`, such as put. Returns false if there is none with
+ * this name. */
+bool cli_print_command_help(FILE *out, struct slice name);
+
+/* Prints the help that a command line with --help asks for, such as `kvapp client put --help`. */
+void cli_print_help_for(const struct options *options);
+
+/* What kvapp_client_new needs. The texts live as long as this struct and `options`. */
+struct cli_connection {
+    struct kvapp_client_options options;
+    char address[ADDRESS_SIZE_MAX]; /* of the only server, if there is no list */
+    char password[PASSWORD_SIZE];
+    char reason[512]; /* why kvapp_client_new failed */
+    const struct options *given;
+    bool has_password_file; /* It can be read again. */
+    uint64_t files_stamp;   /* changes with the files of the password and of TLS */
+};
+
+/* Fills it in, and asks for a password if one is missing. Returns false with a message in `reason`.
+ */
+bool cli_connection_init(struct cli_connection *connection, const struct options *options);
+
+#endif

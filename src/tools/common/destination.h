@@ -1,0 +1,80 @@
+/*
+ * The place for a file that the user names. "-" is standard output. Pipes and devices are written
+ * to directly. A regular file is replaced by renaming, so that its name never refers to an
+ * incomplete file.
+ */
+#ifndef TOOLS_COMMON_DESTINATION_H
+#define TOOLS_COMMON_DESTINATION_H
+
+#include "base/bytes.h"
+
+#include <sys/stat.h>
+
+struct destination {
+    int stream;           /* write to this descriptor; -1: create a regular file at `path` */
+    bool opened;          /* destination_done closes the stream */
+    char *path;           /* with symbolic links resolved */
+    bool replaces;        /* a file already exists at `path` */
+    struct stat replaced; /* the attributes of that file */
+};
+
+struct destination_options {
+    bool force;                /* overwrite an existing file or a disk */
+    bool (*interrupted)(void); /* checked while a pipe has no reader; NULL: wait without a limit */
+};
+
+/* Finds out what the user's argument stands for. If it cannot be written to, returns false with a
+ * message in `error`; there is nothing to release then. */
+bool destination_find(struct destination *destination, const char *word,
+                      const struct destination_options *options, char *error, size_t error_size);
+void destination_done(struct destination *destination);
+
+/* Copies owner, group and permissions of the replaced file to the new one, as far as the system
+ * allows: the same users can read the new file, and no others. */
+void destination_keep_permissions(const struct destination *destination, int file);
+
+/* Writes all bytes to a file, pipe or socket, however long that takes. Returns false on an error,
+ * with errno set. */
+bool destination_write(int file, struct slice bytes);
+
+/* Syncs the directory of the file, so that its name survives a power cut. Returns false on an
+ * error, with errno set. */
+bool destination_sync_name(const struct destination *destination);
+
+/* Locks a file that is open for writing, until it is closed. Returns false if another program has
+ * the lock, and true on a file system without locks. */
+bool destination_lock(int file, bool waits);
+
+/* ---- a new regular file ---- */
+
+/* Until it is complete, the file has the suffix ".unfinished", and is locked, so that no two
+ * programs write it. One that an interrupted program has left is used again. */
+struct unfinished_file {
+    const struct destination *destination;
+    int file;
+    char *path; /* with the suffix; NULL after unfinished_file_finish has succeeded */
+    /* Checked after the file was synced, which may take long. NULL: it is always finished. */
+    bool (*interrupted)(void);
+};
+
+/* Creates the file, empty. Returns false with a message in `error`, and with errno set. */
+bool unfinished_file_create(struct unfinished_file *unfinished,
+                            const struct destination *destination, char *error, size_t error_size);
+
+/* Syncs the file and renames it to the destination. With `name` the file gets that path instead.
+ * Returns false with a message in `error`. If errno is EEXIST then, another name may be tried. */
+bool unfinished_file_finish(struct unfinished_file *unfinished, const char *name, char *error,
+                            size_t error_size);
+
+/* Closes the file, and deletes it unless it was finished. */
+void unfinished_file_done(struct unfinished_file *unfinished);
+
+/* ---- a stream ---- */
+
+/*
+ * Copies a file to the stream. Checks `interrupted` (unless NULL) while a pipe's reader does not
+ * read. Returns false on an error, with errno set; it is EINTR after an interruption.
+ */
+bool destination_send(const struct destination *destination, int file, bool (*interrupted)(void));
+
+#endif

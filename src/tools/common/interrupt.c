@@ -1,0 +1,81 @@
+#include "tools/common/interrupt.h"
+
+#include "tools/common/clock.h"
+#include "tools/shell/commands.h"
+
+#include <pthread.h>
+#include <signal.h>
+#include <stddef.h>
+#include <time.h>
+#include <unistd.h>
+
+static sigset_t interrupt(void)
+{
+    sigset_t set;
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, SIGINT);
+    (void)sigaddset(&set, SIGTERM);
+    (void)sigaddset(&set, SIGHUP);
+    return set;
+}
+
+static void hold(int number)
+{
+    sigset_t set;
+    struct sigaction found;
+    (void)sigemptyset(&set);
+    (void)sigaddset(&set, number);
+    /* A process that was started to ignore the signal, such as a background job of a script, must
+     * go on ignoring it. A blocked signal would become pending instead. */
+    if (sigaction(number, NULL, &found) == 0 && found.sa_handler != SIG_IGN) {
+        (void)pthread_sigmask(SIG_BLOCK, &set, NULL);
+    }
+}
+
+void interrupt_hold(void)
+{
+    hold(SIGINT);
+}
+
+void interrupt_hold_all(void)
+{
+    hold(SIGINT);
+    hold(SIGTERM);
+    hold(SIGHUP);
+}
+
+void interrupt_release(void)
+{
+    const sigset_t set = interrupt();
+    (void)pthread_sigmask(SIG_UNBLOCK, &set, NULL);
+}
+
+bool interrupt_pending(void)
+{
+    sigset_t pending;
+    return sigpending(&pending) == 0 &&
+           (sigismember(&pending, SIGINT) == 1 || sigismember(&pending, SIGTERM) == 1 ||
+            sigismember(&pending, SIGHUP) == 1);
+}
+
+void interrupt_forget(void)
+{
+    const sigset_t set = interrupt();
+    const struct timespec at_once = {0};
+    (void)sigtimedwait(&set, NULL, &at_once);
+}
+
+bool cli_wait_until(struct cli *cli, uint64_t until_ns)
+{
+    enum { NS_PER_MS = 1000000, NAP_MS = 100 /* how often to look for Ctrl-C */ };
+    while (!cli_is_interrupted(cli) && clock_now_ns() < until_ns) {
+        const uint64_t left_ms = (until_ns - clock_now_ns()) / NS_PER_MS;
+        const uint32_t nap_ms = left_ms < NAP_MS ? (uint32_t)left_ms + 1 : NAP_MS;
+        if (cli->client != NULL) {
+            (void)kvapp_client_run(cli->client, nap_ms);
+        } else {
+            (void)usleep(nap_ms * 1000);
+        }
+    }
+    return !cli_is_interrupted(cli);
+}

@@ -1,0 +1,32 @@
+/*
+ * Ctrl-C without a signal handler. While SIGINT is blocked, it stays pending, and commands check
+ * for it where they wait. So a command can finish in an orderly way and needs no global variable.
+ * When SIGINT is unblocked at the end, the process dies of the signal, as its parent expects.
+ */
+#ifndef TOOLS_COMMON_INTERRUPT_H
+#define TOOLS_COMMON_INTERRUPT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct cli;
+
+/* Blocks SIGINT, also in threads that are created from now on. */
+void interrupt_hold(void);
+
+/* The same for SIGTERM and SIGHUP as well, which then count as Ctrl-C. */
+void interrupt_hold_all(void);
+
+/* Unblocks SIGINT. If Ctrl-C was pressed while it was blocked, the process ends at once. */
+void interrupt_release(void);
+
+/* Whether Ctrl-C was pressed while SIGINT was blocked. */
+bool interrupt_pending(void);
+
+/* Discards a pending SIGINT. */
+void interrupt_forget(void);
+
+/* Waits until this time of clock_now_ns (clock.h). Returns false after Ctrl-C. */
+bool cli_wait_until(struct cli *cli, uint64_t until_ns);
+
+#endif

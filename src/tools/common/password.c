@@ -1,0 +1,150 @@
+#include "tools/common/password.h"
+
+#include "config/lookalike.h"
+#include "tools/common/interrupt.h"
+#include "tools/common/line_input.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <termios.h>
+#include <unistd.h>
+
+enum { INTERRUPT_CHECK_MS = 100 };
+
+/* Ends the text at its first line break. */
+static void cut_line(char *text)
+{
+    text[strcspn(text, "\r\n")] = '\0';
+}
+
+bool password_read_file(const char *option, const char *path, char password[PASSWORD_SIZE],
+                        char *error, size_t error_size)
+{
+    struct line_input input = {.file = open(path, O_RDONLY | O_CLOEXEC)};
+    struct slice line;
+    const int number = errno;
+    const bool is_read = input.file >= 0 && line_input_next(&input, &line);
+    if (is_read) {
+        (void)snprintf(password, PASSWORD_SIZE, "%.*s", (int)line.size, (const char *)line.data);
+        cut_line(password);
+    } else {
+        /* A word without a slash may be the password itself, which no log may have. */
+        const bool is_path = strchr(path, '/') != NULL;
+        const char *why = input.file < 0 ? strerror(number) : input.mistake;
+        (void)snprintf(error, error_size, "--%s: %.200s %s%s%s%s", option,
+                       is_path ? path : "the file that it names",
+                       input.file < 0 ? "cannot be read" : "has no first line",
+                       why == NULL ? "" : ": ", why == NULL ? "" : why,
+                       is_path ? "" : "; it takes a path, and not the password");
+    }
+    if (input.file >= 0) {
+        (void)close(input.file);
+    }
+    line_input_done(&input);
+    return is_read;
+}
+
+/* Secrets are often made from a file or with echo, and then end with a line break that does not
+ * belong to the password. */
+static void read_variable(const char *given, char password[PASSWORD_SIZE])
+{
+    struct buf text = {0};
+    if (text_decode(slice_of_string(given), &text) != NULL) {
+        buf_clear(&text);
+        buf_append_slice(&text, slice_of_string(given));
+    }
+    while (text.size > 0 && strchr("\r\n", text.data[text.size - 1]) != NULL) {
+        text.size--;
+    }
+    (void)snprintf(password, PASSWORD_SIZE, "%.*s", (int)text.size,
+                   text.size == 0 ? "" : (const char *)text.data);
+    buf_done(&text);
+}
+
+const char *password_suspicion(const char *password)
+{
+    const size_t size = strlen(password);
+    const char last = size == 0 ? 'x' : password[size - 1];
+    char clause[LOOKALIKE_SENTENCE_SIZE];
+    if (size > 1 && password[0] == last && (last == '"' || last == '\'')) {
+        return "the password has quotes around it, which count as a part of it";
+    }
+    if (password[0] == ' ' || password[0] == '\t' || last == ' ' || last == '\t') {
+        return "the password begins or ends with a blank, which counts as a part of it";
+    }
+    return lookalike_explain(slice_of_string(password), clause)
+               ? "the password contains a no-break space, a typographic quote or the like"
+               : NULL;
+}
+
+/* ---- the terminal ---- */
+
+/* Reads a line, or nothing after Ctrl-C. */
+static void read_line(int terminal, char password[PASSWORD_SIZE])
+{
+    struct pollfd input = {.fd = terminal, .events = POLLIN};
+    int ready = 0;
+    while (ready == 0 && !interrupt_pending()) {
+        ready = poll(&input, 1, INTERRUPT_CHECK_MS);
+    }
+    const ssize_t size = ready > 0 ? read(terminal, password, PASSWORD_SIZE - 1) : 0;
+    password[size > 0 ? size : 0] = '\0';
+    cut_line(password);
+}
+
+static void print(int terminal, const char *text)
+{
+    const ssize_t written = write(terminal, text, strlen(text));
+    (void)written; /* Without the question, a user can still type. */
+}
+
+/* Standard input and output may be files, so it talks to the terminal itself. Returns false if
+ * there is none. */
+static bool ask(const char *user, char password[PASSWORD_SIZE])
+{
+    const int terminal = open("/dev/tty", O_RDWR | O_NOCTTY | O_CLOEXEC);
+    struct termios usual;
+    const bool has_terminal = terminal >= 0 && tcgetattr(terminal, &usual) == 0;
+    if (has_terminal) {
+        struct termios silent = usual;
+        silent.c_lflag &= ~(tcflag_t)ECHO;
+        interrupt_hold(); /* Ctrl-C must not leave a terminal without an echo. */
+        (void)tcsetattr(terminal, TCSAFLUSH, &silent);
+        print(terminal, "Password for ");
+        print(terminal, user);
+        print(terminal, ": ");
+        read_line(terminal, password);
+        (void)tcsetattr(terminal, TCSAFLUSH, &usual);
+        print(terminal, "\n");
+        interrupt_release(); /* After Ctrl-C, the process ends here. */
+    }
+    if (terminal >= 0) {
+        (void)close(terminal);
+    }
+    return has_terminal;
+}
+
+bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
+                   size_t error_size)
+{
+    const char *path = options_string(options, OPTION_PASSWORD_FILE);
+    const char *user = options_string(options, OPTION_USER);
+    const char *given = getenv("KVAPP_PASSWORD");
+    ret_password[0] = '\0';
+    if (path != NULL) {
+        return password_read_file("password-file", path, ret_password, error, error_size);
+    }
+    if (given != NULL) {
+        read_variable(given, ret_password);
+        return true;
+    }
+    if (user != NULL && !ask(user, ret_password)) {
+        (void)snprintf(error, error_size,
+                       "--user needs a password, and there is no terminal to ask for it: set "
+                       "KVAPP_PASSWORD, or name a file with --password-file");
+        return false;
+    }
+    return true;
+}

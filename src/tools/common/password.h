@@ -1,0 +1,26 @@
+/*
+ * The password for the login. It comes from the file that --password-file names, from
+ * KVAPP_PASSWORD, or from the terminal; there is no option with the password itself, because other
+ * users of the machine can see command lines.
+ */
+#ifndef TOOLS_COMMON_PASSWORD_H
+#define TOOLS_COMMON_PASSWORD_H
+
+#include "config/options.h"
+
+enum { PASSWORD_SIZE = 1024 };
+
+/* Finds the password. Without one, `ret_password` is empty. Asks for it only if there is a user and
+ * a terminal, and none was given. Returns false with a message in `error`. */
+bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
+                   size_t error_size);
+
+/* Reads the first line of the file that an option names. Returns false with a message in
+ * `error`. */
+bool password_read_file(const char *option, const char *path, char password[PASSWORD_SIZE],
+                        char *error, size_t error_size);
+
+/* Returns what may be wrong with a password that a server has refused, or NULL. */
+const char *password_suspicion(const char *password);
+
+#endif

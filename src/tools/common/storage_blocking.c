@@ -1,0 +1,404 @@
+#include "tools/common/storage_blocking.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "kvapp/err.h"
+#include "kvapp/node.h"
+#include "state/machine/kv.h"
+#include "storage/data_dir.h"
+#include "storage/storage.h"
+#include "tools/recovery/log_replay.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { READ_SIZE = 1024 * 1024 }; /* bytes of entries in one read */
+
+/* ---- snapshot files ---- */
+
+static void on_walk_ready(struct snapshot_walk *walk)
+{
+    CONTAINER_OF(walk, struct blocking_snapshot, walk)->ready = true;
+}
+
+void blocking_snapshot_init(struct blocking_snapshot *reading, struct io *io, const char *path,
+                            uint64_t cluster_id)
+{
+    *reading = (struct blocking_snapshot){.io = io};
+    snapshot_walk_init(&reading->walk, io, memory_copy_string(path), cluster_id, on_walk_ready);
+    reading->walk.decompresses = true;
+    reading->walk.is_backup = true;
+}
+
+void blocking_snapshot_init_in(struct blocking_snapshot *reading, struct io *io,
+                               const char *directory, uint64_t index, uint64_t cluster_id)
+{
+    const struct file_name name = snapshot_name(index);
+    size_t size = strlen(directory) + sizeof name.text + 1;
+    char *path = memory_new(1, size);
+    (void)snprintf(path, size, "%s/%s", directory, name.text);
+    blocking_snapshot_init(reading, io, path, cluster_id);
+    reading->walk.index = index;
+    reading->walk.is_backup = false;
+    free(path);
+}
+
+/* Describes a file that is not a backup. */
+static const char *describe_stranger(const uint8_t *bytes, size_t size)
+{
+    static const struct {
+        uint8_t magic[4];
+        size_t size;
+        const char *what;
+    } kinds[] = {
+        {{0x1f, 0x8b},
+         2,
+         "is compressed by gzip; unpack it first, or send it through a pipe to \"-\""},
+        {{0x28, 0xb5, 0x2f, 0xfd},
+         4,
+         "is compressed by zstd; unpack it first, or send it through a pipe to \"-\""},
+        {{0xfd, '7', 'z', 'X'},
+         4,
+         "is compressed by xz; unpack it first, or send it through a pipe to \"-\""},
+    };
+    for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
+        if (size >= kinds[i].size && memcmp(bytes, kinds[i].magic, kinds[i].size) == 0) {
+            return kinds[i].what;
+        }
+    }
+    if (size >= 20 && get_u32(bytes + 16) == 0xed0cdaed) {
+        return "is a snapshot of etcd itself; copy the keys of a running etcd with `kvapp migrate`";
+    }
+    return size == 0 ? "is empty" : "is no backup of kvapp";
+}
+
+int backup_header(const char *path, struct snapshot_header *ret_header, char *error,
+                  size_t error_size)
+{
+    uint8_t bytes[SNAPSHOT_HEADER_SIZE];
+    FILE *file = fopen(path, "rbe");
+    if (file == NULL) {
+        (void)snprintf(error, error_size, "%s: %s", path, strerror(errno));
+        return KV_ERR_IO;
+    }
+    size_t size = fread(bytes, 1, sizeof bytes, file);
+    bool failed = ferror(file) != 0;
+    (void)fclose(file);
+    if (failed) {
+        (void)snprintf(error, error_size, "%s: cannot be read", path);
+        return KV_ERR_IO;
+    }
+    if (!snapshot_header_is_one(slice_of(bytes, size))) {
+        (void)snprintf(error, error_size, "%s: %s", path, describe_stranger(bytes, size));
+        return KV_ERR_INVALID;
+    }
+    int err = size < sizeof bytes ? KV_ERR_DAMAGED : snapshot_header_decode(bytes, ret_header);
+    if (err != 0) {
+        (void)snprintf(error, error_size, "%s: %s", path,
+                       err == KV_ERR_VERSION
+                           ? "was written in a format that this version does not know"
+                           : "the header is damaged");
+    }
+    return err;
+}
+
+enum snapshot_step blocking_snapshot_next(struct blocking_snapshot *reading)
+{
+    enum snapshot_step step;
+    do {
+        reading->ready = false;
+        step = snapshot_walk_step(&reading->walk);
+        while (step == SNAPSHOT_WAIT && !reading->ready) {
+            CHECK(io_run(reading->io, UINT64_MAX) == 0);
+        }
+    } while (step == SNAPSHOT_WAIT);
+    return step;
+}
+
+static int verify_with(struct io *io, const char *path, char *error, size_t error_size)
+{
+    struct blocking_snapshot reading;
+    struct snapshot_header header;
+    int err = backup_header(path, &header, error, error_size);
+    if (err != 0) {
+        return err;
+    }
+    blocking_snapshot_init(&reading, io, path, header.cluster_id);
+    const struct snapshot_walk *walk = &reading.walk;
+    enum snapshot_step step = SNAPSHOT_CHUNK;
+    while (step == SNAPSHOT_CHUNK) {
+        step = blocking_snapshot_next(&reading);
+    }
+    if (step == SNAPSHOT_BAD) {
+        (void)snprintf(error, error_size, "%s: damaged at offset %" PRIu64 ": %s", path,
+                       walk->offset, walk->what);
+        err = walk->err;
+    }
+    snapshot_walk_done(&reading.walk);
+    return err;
+}
+
+int backup_verify(const char *path, char *error, size_t error_size)
+{
+    char reason[256];
+    struct io *io = NULL;
+    int err = io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &io);
+    if (err != 0) {
+        (void)snprintf(error, error_size, "%s: not verified: %s", path, reason);
+        return err;
+    }
+    err = verify_with(io, path, error, error_size);
+    io_free(io);
+    return err == KV_ERR_INVALID ? KV_ERR_DAMAGED : err;
+}
+
+/* ---- a data directory ---- */
+
+static void fail(struct blocking_storage *store, int err, const char *sentence)
+{
+    if (store->err == 0) {
+        store->err = err;
+        (void)snprintf(store->sentence, sizeof store->sentence, "%s", sentence);
+    }
+}
+
+/* ---- the loop ---- */
+
+static void on_opened(void *context, int err, const char *sentence)
+{
+    struct blocking_storage *store = context;
+    store->answered = true;
+    if (err != 0) {
+        fail(store, err, sentence);
+    }
+}
+
+static void on_stored(void *context, uint64_t ticket)
+{
+    (void)ticket;
+    ((struct blocking_storage *)context)->stored = true;
+}
+
+static void on_failed(void *context, int err, const char *sentence)
+{
+    fail(context, err, sentence);
+}
+
+static void on_closed(void *context)
+{
+    struct blocking_storage *store = context;
+    store->storage = NULL;
+}
+
+static const struct storage_handler handler = {on_opened, on_stored, on_failed, on_closed};
+
+/* Runs one turn of the event loop. Fails if the disk is full: a server would wait for space, but
+ * here a user waits for the command. */
+static void turn(struct blocking_storage *store)
+{
+    CHECK(io_run(store->io, UINT64_MAX) == 0);
+    if (store->storage != NULL && storage_waits_for_space(store->storage)) {
+        char sentence[sizeof store->sentence];
+        (void)snprintf(sentence, sizeof sentence, "%s: no space is left on the disk for the log",
+                       store->path);
+        fail(store, KV_ERR_FULL, sentence);
+    }
+}
+
+static int wait_for_answer(struct blocking_storage *store)
+{
+    while (!store->answered && store->err == 0) {
+        turn(store);
+    }
+    return store->err;
+}
+
+int blocking_storage_open(struct blocking_storage *store, const char *path,
+                          const struct identity *identity, struct slice initial_members)
+{
+    *store = (struct blocking_storage){.path = path};
+    char reason[256];
+    int err = io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &store->io);
+    if (err != 0) {
+        fail(store, err, reason);
+        return err;
+    }
+    struct kvapp_node_options defaults;
+    kvapp_node_options_init(&defaults);
+    const struct storage_options options = {
+        .path = path,
+        .cluster_id = identity->cluster_id,
+        .node_id = identity->node_id,
+        .initial_members = initial_members,
+        .takes_outdated = true, /* kvapp recover has warned the user */
+        .segment_size = defaults.segment_size,
+        .cache_size = defaults.cache_size,
+        .trace = &store->trace,
+        .handler = &handler,
+        .context = store,
+    };
+    store->storage = storage_open(store->io, &options);
+    return wait_for_answer(store);
+}
+
+int blocking_storage_close(struct blocking_storage *store)
+{
+    if (store->storage != NULL) {
+        storage_close(store->storage);
+    }
+    while (store->storage != NULL) {
+        turn(store);
+    }
+    if (store->io != NULL) {
+        io_free(store->io);
+        store->io = NULL;
+    }
+    return store->err;
+}
+
+/* ---- the state of the old cluster ---- */
+
+static void fail_reading(struct blocking_storage *store, const struct snapshot_walk *walk)
+{
+    (void)snprintf(store->sentence, sizeof store->sentence, "%s: offset %" PRIu64 ": %s",
+                   walk->path, walk->offset, walk->what);
+    store->err = walk->err;
+}
+
+int blocking_storage_load(struct blocking_storage *store, struct blocking_snapshot *reading,
+                          struct kv **ret_kv)
+{
+    const struct snapshot_walk *walk = &reading->walk;
+    struct kv_load *restore = kv_load_begin(&kv_options_default);
+    int err = 0;
+    enum snapshot_step step = blocking_snapshot_next(reading);
+    while (step == SNAPSHOT_CHUNK && err == 0) {
+        err = kv_load_chunk(restore, buf_slice(&walk->raw));
+        step = err == 0 ? blocking_snapshot_next(reading) : step;
+    }
+    if (step == SNAPSHOT_END &&
+        kv_load_end(restore, walk->header.index, walk->header.digest, ret_kv) == 0) {
+        return 0;
+    }
+    if (step == SNAPSHOT_BAD) {
+        fail_reading(store, walk);
+    } else {
+        char sentence[sizeof store->sentence];
+        (void)snprintf(sentence, sizeof sentence, "%s: %s", walk->path,
+                       err != 0 ? "holds no state of this version of kvapp"
+                                : "the state does not match the digest in the header");
+        fail(store, err != 0 ? err : KV_ERR_DAMAGED, sentence);
+    }
+    kv_load_free(restore);
+    return store->err;
+}
+
+struct applying {
+    struct storage_read read;
+    struct blocking_storage *store;
+    struct kv *kv;
+    struct log_replay *replay;
+    bool answered;
+};
+
+static void on_entries(struct storage_read *read, int err, struct slice entries, uint64_t count,
+                       const char *sentence)
+{
+    struct applying *applying = CONTAINER_OF(read, struct applying, read);
+    applying->answered = true;
+    if (err != 0) {
+        fail(applying->store, err, sentence);
+        return;
+    }
+    size_t at = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        struct entry entry;
+        size_t size = 0;
+        CHECK(entry_decode(slice_of(entries.data + at, entries.size - at), &entry, &size) == 0);
+        log_replay_apply(applying->replay, applying->kv, &entry);
+        at += size;
+    }
+}
+
+int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv,
+                               struct log_replay *replay)
+{
+    struct storage_recovered recovered;
+    storage_recovered(store->storage, &recovered);
+    if (decisions_restore(&replay->decisions, &recovered) != 0) {
+        fail(store, KV_ERR_VERSION, "the log has a decision that this version does not know");
+    }
+    log_replay_begin(replay);
+    const uint64_t last = storage_last_index(store->storage);
+    struct applying applying = {.store = store, .kv = kv, .replay = replay};
+    applying.read.on_done = on_entries;
+    while (store->err == 0 && kv_applied_index(kv) < last) {
+        applying.answered = false;
+        storage_read_start(store->storage, &applying.read, kv_applied_index(kv) + 1, last,
+                           READ_SIZE);
+        while (!applying.answered && store->err == 0) {
+            turn(store);
+        }
+    }
+    log_replay_end(replay);
+    return store->err;
+}
+
+/* ---- the beginning of a new log ---- */
+
+static void on_taken(struct storage_snapshot_write *taking, int err, const char *sentence)
+{
+    struct blocking_storage *store = CONTAINER_OF(taking, struct blocking_storage, taking);
+    store->answered = true;
+    if (err != 0) {
+        fail(store, err, sentence);
+    }
+}
+
+static int write_chunks(struct blocking_storage *store, struct kv_snapshot *frozen)
+{
+    struct buf chunk = {0};
+    while (store->err == 0 && kv_snapshot_next(frozen, &chunk)) {
+        store->answered = false;
+        storage_snapshot_chunk(store->storage, buf_slice(&chunk));
+        (void)wait_for_answer(store);
+        buf_clear(&chunk);
+    }
+    buf_done(&chunk);
+    return store->err;
+}
+
+int blocking_storage_begin_with(struct blocking_storage *store, struct kv *kv, uint64_t term,
+                                struct slice membership)
+{
+    struct kv_snapshot *frozen = kv_freeze(kv);
+    const struct storage_snapshot_meta meta = {
+        .index = kv_snapshot_index(frozen),
+        .term = term,
+        .digest = kv_snapshot_digest(frozen),
+        .membership = membership,
+    };
+    store->answered = false;
+    store->taking = (struct storage_snapshot_write){.on_done = on_taken};
+    storage_snapshot_begin(store->storage, &store->taking, &meta);
+    int err = wait_for_answer(store);
+    err = err != 0 ? err : write_chunks(store, frozen);
+    if (err == 0) {
+        store->answered = false;
+        storage_snapshot_commit(store->storage);
+        err = wait_for_answer(store);
+    }
+    CHECK(kv_snapshot_free_step(frozen, SIZE_MAX));
+    if (err != 0) {
+        return err;
+    }
+    storage_reset(store->storage, meta.index, term);
+    storage_vote(store->storage, term, 0);
+    storage_flush(store->storage, 1);
+    while (!store->stored && store->err == 0) {
+        turn(store);
+    }
+    return store->err;
+}

@@ -1,0 +1,158 @@
+/*
+ * `kvapp config check FILE`. First every line is checked alone. If all are right, the options of
+ * the file are checked together, as `kvapp server --config FILE` would do it, and then the
+ * files that they name.
+ */
+#include "tools/config/config_check.h"
+
+#include "base/address_list.h"
+#include "base/number.h"
+#include "config/config_example.h"
+#include "config/config_file.h"
+#include "server/process/machine_check.h"
+#include "server/process/server_check.h"
+#include "tools/config/config_reload.h"
+
+#include <stdio.h>
+
+enum { CONFIG_GOOD = 0, CONFIG_BAD = 1, CONFIG_USAGE = 2 };
+
+static void print_mistake(void *path, size_t line, const char *sentence)
+{
+    if (line == 0) {
+        (void)fprintf(stderr, "%s: %s\n", (const char *)path, sentence);
+    } else {
+        (void)fprintf(stderr, "%s:%zu: %s\n", (const char *)path, line, sentence);
+    }
+}
+
+struct checked {
+    const struct config_file *file;
+    size_t mistakes;
+};
+
+/* If a mistake that was printed before concerns one of the options, nothing is known about the
+ * rest. */
+static void print_contradiction(void *context, const struct server_mistake *mistake)
+{
+    struct checked *checked = context;
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        if (mistake->concerns[i] && checked->file->settings[i].is_wrong) {
+            return;
+        }
+    }
+    (void)fprintf(stderr, "%s\n", mistake->sentence);
+    checked->mistakes++;
+}
+
+static void set(struct options *options, enum option_id id, const char *text, uint64_t number)
+{
+    options->values[id] = (struct option_value){
+        .source = OPTION_FROM_COMMAND_LINE, .text = slice_of_string(text), .number = number};
+}
+
+/* Several servers may share the file, and leave it to the command line which member each of them
+ * is. The other options are then checked as for the first member. */
+static bool choose_member(struct options *options)
+{
+    const char *cluster = options_string(options, OPTION_CLUSTER);
+    const bool joins = options_given(options, OPTION_JOIN);
+    const bool has_bind = options_given(options, OPTION_BIND);
+    const bool has_id = options_given(options, OPTION_NODE_ID);
+    struct address_list members;
+    char error[OPTIONS_ERROR_SIZE];
+    if (joins && cluster == NULL && (!has_id || !has_bind)) {
+        if (!has_id) {
+            set(options, OPTION_NODE_ID, "1", 1);
+        }
+        if (!has_bind) {
+            set(options, OPTION_BIND, "127.0.0.1:8080", 0);
+        }
+        return true;
+    }
+    if (has_id || has_bind || joins || cluster == NULL ||
+        address_list_parse(cluster, &members, error, sizeof error) != 0 || members.count < 2) {
+        return false;
+    }
+    set(options, OPTION_NODE_ID, "", members.at[0].id);
+    return true;
+}
+
+static const char *no_environment(void *context, const char *name)
+{
+    (void)context;
+    (void)name;
+    return NULL;
+}
+
+/* Checks the options of the file together. */
+static void check_together(struct checked *checked, struct config_file *file)
+{
+    const struct slice word = slice_of_string("server");
+    char error[OPTIONS_ERROR_SIZE];
+    struct options options;
+    int err = options_parse(&word, 1, no_environment, NULL, &options, error, sizeof error);
+    CHECK(err == 0);
+    options_use_file(&options, file);
+    options.file = file;
+    const bool joins = options_given(&options, OPTION_JOIN);
+    const bool is_shared = choose_member(&options);
+    const size_t before = checked->mistakes;
+    (void)server_check_options(&options, print_contradiction, checked);
+    if (checked->mistakes == 0) {
+        checked->mistakes = machine_check(&options, is_shared);
+    }
+    if (is_shared && checked->mistakes == before) {
+        (void)printf("%s: does not say which member a server is, so start each one with --node-id "
+                     "%s --bind\n",
+                     file->path, joins ? "and" : "or");
+    }
+    options.file = NULL; /* The caller frees it. */
+    options_done(&options);
+}
+
+static int check(const char *path)
+{
+    struct config_file *file = NULL;
+    const size_t mistakes = config_file_read(path, print_mistake, (void *)(uintptr_t)path, &file);
+    struct checked checked = {.file = file, .mistakes = mistakes};
+    if (file != NULL) {
+        for (const struct option_text *at = file->texts.warnings; at != NULL; at = at->next) {
+            (void)fprintf(stderr, "%s\n", at->text);
+        }
+        check_together(&checked, file);
+    }
+    size_t count = 0;
+    for (size_t i = 0; i < OPTION_COUNT && file != NULL; i++) {
+        count += file->settings[i].line != 0;
+    }
+    if (checked.mistakes == 0) {
+        (void)printf("%s: no mistakes, %zu option%s\n", path, count, count == 1 ? "" : "s");
+    }
+    config_file_free(file);
+    return checked.mistakes == 0 ? CONFIG_GOOD : CONFIG_BAD;
+}
+
+int config_main(const struct options *options)
+{
+    if (options->argument_count == 1 &&
+        slice_equal(options->arguments[0], slice_of_string("example"))) {
+        config_example_print(stdout);
+        return CONFIG_GOOD;
+    }
+    uint64_t process = 0;
+    if (options->argument_count == 2 &&
+        slice_equal(options->arguments[0], slice_of_string("reload")) &&
+        number_parse_digits(options->arguments[1], &process) && process > 0 &&
+        process <= INT32_MAX) {
+        return config_reload((pid_t)process) ? CONFIG_GOOD : CONFIG_BAD;
+    }
+    if (options->argument_count != 2 ||
+        !slice_equal(options->arguments[0], slice_of_string("check"))) {
+        (void)fputs("kvapp config: write `kvapp config check FILE`, `kvapp config reload PID` or "
+                    "`kvapp config example`\n",
+                    stderr);
+        return CONFIG_USAGE;
+    }
+    return check((const char *)options->arguments[1].data);
+}

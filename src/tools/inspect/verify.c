@@ -1,0 +1,246 @@
+/* kvapp verify: reads every byte of a data directory or a backup, and reports what is wrong and
+ * what a server would do about it. */
+#include "state/machine/kv.h"
+#include "tools/backup/backup_file.h"
+#include "tools/common/storage_blocking.h"
+#include "tools/inspect/inspect.h"
+#include "tools/recovery/log_replay.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { PROGRESS_SIZE_MIN = 64 * 1024 * 1024 };
+
+static void print_progress(const struct inspection *inspection)
+{
+    (void)fprintf(stderr, "\r%" PRIu64 " of %" PRIu64 " MiB ", inspection->bytes_read >> 20,
+                  inspection->bytes_total >> 20);
+    (void)fflush(stderr);
+}
+
+/* "3 segments, 1979 batches, entries 1 to 4062, 50331648 bytes" */
+static void print_totals(const struct inspection *inspection)
+{
+    if (inspection->dir.snapshot_count > 0) {
+        printf("%zu %s, ", inspection->dir.snapshot_count,
+               inspection->dir.snapshot_count == 1 ? "snapshot" : "snapshots");
+    }
+    printf("%zu %s, %" PRIu64 " batches, ", inspection->segment_count,
+           inspection->segment_count == 1 ? "segment" : "segments", inspection->batches);
+    if (inspection->first_index == 0 || inspection->last_index < inspection->first_index) {
+        printf("no entries");
+    } else {
+        printf("entries %" PRIu64 " to %" PRIu64, inspection->first_index, inspection->last_index);
+    }
+    printf(", %" PRIu64 " bytes\n", inspection->bytes_total);
+}
+
+static void print_verdict(const struct inspection *inspection)
+{
+    bool refused = false;
+    size_t count = inspection->finding_count;
+    for (size_t i = 0; i < count && i < FINDINGS_MAX; i++) {
+        printf("%s/", inspection->path);
+        finding_print(&inspection->findings[i]);
+        refused = refused || inspection->findings[i].verdict == VERDICT_REFUSED;
+    }
+    if (count > FINDINGS_MAX) {
+        printf("... and %zu more\n", count - FINDINGS_MAX);
+    }
+    const char *notes = (const char *)inspection->notes.data;
+    for (size_t at = 0; at < inspection->notes.size; at += strlen(notes + at) + 1) {
+        printf("note: %s/%s\n", inspection->path, notes + at);
+    }
+    if (inspection->server_running) {
+        printf("note: %s: a server is running on it; what it was writing meanwhile is not judged\n",
+               inspection->path);
+    }
+    if (count == 0) {
+        printf("%s: all is right: ", inspection->path);
+    } else {
+        printf("%s: %zu %s wrong: ", inspection->path, count,
+               count == 1 ? "thing is" : "things are");
+    }
+    print_totals(inspection);
+    if (refused) {
+        printf(
+            "Where only log or snapshots are wrong, a server of a cluster sets them aside once a "
+            "leader answers, and the\n"
+            "others repair it. Else leave it stopped, the others go on without it; do not start it "
+            "with an empty or\n"
+            "an older directory, since it would vote without knowing what it has acknowledged.\n");
+    }
+}
+
+static int refuse(const char *sentence)
+{
+    (void)fprintf(stderr, "kvapp verify: %s\n", sentence);
+    return INSPECT_USAGE;
+}
+
+/* ---- --apply ---- */
+
+struct trial {
+    struct log_replay replay;
+    struct kv *kv;
+    bool is_unknown; /* The log has a decision of a later version. */
+};
+
+static void note_decision(void *context, const struct entry *entry)
+{
+    struct trial *trial = context;
+    if (entry->kind == ENTRY_DECISION) {
+        trial->is_unknown |=
+            decisions_add(&trial->replay.decisions, entry->index, entry->payload) != 0;
+    }
+}
+
+/* Stops at a gap, which the inspection reports. */
+static void apply_entry(void *context, const struct entry *entry)
+{
+    struct trial *trial = context;
+    if (!trial->is_unknown && entry->index == kv_applied_index(trial->kv) + 1) {
+        log_replay_apply(&trial->replay, trial->kv, entry);
+    }
+}
+
+/* Returns the state of the newest intact snapshot, or NULL with a sentence. */
+static struct kv *load_snapshot(const struct inspection *inspection, char *error, size_t error_size)
+{
+    const struct data_snapshot *snapshot = data_dir_snapshot(&inspection->dir);
+    struct blocking_storage store = {.path = inspection->path};
+    struct kv *kv = NULL;
+    if (snapshot == NULL) {
+        return kv_new(&kv_options_default);
+    }
+    if (io_new(IO_BACKEND_PORTABLE, error, error_size, &store.io) != 0) {
+        return NULL;
+    }
+    struct blocking_snapshot reading;
+    blocking_snapshot_init_in(&reading, store.io, inspection->path, snapshot->index, 0);
+    if (blocking_storage_load(&store, &reading, &kv) != 0) {
+        (void)snprintf(error, error_size, "%.*s", (int)error_size - 1, store.sentence);
+    }
+    snapshot_walk_done(&reading.walk);
+    io_free(store.io);
+    return kv;
+}
+
+/* Returns an exit status. Does not return if an entry cannot be applied. */
+static int apply_log(const struct inspection *inspection, struct trial *trial)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    trial->kv = load_snapshot(inspection, error, sizeof error);
+    const uint64_t first = trial->kv == NULL ? 0 : kv_applied_index(trial->kv) + 1;
+    if (trial->kv == NULL ||
+        !log_replay_check_skipped(&trial->replay, first, inspection->last_index, error,
+                                  sizeof error)) {
+        kv_free(trial->kv);
+        return refuse(error);
+    }
+    inspection_entries(inspection, first, UINT64_MAX, UINT64_MAX, note_decision, trial);
+    log_replay_begin(&trial->replay);
+    inspection_entries(inspection, first, UINT64_MAX, UINT64_MAX, apply_entry, trial);
+    log_replay_end(&trial->replay);
+    const uint64_t last = kv_applied_index(trial->kv);
+    kv_free(trial->kv);
+    printf("%s: the entries up to %" PRIu64 " can be applied%s\n", inspection->path, last,
+           last < inspection->last_index ? "; the later ones cannot be read" : "");
+    return last < inspection->last_index ? INSPECT_FINDINGS : INSPECT_RIGHT;
+}
+
+/* ---- a backup ---- */
+
+static int verify_opened(const struct backup_file *file)
+{
+    char error[1024];
+    struct snapshot_header header;
+    int err = backup_header(file->path, &header, error, sizeof error);
+    if (err == KV_ERR_INVALID || err == KV_ERR_IO) {
+        backup_file_name_it(file, error, sizeof error);
+        return refuse(error);
+    }
+    err = err != 0 ? err : backup_verify(file->path, error, sizeof error);
+    if (err != 0) {
+        backup_file_name_it(file, error, sizeof error);
+        printf("%s; do not rely on this backup\n", error);
+        return INSPECT_FINDINGS;
+    }
+    printf("%s: a backup, and all is right: everything up to revision %" PRIu64
+           " of cluster %016" PRIx64 "\n",
+           file->name, header.index, header.cluster_id);
+    return INSPECT_RIGHT;
+}
+
+static int verify_backup(const char *word)
+{
+    char error[1024];
+    struct backup_file file;
+    if (!backup_file_open(&file, word, error, sizeof error)) {
+        return refuse(error);
+    }
+    int exit_status = verify_opened(&file);
+    backup_file_close(&file);
+    return fflush(stdout) == 0 ? exit_status : refuse("the result could not be written");
+}
+
+/* ---- a data directory ---- */
+
+static int verify_directory(const char *path, const struct options *options)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct inspection inspection;
+    struct trial trial = {0};
+    if (!log_replay_init(&trial.replay, path, options, error, sizeof error) ||
+        inspection_open(&inspection, path, error, sizeof error) != 0) {
+        return refuse(error);
+    }
+    bool shows = isatty(STDERR_FILENO) && inspection.bytes_total >= PROGRESS_SIZE_MIN;
+    inspection.progress = shows ? print_progress : NULL;
+    inspection_read(&inspection);
+    if (shows) {
+        (void)fprintf(stderr, "\r\033[K");
+    }
+    const int applied =
+        options_number(options, OPTION_APPLY) != 0 ? apply_log(&inspection, &trial) : INSPECT_RIGHT;
+    print_verdict(&inspection);
+    const int verified = inspection_finish(&inspection, "verify");
+    return applied > verified ? applied : verified;
+}
+
+/* Whether the directory has backups and no files of a server. */
+static bool is_backup_directory(const char *path)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct backup_file newest;
+    if (!backup_file_open(&newest, path, error, sizeof error)) {
+        return false;
+    }
+    backup_file_close(&newest);
+    struct inspection inspection;
+    if (inspection_open(&inspection, path, error, sizeof error) != 0) {
+        return true;
+    }
+    inspection_done(&inspection);
+    return false;
+}
+
+int verify_main(const struct options *options)
+{
+    if (options->argument_count != 1) {
+        return refuse("name one data directory or one backup: kvapp verify DIR, or FILE");
+    }
+    const char *word = (const char *)options->arguments[0].data;
+    struct stat about;
+    const bool is_data_directory =
+        stat(word, &about) == 0 && S_ISDIR(about.st_mode) && !is_backup_directory(word);
+    if (options_given(options, OPTION_SKIP) && options_number(options, OPTION_APPLY) == 0) {
+        return refuse("--skip needs --apply");
+    }
+    if (!is_data_directory && options_number(options, OPTION_APPLY) != 0) {
+        return refuse("--apply needs a data directory: a backup has no log entries to apply");
+    }
+    return is_data_directory ? verify_directory(word, options) : verify_backup(word);
+}

@@ -1,0 +1,19 @@
+/* Text for manual pages: man(7). */
+#ifndef TOOLS_MANUAL_ROFF_H
+#define TOOLS_MANUAL_ROFF_H
+
+#include <stddef.h>
+#include <stdio.h>
+
+/* Prints text without a newline at its end. What stands between backquotes becomes bold. */
+void roff_text(FILE *out, const char *text, size_t size);
+void roff_string(FILE *out, const char *text);
+
+/* Prints paragraphs, which an empty line separates, and each with a newline. Lines that begin with
+ * a space are printed unchanged. */
+void roff_paragraphs(FILE *out, const char *text, size_t size);
+
+/* Prints lines unchanged. */
+void roff_verbatim(FILE *out, const char *text, size_t size);
+
+#endif

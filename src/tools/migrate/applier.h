@@ -1,0 +1,98 @@
+/*
+ * Applies commands to the cluster exactly once, in pipelined transactions:
+ *
+ *     MULTI │ KV.FOLLOW AT link epoch previous next │ [KV.FOLLOW NOTE] │ commands │ EXEC
+ *
+ * A transaction is kept until its reply arrives. After a failover, the link's position tells which
+ * ones were applied, and the rest are sent again. So a transaction must either change the
+ * position, or be idempotent.
+ */
+#ifndef TOOLS_MIGRATE_APPLIER_H
+#define TOOLS_MIGRATE_APPLIER_H
+
+#include "tools/migrate/migrate.h"
+
+#include <stdatomic.h>
+
+/* Why following has ended. If links end for several reasons, the last one in this list counts. */
+enum link_end {
+    LINK_RUNS,
+    LINK_INTERRUPTED,  /* by Ctrl-C, or because another link has ended */
+    LINK_LOST_PRIMARY, /* of a Redis Cluster; another node may have taken over */
+    LINK_NEEDS_COPY,   /* All shards of a Redis Cluster must be copied again. */
+    LINK_REMOVED,      /* by a cut-over */
+    LINK_TAKEN_OVER,   /* by another kvapp migrate */
+    LINK_FAILED,       /* The reason was printed. */
+};
+
+enum { APPLIER_WINDOW = 16 };
+
+struct applier {
+    struct target *target;
+    const struct target_link *link;
+    const atomic_bool *stops; /* NULL: only Ctrl-C interrupts */
+    bool gives_up;            /* An outage of the cluster ends the link after the timeout. */
+    /* If set, gets the submitted transactions instead of the cluster. */
+    bool (*divert)(struct applier *applier, const char *position);
+    enum link_end end;
+    char committed[TARGET_TEXT_SIZE]; /* the position */
+    const char *phase;                /* for the next note; NULL: no notes */
+    uint64_t lag;
+
+    /* The transaction that is being built. */
+    struct buf commands;
+    size_t count;
+    size_t select_count;
+    size_t costly_count; /* The caller counts commands whose work grows with the stored data. */
+    uint64_t database;
+
+    /* Transactions in flight, in a ring. */
+    struct flight {
+        struct buf request;
+        size_t count; /* of commands, with MULTI and EXEC */
+        char position[TARGET_TEXT_SIZE];
+    } flights[APPLIER_WINDOW];
+    size_t first;
+    size_t flight_count;
+    size_t flight_size; /* bytes of all requests */
+    size_t reply_count; /* for the first one */
+    uint64_t progress_us;
+    uint64_t noted_us;
+    const char *noted_phase; /* "": none */
+    uint32_t timeout_ms;
+};
+
+void applier_init(struct applier *applier, struct target *target, const struct target_link *link);
+void applier_done(struct applier *applier);
+
+static inline bool applier_is_in(const struct applier *applier, const char *phase)
+{
+    return applier->phase != NULL && strcmp(applier->phase, phase) == 0;
+}
+
+/* Add a command, which the caller appends to the returned buffer. The second one is for commands
+ * with Redis keys. */
+struct buf *applier_add(struct applier *applier);
+struct buf *applier_add_in(struct applier *applier, uint64_t database);
+
+/* Drops the commands that have not been submitted. */
+void applier_discard(struct applier *applier);
+
+/* Whether the transaction should be submitted before more commands are added. */
+bool applier_is_full(const struct applier *applier);
+
+/* The functions below return false once `end` is set. */
+
+/* Sends the transaction. Waits while the window is full. */
+bool applier_submit(struct applier *applier, const char *position);
+/* Handles the replies that have arrived, and sends a note if one is due. */
+bool applier_poll(struct applier *applier);
+/* Waits until all submitted transactions are committed. */
+bool applier_drain(struct applier *applier);
+
+/* Both set `end` and return false. */
+bool applier_end(struct applier *applier, enum link_end end);
+bool applier_fail(struct applier *applier, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+
+#endif

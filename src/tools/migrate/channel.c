@@ -1,0 +1,327 @@
+#include "tools/migrate/channel.h"
+
+#include "tools/common/interrupt.h"
+
+#include <inttypes.h>
+
+#include <stdio.h>
+
+enum { NAP_US = 100 * 1000 };         /* how often to check for Ctrl-C */
+enum { SEND_SIZE_MAX = 1024 * 1024 }; /* so that a long upload counts as activity */
+enum { RETRY_MS = 50 };
+
+bool channel_fail(struct channel *channel, const char *format, ...)
+{
+    if (channel->error[0] == '\0') {
+        struct buf text = {0};
+        va_list arguments;
+        va_start(arguments, format);
+        buf_vprint(&text, format, arguments);
+        va_end(arguments);
+        (void)snprintf(channel->error, sizeof channel->error, "%s: %.*s", channel->address,
+                       SHOWN(text));
+        buf_done(&text);
+    }
+    return false;
+}
+
+static void lose_connection(struct channel *channel, int64_t result)
+{
+    if (result == IO_ERR_TLS) {
+        channel->is_refused = strstr(io_tls_error(channel->stream), "certificate") != NULL;
+        (void)channel_fail(channel, "%s", io_tls_error(channel->stream));
+    } else {
+        (void)channel_fail(channel, "%s",
+                           result == 0 ? "the connection was closed" : io_error_sentence(result));
+    }
+}
+
+/* ---- sending ---- */
+
+static void send_chunk(struct channel *channel)
+{
+    const size_t left = channel->sending.size - channel->sent;
+    channel->send.parts[0] = (struct iovec){channel->sending.data + channel->sent,
+                                            left < SEND_SIZE_MAX ? left : SEND_SIZE_MAX};
+    channel->send.part_count = 1;
+    io_send_start(channel->io, channel->stream, &channel->send);
+}
+
+static void on_sent(struct io_send *send, int64_t result)
+{
+    struct channel *channel = CONTAINER_OF(send, struct channel, send);
+    if (!channel_is_up(channel)) {
+        return;
+    }
+    if (result < 0) {
+        lose_connection(channel, result);
+        return;
+    }
+    channel->sent += (size_t)result;
+    if (channel->sent < channel->sending.size) {
+        channel->active_us = io_now_us(channel->io);
+        send_chunk(channel);
+    } else {
+        buf_clear(&channel->sending);
+        channel_flush(channel);
+    }
+}
+
+void channel_request_key(struct channel *channel, const char *const *words, struct slice key)
+{
+    size_t count = 0;
+    while (words[count] != NULL) {
+        count++;
+    }
+    request_begin(&channel->out, count + 1);
+    for (size_t i = 0; i < count; i++) {
+        request_add(&channel->out, slice_of_string(words[i]));
+    }
+    request_add(&channel->out, key);
+}
+
+void channel_flush(struct channel *channel)
+{
+    if (channel_is_up(channel) && channel->sending.size == 0 && channel->out.size > 0) {
+        const struct buf empty = channel->sending;
+        channel->sending = channel->out;
+        channel->out = empty;
+        channel->sent = 0;
+        send_chunk(channel);
+    }
+}
+
+/* ---- receiving ---- */
+
+static void on_received(struct io_receive *receive, struct slice bytes, int64_t result)
+{
+    struct channel *channel = CONTAINER_OF(receive, struct channel, receive);
+    channel->active_us = io_now_us(channel->io);
+    if (bytes.size == 0) {
+        lose_connection(channel, result);
+    } else if (channel->on_bytes != NULL) {
+        channel->on_bytes(channel, bytes);
+    } else {
+        if (channel->taken > 0) {
+            buf_consume(&channel->in, channel->taken);
+            channel->taken = 0;
+        }
+        buf_append_slice(&channel->in, bytes);
+    }
+}
+
+static void run_turn(struct io *io, uint64_t wait_us)
+{
+    const int err = io_run(io, io_clock_us(io) + (wait_us < NAP_US ? wait_us : NAP_US));
+    CHECK(err == 0);
+}
+
+bool channel_wait(struct channel *channel, uint64_t since_us)
+{
+    if (interrupt_pending() || (channel->on_wait != NULL && !channel->on_wait(channel))) {
+        return channel_fail(channel, "interrupted");
+    }
+    if (channel->error[0] != '\0' || (channel->stream == NULL && !channel->awaits_io)) {
+        return channel_fail(channel, "not connected");
+    }
+    channel_flush(channel);
+    run_turn(channel->io, NAP_US);
+    const uint64_t last_us = channel->active_us > since_us ? channel->active_us : since_us;
+    return io_now_us(channel->io) < last_us + channel->timeout_ms * 1000ULL ||
+           channel_fail(channel, "no response for %u ms", channel->timeout_ms);
+}
+
+bool channel_poll(struct channel *channel, struct response *ret_reply)
+{
+    if (channel->taken == channel->in.size) {
+        return false;
+    }
+    struct slice rest =
+        slice_of(channel->in.data + channel->taken, channel->in.size - channel->taken);
+    const int err = response_decode(&rest, ret_reply);
+    if (err == KV_ERR_MALFORMED) {
+        return channel_fail(channel, "the reply is not in the Redis protocol; check the port");
+    }
+    channel->taken = channel->in.size - rest.size;
+    return err == 0;
+}
+
+bool channel_read(struct channel *channel, struct response *ret_reply)
+{
+    const uint64_t since_us = io_clock_us(channel->io);
+    while (!channel_poll(channel, ret_reply)) {
+        if (!channel_wait(channel, since_us)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool channel_call(struct channel *channel, const char *const *words, struct response *ret_reply)
+{
+    if (!channel_is_up(channel)) {
+        (void)channel_fail(channel, "not connected");
+        return false;
+    }
+    request_put(&channel->out, words);
+    return channel_read(channel, ret_reply);
+}
+
+bool error_is_transient(const struct response *reply)
+{
+    static const char *const codes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "UNKNOWN", "MOVED"};
+    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
+        if (response_is_error(reply, codes[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool channel_demand(struct channel *channel, const char *const *words, struct response *ret_reply)
+{
+    const uint64_t until_us = io_clock_us(channel->io) + channel->timeout_ms * 1000ULL;
+    for (;;) {
+        if (!channel_call(channel, words, ret_reply)) {
+            return false;
+        }
+        if (!error_is_transient(ret_reply) || io_clock_us(channel->io) >= until_us) {
+            break;
+        }
+        if (!channel_sleep(channel->io, RETRY_MS)) {
+            return channel_fail(channel, "interrupted");
+        }
+    }
+    channel->is_refused =
+        response_is_error(ret_reply, "NOPERM") || response_is_error(ret_reply, "ERR");
+    return ret_reply->type != '-' ||
+           channel_fail(channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
+}
+
+bool channel_sleep(struct io *io, uint32_t ms)
+{
+    const uint64_t until_us = io_clock_us(io) + ms * 1000ULL;
+    for (uint64_t now_us = io_clock_us(io); now_us < until_us && !interrupt_pending();
+         now_us = io_clock_us(io)) {
+        run_turn(io, until_us - now_us);
+    }
+    return !interrupt_pending();
+}
+
+/* ---- opening and closing ---- */
+
+static void on_connected(struct io_dial *dial, struct io_stream *stream, int64_t result)
+{
+    struct channel *channel = CONTAINER_OF(dial, struct channel, dial);
+    channel->stream = stream;
+    channel->awaits_io = false;
+    if (stream == NULL) {
+        lose_connection(channel, result);
+    }
+}
+
+static void on_closed(struct io_close *close)
+{
+    CONTAINER_OF(close, struct channel, close)->awaits_io = false;
+}
+
+static void await_io(struct channel *channel)
+{
+    while (channel->awaits_io) {
+        run_turn(channel->io, NAP_US);
+    }
+}
+
+void channel_close(struct channel *channel)
+{
+    if (channel->awaits_io) {
+        io_dial_cancel(channel->io, &channel->dial);
+        await_io(channel);
+    }
+    if (channel->stream != NULL) {
+        struct io_stream *stream = channel->stream;
+        channel->stream = NULL;
+        channel->awaits_io = true;
+        io_stream_close(channel->io, stream, &channel->close);
+        await_io(channel);
+    }
+    buf_done(&channel->out);
+    buf_done(&channel->sending);
+    buf_done(&channel->in);
+    channel->taken = 0;
+}
+
+void address_join(struct slice host, int64_t port, char ret_address[ADDRESS_SIZE_MAX])
+{
+    const bool is_ipv6 = host.size > 0 && memchr(host.data, ':', host.size) != NULL;
+    (void)snprintf(ret_address, ADDRESS_SIZE_MAX, "%s%.*s%s:%" PRId64, is_ipv6 ? "[" : "",
+                   SHOWN(host), is_ipv6 ? "]" : "", port);
+}
+
+void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+                           const char **ret_port)
+{
+    const char *colon = strrchr(address, ':');
+    const int brackets = address[0] == '[';
+    CHECK(colon != NULL);
+    (void)snprintf(ret_host, ADDRESS_SIZE_MAX, "%.*s", (int)(colon - address) - 2 * brackets,
+                   address + brackets);
+    *ret_port = colon + 1;
+}
+
+static bool log_in(struct channel *channel)
+{
+    const bool has_user = channel->user != NULL && channel->user[0] != '\0';
+    const char *password = channel->password == NULL ? "" : channel->password;
+    const char *const *request = has_user              ? WORDS("AUTH", channel->user, password)
+                                 : password[0] != '\0' ? WORDS("AUTH", password)
+                                                       : WORDS("PING");
+    struct response reply = {0};
+    if (!channel_call(channel, request, &reply)) {
+        return false;
+    }
+    if (reply.type != '-' || response_is_error(&reply, "NOPERM") ||
+        response_is_error(&reply, "LOADING")) {
+        return true;
+    }
+    channel->is_refused = response_is_error(&reply, "WRONGPASS") ||
+                          response_is_error(&reply, "NOAUTH") ||
+                          response_is_error(&reply, "DENIED");
+    /* An "unknown command" error would quote the password. */
+    struct slice sentence = reply.text;
+    sentence = text_split(&sentence, '\'');
+    return channel_fail(channel, "%.*s", SHOWN(sentence));
+}
+
+bool channel_connect(struct channel *channel, const char *address)
+{
+    const uint64_t since_us = io_clock_us(channel->io);
+    channel_close(channel);
+    (void)snprintf(channel->address, sizeof channel->address, "%s", address);
+    channel->error[0] = '\0';
+    channel->is_refused = false;
+    channel->dial = (struct io_dial){.on_done = on_connected};
+    channel->send = (struct io_send){.on_done = on_sent};
+    channel->receive = (struct io_receive){.on_done = on_received};
+    channel->close = (struct io_close){.on_done = on_closed};
+    channel->awaits_io = true;
+    io_dial_start(channel->io, &channel->dial, address);
+    while (channel->stream == NULL) {
+        if (!channel_wait(channel, since_us)) {
+            return false;
+        }
+    }
+    if (channel->tls != NULL) {
+        char host[ADDRESS_SIZE_MAX];
+        const char *port;
+        address_host_and_port(address, host, &port);
+        io_tls_connect(channel->io, channel->stream, channel->tls, host);
+    }
+    io_receive_start(channel->io, channel->stream, &channel->receive);
+    return true;
+}
+
+bool channel_open(struct channel *channel, const char *address)
+{
+    return channel_connect(channel, address) && log_in(channel);
+}

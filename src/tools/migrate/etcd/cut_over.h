@@ -1,0 +1,20 @@
+/*
+ * --cut-over for etcd. It is safe to repeat after any failure.
+ *
+ *     step                          who accepts writes    after a failure
+ *     take the link, catch up       etcd                  nothing to undo
+ *     fence etcd, copy the rest     nobody                the fence is cleared
+ *     remove the link               the cluster           the fence stays
+ */
+#ifndef TOOLS_MIGRATE_ETCD_CUT_OVER_H
+#define TOOLS_MIGRATE_ETCD_CUT_OVER_H
+
+#include "tools/migrate/etcd/follower.h"
+
+/* The source must be connected. */
+bool etcd_cut_over(struct etcd_follower *follower);
+
+/* --roll-back --force: clears the alarms of all cut-overs, and makes the cluster refuse writes. */
+bool etcd_roll_back(struct etcd_follower *follower);
+
+#endif

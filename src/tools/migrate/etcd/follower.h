@@ -1,0 +1,92 @@
+/*
+ * Keeps the cluster's etcd keyspace equal to an etcd: a copy at one revision, and then the events
+ * of a watch. Each transaction has whole revisions, and moves the link's position:
+ *
+ *     "CLUSTER REVISION"         the cluster has all of etcd up to this revision
+ *     "CLUSTER REVISION COUNT"   an incomplete copy, after COUNT transactions
+ *
+ * CLUSTER is etcd's cluster id, in hexadecimal.
+ */
+#ifndef TOOLS_MIGRATE_ETCD_FOLLOWER_H
+#define TOOLS_MIGRATE_ETCD_FOLLOWER_H
+
+#include "tools/migrate/etcd/source.h"
+#include "tools/migrate/follow.h"
+#include "tools/migrate/hand_over.h"
+
+#define TAKEN_OVER_TEXT "a cut-over or another kvapp migrate has taken over"
+
+/* Why a function has returned false, unless the applier's link has ended. */
+enum setback {
+    SETBACK_AT_SOURCE, /* see source.failure */
+    SETBACK_TEMPORARY, /* the others: see `problem` */
+    SETBACK_FINAL,
+    SETBACK_PRINTED, /* It is final, too. */
+};
+
+struct etcd_follower {
+    struct link_follower base;
+    struct migration *migration;
+    struct etcd_source source;
+    struct target_link link;
+    char nothing_copied[TARGET_TEXT_SIZE];
+    enum setback setback;
+    char problem[768];
+
+    int64_t revision;    /* the newest one that the applier has got */
+    int64_t compacted;   /* etcd has no history before this revision. */
+    uint64_t copy_count; /* transactions of all copies, for their positions */
+    struct buf events;   /* of the revision after it, so far */
+    uint64_t probed_us;  /* when etcd's revision was last read for the lag */
+    uint64_t moved_us;   /* when the watch last had an event, or had no reason to have one */
+    uint64_t shown_us;
+};
+
+/* Connects to etcd, and discards the previous connection. */
+bool etcd_follower_connect(struct etcd_follower *follower);
+void etcd_follower_done(struct etcd_follower *follower);
+
+/* Sets the setback and the problem. Returns false. */
+bool etcd_follower_fail(struct etcd_follower *follower, enum setback setback, const char *format,
+                        ...) __attribute__((format(printf, 3, 4)));
+
+/* The same with the error of the connection to the cluster. */
+bool etcd_follower_lose_target(struct etcd_follower *follower);
+
+/* Prints the last setback, unless that has happened. Returns false. */
+bool etcd_follower_report(struct etcd_follower *follower);
+
+bool etcd_follower_read_keyspace(struct etcd_follower *follower,
+                                 struct target_keyspace *ret_keyspace);
+
+/* Loads the link, if there is one, and checks that this etcd may be copied into the cluster. */
+bool etcd_follower_check_target(struct etcd_follower *follower);
+
+/* Creates the link, or takes it over. */
+bool etcd_follower_start(struct etcd_follower *follower);
+
+/* Copies etcd unless the position is still in its history, and starts the watch. Does not retry. */
+bool etcd_follower_resume(struct etcd_follower *follower);
+
+/* Follows until the cluster has etcd's current revision. */
+bool etcd_follower_catch_up(struct etcd_follower *follower);
+
+/* Waits until another program that follows has copied etcd's current revision. */
+bool etcd_follower_await(struct etcd_follower *follower);
+
+/* Adds KV.ETCDIMPORT at the current revision to the next transaction. */
+void etcd_follower_queue(struct etcd_follower *follower, const char *action, struct slice message);
+
+/* Checks that a USERS message would not lock everyone out of the cluster. */
+bool etcd_follower_check_users(struct etcd_follower *follower, struct slice message);
+
+/* Adds etcd's roles and users to the next transaction, and lists who needs a password. */
+bool etcd_follower_queue_users(struct etcd_follower *follower);
+
+/* Submits that transaction, and waits for it. */
+bool etcd_follower_commit(struct etcd_follower *follower);
+
+/* Lists the users of a USERS message whose passwords cannot be copied. */
+void etcd_say_users_without_password(struct slice message);
+
+#endif

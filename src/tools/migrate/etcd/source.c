@@ -1,0 +1,468 @@
+#include "tools/migrate/etcd/source.h"
+
+#include "base/amounts.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "base/protobuf.h"
+#include "state/access/user.h"
+#include "state/etcd/auth.h"
+#include "state/etcd/import.h"
+#include "state/etcd/messages.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    PAGE_SIZE_WANTED = 4 * 1024 * 1024,
+    PAGE_KEYS_MIN = 16,
+    PAGE_KEYS_MAX = 100,    /* etcd limits a page only by its keys, whose values may be large. */
+    RANGE_KEYS_MAX = 10000, /* etcd counts all keys of the range for each page. */
+    KNOWN_TTLS = 256 * 1024,
+};
+
+/* The fields of etcd's messages. */
+enum { FIELD_HEADER = 1, HEADER_CLUSTER_ID = 1, HEADER_REVISION = 3 };
+enum { RANGE_KEY = 1, RANGE_END, RANGE_LIMIT, RANGE_REVISION, RANGE_COUNT_ONLY = 9 };
+enum { PAGE_KVS = 2, PAGE_MORE, PAGE_COUNT };
+enum { WATCH_CREATE = 1, CREATE_START_REVISION = 3 };
+enum { WATCH_CANCELED = 4, WATCH_COMPACTED, WATCH_REASON, WATCH_EVENTS = 11 };
+enum { LEASE_ID = 1, LEASE_GRANTED_TTL = 4, LEASES_LISTED = 2 };
+enum { ASKED_NAME = 1, ASKED_PASSWORD, LOGIN_TOKEN = 2, STATUS_ENABLED = 2 };
+enum { ALARM_ACTION = 1, ALARM_MEMBER_ID, ALARM_TYPE, ALARMS_LISTED = 2, LISTED_MEMBER_ID = 1 };
+enum { ALARM_ACTIVATE = 1, ALARM_DEACTIVATE = 2, ALARM_CORRUPT = 2 };
+
+/* A fence's alarm names a member that does not exist: "kvapp" in ASCII, then the fence's number. */
+static const uint64_t FENCE_PREFIX = 0x6b76617070;
+enum { FENCE_BITS = 24 };
+
+struct known_ttl {
+    int64_t id;
+    uint64_t ttl;
+};
+
+/* The smallest key. As the end of a range, it means that there is no end. */
+static const struct slice ZERO_BYTE = {(const uint8_t *)"", 1};
+
+static bool has_failed_with(const struct etcd_source *source, enum etcd_error error)
+{
+    return strstr(source->failure.text, etcd_error_text(error)) != NULL;
+}
+
+bool etcd_source_has_compacted(const struct etcd_source *source)
+{
+    return has_failed_with(source, ETCD_ERR_COMPACTED);
+}
+
+/* ---- connecting ---- */
+
+static bool call_once(struct etcd_source *source, const char *method, struct slice message)
+{
+    const struct grpc_request request = {
+        .method = method, .token = buf_slice(&source->token), .message = message};
+    return grpc_call(&source->calls, &request, &source->response);
+}
+
+static bool log_in(struct etcd_source *source)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, ASKED_NAME, slice_of_string(source->user));
+    protobuf_put_bytes(&request, ASKED_PASSWORD, slice_of_string(source->password));
+    buf_clear(&source->token);
+    const bool is_done = call_once(source, "Auth/Authenticate", buf_slice(&request));
+    buf_done(&request);
+    if (!is_done) {
+        return has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
+    }
+    buf_append_slice(&source->token, protobuf_bytes(buf_slice(&source->response), LOGIN_TOKEN));
+    return true;
+}
+
+/* Frees the request. Renews an expired token, because a copy can outlast a JWT. */
+static bool call(struct etcd_source *source, const char *method, struct buf *request)
+{
+    bool is_done = call_once(source, method, buf_slice(request));
+    if (!is_done && source->token.size > 0 && source->calls.client.code == GRPC_UNAUTHENTICATED) {
+        is_done = log_in(source) && call_once(source, method, buf_slice(request));
+    }
+    buf_done(request);
+    return is_done;
+}
+
+static bool connect_member(struct etcd_source *source)
+{
+    source->peer.address = source->members->at[source->member].address;
+    return grpc_connect(&source->calls, &source->peer, &source->failure) &&
+           (source->user == NULL || log_in(source)) && etcd_source_probe(source, 0);
+}
+
+bool etcd_source_connect(struct etcd_source *source)
+{
+    for (size_t tried = 1; !connect_member(source); tried++) {
+        source->member = (source->member + 1) % source->members->count;
+        if (tried == source->members->count || !source->failure.is_temporary) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void etcd_source_disconnect(struct etcd_source *source)
+{
+    grpc_close(&source->calls);
+    grpc_close(&source->watch);
+    buf_done(&source->token);
+    buf_done(&source->response);
+    free(source->ttls);
+    source->ttls = NULL;
+}
+
+bool etcd_source_probe(struct etcd_source *source, int64_t revision)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
+    protobuf_put_number(&request, RANGE_REVISION, (uint64_t)revision);
+    protobuf_put_number(&request, RANGE_COUNT_ONLY, true);
+    if (!call(source, "KV/Range", &request)) {
+        return false;
+    }
+    const struct slice header = protobuf_bytes(buf_slice(&source->response), FIELD_HEADER);
+    source->cluster_id = protobuf_number(header, HEADER_CLUSTER_ID);
+    source->revision = (int64_t)(protobuf_number(header, HEADER_REVISION) & INT64_MAX / 2);
+    return true;
+}
+
+bool etcd_source_count(struct etcd_source *source, int64_t revision, uint64_t *ret_count)
+{
+    struct buf request = {0};
+    protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
+    protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
+    protobuf_put_number(&request, RANGE_REVISION, (uint64_t)revision);
+    protobuf_put_number(&request, RANGE_COUNT_ONLY, true);
+    if (!call(source, "KV/Range", &request)) {
+        return false;
+    }
+    *ret_count = protobuf_number(buf_slice(&source->response), PAGE_COUNT);
+    return true;
+}
+
+bool etcd_source_find_compacted(struct etcd_source *source, int64_t *oldest, int64_t newest)
+{
+    /* Usually, the first probe shows that nothing has changed. */
+    for (int64_t tried = *oldest; *oldest < newest; tried = *oldest + (newest - *oldest) / 2) {
+        if (etcd_source_probe(source, tried)) {
+            newest = tried;
+        } else if (etcd_source_has_compacted(source)) {
+            *oldest = tried + 1;
+        } else {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- keys ---- */
+
+/* Sets scan->end to the first key after all that share `depth` bytes with scan->start. It is empty
+ * if there is no such key. */
+static void choose_end(struct etcd_scan *scan)
+{
+    struct buf *end = &scan->end;
+    buf_clear(end);
+    buf_append(end, scan->start.data, least(scan->depth, scan->start.size));
+    while (end->size > 0 && end->data[end->size - 1] == UINT8_MAX) {
+        end->size--;
+    }
+    if (end->size > 0) {
+        end->data[end->size - 1]++;
+    }
+}
+
+/* Continues after the last key, or after the range. The ranges are prefixes, which get longer while
+ * they have many keys. Otherwise a scan with small pages would cost etcd quadratic time. */
+static void advance_range(struct etcd_scan *scan)
+{
+    const struct slice page = buf_slice(&scan->page);
+    if (page.size == 0 || protobuf_number(page, PAGE_MORE) != 0) {
+        buf_put_u8(&scan->start, 0);
+        scan->depth += protobuf_number(page, PAGE_COUNT) > RANGE_KEYS_MAX;
+    } else {
+        buf_clear(&scan->start);
+        buf_append_slice(&scan->start, buf_slice(&scan->end));
+        scan->depth = scan->end.size - 1;
+    }
+    choose_end(scan);
+}
+
+static bool read_page(struct etcd_source *source, struct etcd_scan *scan)
+{
+    const bool is_first = scan->limit == 0;
+    const uint64_t limit = scan->page.size > PAGE_SIZE_WANTED ? scan->limit / 2 : scan->limit * 2;
+    scan->limit = least(larger(limit, PAGE_KEYS_MIN), PAGE_KEYS_MAX);
+    advance_range(scan);
+    struct buf request = {0};
+    protobuf_put_bytes(&request, RANGE_KEY, buf_slice(&scan->start));
+    protobuf_put_bytes(&request, RANGE_END,
+                       scan->end.size == 0 ? ZERO_BYTE : buf_slice(&scan->end));
+    protobuf_put_number(&request, RANGE_LIMIT, scan->limit);
+    protobuf_put_number(&request, RANGE_REVISION, (uint64_t)scan->revision);
+    if (!call(source, "KV/Range", &request)) {
+        return false;
+    }
+    const struct buf page = source->response;
+    source->response = scan->page;
+    scan->page = page;
+    scan->rest = reader_of(buf_slice(&page));
+    scan->is_last_page = scan->end.size == 0 && protobuf_number(buf_slice(&page), PAGE_MORE) == 0;
+    scan->count = is_first ? protobuf_number(buf_slice(&page), PAGE_COUNT) : scan->count;
+    return true;
+}
+
+bool etcd_source_scan(struct etcd_source *source, struct etcd_scan *scan,
+                      struct slice *ret_key_value)
+{
+    while (!next_repeated(&scan->rest, PAGE_KVS, ret_key_value)) {
+        if (scan->is_last_page) {
+            *ret_key_value = slice_of(NULL, 0);
+            return true;
+        }
+        if (!read_page(source, scan)) {
+            return false;
+        }
+    }
+    buf_clear(&scan->start);
+    buf_append_slice(&scan->start, protobuf_bytes(*ret_key_value, KV_KEY));
+    return true;
+}
+
+void etcd_scan_done(struct etcd_scan *scan)
+{
+    buf_done(&scan->start);
+    buf_done(&scan->end);
+    buf_done(&scan->page);
+}
+
+/* Does not ask for fragments, because etcd takes quadratic time to split a response. */
+bool etcd_source_watch(struct etcd_source *source, int64_t revision)
+{
+    if (!grpc_connect(&source->watch, &source->peer, &source->failure)) {
+        return false;
+    }
+    source->events = (struct reader){0};
+    struct buf request = {0};
+    const size_t begin = protobuf_begin(&request, WATCH_CREATE);
+    protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
+    protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
+    protobuf_put_number(&request, CREATE_START_REVISION, (uint64_t)revision);
+    protobuf_end(&request, begin);
+    grpc_client_start(&source->watch.client,
+                      &(struct grpc_request){.method = "Watch/Watch",
+                                             .token = buf_slice(&source->token),
+                                             .message = buf_slice(&request),
+                                             .is_stream = true});
+    buf_done(&request);
+    return true;
+}
+
+static bool fail_canceled(struct etcd_source *source, struct slice response)
+{
+    const struct slice reason = protobuf_number(response, WATCH_COMPACTED) != 0
+                                    ? slice_of_string(etcd_error_text(ETCD_ERR_COMPACTED))
+                                    : protobuf_bytes(response, WATCH_REASON);
+    (void)grpc_fail(&source->watch, GRPC_UNAVAILABLE,
+                    reason.size > 0 ? reason : slice_of_string("the watch was canceled"));
+    source->failure.is_temporary = !has_failed_with(source, ETCD_ERR_PERMISSION_DENIED);
+    return false;
+}
+
+bool etcd_source_next_event(struct etcd_source *source, bool waits, struct slice *ret_event)
+{
+    if (next_repeated(&source->events, WATCH_EVENTS, ret_event)) {
+        return true;
+    }
+    struct slice response;
+    if (!grpc_receive(&source->watch, waits, &response)) {
+        return false;
+    }
+    if (protobuf_number(response, WATCH_CANCELED) != 0) {
+        return fail_canceled(source, response);
+    }
+    source->events = reader_of(response);
+    if (!next_repeated(&source->events, WATCH_EVENTS, ret_event)) {
+        *ret_event = slice_of(NULL, 0);
+    }
+    return true;
+}
+
+/* ---- leases ---- */
+
+bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl)
+{
+    if (source->ttls == NULL) {
+        source->ttls = memory_new(KNOWN_TTLS, sizeof *source->ttls);
+    }
+    struct known_ttl *known = &source->ttls[hash_bytes(&id, sizeof id) % KNOWN_TTLS];
+    if (known->id != id) {
+        struct buf request = {0};
+        protobuf_put_number(&request, LEASE_ID, (uint64_t)id);
+        if (!call(source, "Lease/LeaseTimeToLive", &request)) {
+            return false;
+        }
+        known->id = id;
+        known->ttl = protobuf_number(buf_slice(&source->response), LEASE_GRANTED_TTL);
+    }
+    *ret_ttl = known->ttl;
+    return true;
+}
+
+/* Calls a method without arguments. The caller frees the response. */
+static bool list(struct etcd_source *source, const char *method, struct buf *ret_response)
+{
+    const bool is_done = call(source, method, &(struct buf){0});
+    *ret_response = source->response;
+    source->response = (struct buf){0};
+    return is_done;
+}
+
+bool etcd_source_put_leases(struct etcd_source *source, struct buf *out)
+{
+    struct buf leases;
+    bool is_done = list(source, "Lease/LeaseLeases", &leases);
+    struct reader reader = reader_of(buf_slice(&leases));
+    for (struct slice lease; is_done && next_repeated(&reader, LEASES_LISTED, &lease);) {
+        const uint64_t id = protobuf_number(lease, LEASE_ID);
+        uint64_t ttl = 0;
+        is_done = etcd_source_lease_ttl(source, (int64_t)id, &ttl);
+        const size_t begin = protobuf_begin(out, IMPORT_LEASE);
+        protobuf_put_number(out, IMPORT_LEASE_TTL, ttl);
+        protobuf_put_number(out, IMPORT_LEASE_ID, id);
+        protobuf_end(out, begin);
+    }
+    buf_done(&leases);
+    return is_done;
+}
+
+/* ---- users ---- */
+
+/* Appends the role or user that the last response describes. */
+static void put_described(const struct etcd_source *source, uint32_t field, struct slice name,
+                          struct buf *out)
+{
+    const size_t begin = protobuf_begin(out, field);
+    protobuf_put_bytes(out, IMPORT_NAME, name);
+    struct reader reader = reader_of(buf_slice(&source->response));
+    for (struct slice listed; next_repeated(&reader, AUTH_LISTED, &listed);) {
+        protobuf_put_message(out, AUTH_LISTED, listed);
+    }
+    if (field == IMPORT_USER && source->token.size > 0 &&
+        slice_equal(name, slice_of_string(source->user))) {
+        char hash[PASSWORD_HASH_SIZE + 1];
+        password_hash(slice_of_string(source->password), hash);
+        protobuf_put_bytes(out, IMPORT_PASSWORD_HASH, slice_of_string(hash));
+    }
+    protobuf_end(out, begin);
+}
+
+static bool put_all(struct etcd_source *source, uint32_t field, struct buf *out)
+{
+    const bool is_role = field == IMPORT_ROLE;
+    struct buf names;
+    bool is_done = list(source, is_role ? "Auth/RoleList" : "Auth/UserList", &names);
+    struct reader reader = reader_of(buf_slice(&names));
+    for (struct slice name; is_done && next_repeated(&reader, AUTH_LISTED, &name);) {
+        struct buf request = {0};
+        protobuf_put_bytes(&request, ASKED_NAME, name);
+        if (call(source, is_role ? "Auth/RoleGet" : "Auth/UserGet", &request)) {
+            put_described(source, field, name, out);
+        } else {
+            is_done = has_failed_with(source, ETCD_ERR_ROLE_NOT_FOUND) ||
+                      has_failed_with(source, ETCD_ERR_USER_NOT_FOUND);
+        }
+    }
+    buf_done(&names);
+    return is_done;
+}
+
+static bool put_whether_enabled(struct etcd_source *source, struct buf *out)
+{
+    if (call(source, "Auth/AuthStatus", &(struct buf){0})) {
+        protobuf_put_number(out, IMPORT_ENABLES_AUTH,
+                            protobuf_number(buf_slice(&source->response), STATUS_ENABLED));
+        return true;
+    }
+    /* etcd 3.4 lacks that call, so infer the status from the error for an empty login. */
+    const bool is_enabled = source->token.size > 0 ||
+                            call(source, "Auth/Authenticate", &(struct buf){0}) ||
+                            has_failed_with(source, ETCD_ERR_AUTH_FAILED);
+    protobuf_put_number(out, IMPORT_ENABLES_AUTH, is_enabled);
+    return is_enabled || has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
+}
+
+bool etcd_source_put_users(struct etcd_source *source, struct buf *out)
+{
+    const size_t begin = out->size;
+    return put_all(source, IMPORT_ROLE, out) && put_all(source, IMPORT_USER, out) &&
+           (out->size == begin || put_whether_enabled(source, out));
+}
+
+/* ---- fences ---- */
+
+static uint64_t fence_member(uint64_t number)
+{
+    return FENCE_PREFIX << FENCE_BITS | number % (1U << FENCE_BITS);
+}
+
+static bool set_alarm(struct etcd_source *source, uint64_t member, uint64_t action)
+{
+    struct buf request = {0};
+    protobuf_put_number(&request, ALARM_ACTION, action);
+    protobuf_put_number(&request, ALARM_MEMBER_ID, member);
+    protobuf_put_number(&request, ALARM_TYPE, ALARM_CORRUPT);
+    return call(source, "Maintenance/Alarm", &request);
+}
+
+/* Finds the member of a matching fence; 0: there is none. */
+static bool find_fence(struct etcd_source *source, uint64_t number, uint64_t *ret_member)
+{
+    if (!call(source, "Maintenance/Alarm", &(struct buf){0})) {
+        return false;
+    }
+    *ret_member = 0;
+    struct reader reader = reader_of(buf_slice(&source->response));
+    for (struct slice alarm; next_repeated(&reader, ALARMS_LISTED, &alarm);) {
+        const uint64_t member = protobuf_number(alarm, LISTED_MEMBER_ID);
+        if (number == ANY_FENCE ? member >> FENCE_BITS == FENCE_PREFIX
+                                : member == fence_member(number)) {
+            *ret_member = member;
+        }
+    }
+    return true;
+}
+
+bool etcd_source_fence(struct etcd_source *source, uint64_t number)
+{
+    return set_alarm(source, fence_member(number), ALARM_ACTIVATE);
+}
+
+bool etcd_source_unfence(struct etcd_source *source, uint64_t number)
+{
+    enum { FENCES_MAX = 1000 };
+    uint64_t member = 0;
+    for (size_t i = 0; i < FENCES_MAX; i++) {
+        if (!find_fence(source, number, &member) ||
+            (member != 0 && !set_alarm(source, member, ALARM_DEACTIVATE))) {
+            return false;
+        }
+        if (member == 0) {
+            break;
+        }
+    }
+    return true;
+}
+
+bool etcd_source_is_fenced(struct etcd_source *source, uint64_t number, bool *ret_is_fenced)
+{
+    uint64_t member = 0;
+    const bool is_read = find_fence(source, number, &member);
+    *ret_is_fenced = member != 0;
+    return is_read;
+}

@@ -1,0 +1,91 @@
+/*
+ * The first half of a migration, for every kind of source. hand_over.h has the second half.
+ *
+ *     connecting ─► copying ─► following
+ *       ▲  │ resumes │           ▲  │
+ *       │  └─────────┼───────────┘  │
+ *       └────────────┴──────────────┘ a lost connection; see retry_pause_ms
+ *
+ * A source only provides the steps. The guards and the notes of the phase belong to the transitions
+ * in follow.c and copy.c, so that no source can lack one.
+ */
+#ifndef TOOLS_MIGRATE_FOLLOW_H
+#define TOOLS_MIGRATE_FOLLOW_H
+
+#include "tools/common/spool.h"
+#include "tools/migrate/applier.h"
+
+struct link_follower;
+
+enum source_offer {
+    OFFER_NOTHING, /* The source is unreachable, or the link has ended. */
+    OFFER_CHANGES, /* It can resume at the committed position. */
+    OFFER_COPY,
+    OFFER_LOST_COPY, /* It may have begun a copy before the connection was lost. */
+};
+
+struct follow_steps {
+    /* Connects, and checks the preconditions again. Nothing is in flight. */
+    enum source_offer (*connect)(struct link_follower *follower);
+    /* Submits all data with partial positions, and counts the keys. The transactions may be staged
+     * in a file, so the applier's committed position may not advance. */
+    bool (*copy)(struct link_follower *follower, char ret_position[TARGET_TEXT_SIZE]);
+    /* Submits changes until the connection is lost or the link ends. */
+    void (*stream)(struct link_follower *follower);
+    /* Returns why the last step has ended, or NULL if it has said so. */
+    const char *(*problem)(struct link_follower *follower);
+};
+
+/* The links of a Redis Cluster's shards, each with its own thread. They share the keyspace, and
+ * nothing can delete only one shard's keys. So they are copied together, and only once per group.
+ */
+struct link_group {
+    size_t count;
+    bool copies; /* No link resumes. */
+    atomic_size_t arrivals;
+    atomic_uint_least64_t key_count;
+    atomic_bool has_new_history;
+};
+
+/* A source embeds this struct, initializes the applier, and sets the fields up to `may_replace`. */
+struct link_follower {
+    struct applier applier;
+    const struct follow_steps *steps;
+    const char *name;           /* for messages */
+    const char *nothing_copied; /* a partial position */
+    struct link_group *group;   /* NULL: the source has only this link */
+    bool is_first;              /* in its group */
+    bool may_replace;           /* The cluster has no keys that must be kept. */
+
+    /* Set by the steps: */
+    bool has_same_history; /* No data was lost at the source, so a smaller copy is valid. */
+    uint64_t key_count;
+
+    size_t barrier_count;
+    struct spool staged;
+};
+
+/* Whether this link deletes the old keys and copies the functions, which all shards share. */
+static inline bool follow_is_first(const struct link_follower *follower)
+{
+    return follower->group == NULL || follower->is_first;
+}
+
+/* Whether an existing link can continue. If not, prints why. */
+bool follow_check_link(const struct target_link *link);
+
+/* Connects, and copies if necessary. Returns whether the source's changes can be applied now. */
+bool follow_begin(struct link_follower *follower);
+
+/* Follows, and reconnects, until the link ends. */
+enum link_end follow_run(struct link_follower *follower);
+
+/* copy.c: the transition through "copying". */
+bool follow_copy(struct link_follower *follower);
+
+/* Returns the pause before the next attempt, given the last one, if any. A copy costs the source a
+ * fork or a scan, so the pauses between copies become much longer than those between connections.
+ */
+uint32_t retry_pause_ms(uint32_t last_ms, uint64_t followed_us, bool has_copied);
+
+#endif

@@ -1,0 +1,59 @@
+/*
+ * The second half of a migration, for every kind of source. follow.h has the first half.
+ *
+ *     following ─► fenced ─► cut over ─► rolled back
+ *         ▲           │
+ *         └───────────┘ a failure, or a forced rollback
+ *
+ * At most one side accepts writes. The intent to fence is recorded with the link before the source
+ * is touched, and withdrawn before the source is reopened. The links are only removed while the
+ * intent stands, so the late request of a killed cut-over cannot undo a rollback.
+ */
+#ifndef TOOLS_MIGRATE_HAND_OVER_H
+#define TOOLS_MIGRATE_HAND_OVER_H
+
+#include "tools/migrate/migrate.h"
+
+#define ETCD_LINK "etcd"
+#define FENCE_SOURCE "none" /* of a link that only makes a kvapp cluster refuse writes */
+
+/* The steps print why they fail. */
+struct hand_over_steps {
+    bool (*fence)(void *source);
+    /* Gets the source's last writes into the cluster. */
+    bool (*drain)(void *source);
+    /* Checks that the source has accepted no write since `fence`. */
+    bool (*prove)(void *source);
+    /* Undoes `fence`. Returns whether the source is known to accept writes. */
+    bool (*lift)(void *source);
+    /* Says which of the cluster's writes the source lacks. */
+    bool (*say_what_is_lost)(void *source, bool is_cluster_fenced);
+    /* Lifts the fence of any cut-over. `has_diverged`: The cluster may have accepted writes. */
+    bool (*reopen)(void *source, bool has_diverged);
+};
+
+struct hand_over {
+    const struct hand_over_steps *steps;
+    void *source;
+    const char *name; /* of the source, for messages */
+    struct migration *migration;
+    struct target_link *link; /* The other links of its keyspace go with it, */
+    bool includes_etcd;       /* and so does the etcd link of a standby site. */
+    char intent[24];          /* empty: none is recorded, as below feature level 9 */
+};
+
+/* Makes the cluster accept writes instead of the source. After a failure, says who accepts them. */
+bool hand_over_run(struct hand_over *hand_over);
+
+/* For Redis's FAILOVER, which skips hand_over_run. Withdrawing fails if the link is gone. */
+bool hand_over_record_intent(struct hand_over *hand_over);
+bool hand_over_withdraw_intent(struct hand_over *hand_over);
+
+/* Withdraws the intent, lifts the fence, and says who accepts writes. Returns false. */
+bool hand_over_abandon(struct hand_over *hand_over);
+
+/* Makes the source accept writes instead of the cluster, from any phase. If the cluster is down,
+ * reopens the source first, and then waits for the cluster. */
+bool hand_over_force_back(struct hand_over *hand_over);
+
+#endif

@@ -1,0 +1,49 @@
+/* `kvapp migrate`: the entry point, and what all its modes and sources share. */
+#ifndef TOOLS_MIGRATE_MIGRATE_H
+#define TOOLS_MIGRATE_MIGRATE_H
+
+#include "tools/migrate/target.h"
+#include "tools/migrate/url.h"
+
+enum migrate_exit { MIGRATE_DONE = 0, MIGRATE_FAILED = 1, MIGRATE_USAGE = 2 };
+
+enum migrate_mode {
+    MIGRATE_FOLLOW,
+    MIGRATE_CHECK,
+    MIGRATE_VERIFY,
+    MIGRATE_CUT_OVER,
+    MIGRATE_ROLL_BACK,
+};
+
+struct migration {
+    const struct options *options;
+    enum migrate_mode mode;
+    bool replaces;         /* --replace */
+    struct source_url url; /* with the login, wherever it came from */
+    struct cli_connection connection;
+    struct io *io;
+    struct io_tls *source_tls; /* NULL: plain TCP */
+    struct target target;
+};
+
+/* Returns the exit status. SIGINT, SIGTERM and SIGHUP are held: see tools/common/interrupt.h. */
+int migrate_main(const struct options *options);
+
+/* Creates the io, the target and the TLS context, which belong to one thread. Another thread opens
+ * its own copy of the struct. Close it after a failure, too. */
+bool migration_open(struct migration *migration);
+void migration_close(struct migration *migration);
+
+/* As target_start, with the migration's URL as the link's source. */
+bool migration_start_link(struct migration *migration, struct target_link *link, bool resets);
+
+/* Prints a line of progress or a result to standard output. */
+void migrate_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* Prints an error, unless Ctrl-C has caused it. Returns false. */
+bool migrate_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+/* The same for the error of the target. */
+bool migrate_fail_at_target(const struct migration *migration);
+
+#endif

@@ -1,0 +1,394 @@
+/* --check lists what would stop the migration (problems) or endanger it (warnings). Read-only. */
+#include "tools/migrate/redis/source.h"
+
+#include "base/number.h"
+#include "tools/migrate/redis/cycle.h"
+#include "tools/migrate/redis/memory_estimate.h"
+#include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/scan.h"
+#include "tools/migrate/redis/site.h"
+#include "tools/migrate/redis/trial_login.h"
+
+#include <inttypes.h>
+
+enum {
+    REPORTED_MAX = 20,
+    MIB = 1024 * 1024,
+    TIGHT_PARTS = 10, /* of the cluster's memory should remain free */
+    BACKLOG_MIB_MIN = 64,
+    OUTPUT_BUFFER_MIB_MIN = 256,
+};
+
+struct check {
+    struct scan scan;
+    struct source *source;
+    struct shard *shard;
+    uint64_t problem_count;
+    uint64_t bad_key_count;
+    uint64_t key_count;
+    struct memory_estimate memory;
+};
+
+/* ---- keys ---- */
+
+static void report_key(struct check *check, struct slice key, const char *problem)
+{
+    if (check->bad_key_count++ < REPORTED_MAX) {
+        scan_report(&check->scan, key, problem);
+    }
+}
+
+/* The types, and how to list the elements that are limited to 32 MiB: every `step`th string. */
+static const struct key_type {
+    const char *name;
+    const char *scan;
+    int step;
+} key_types[] = {
+    {"none", NULL, 0},   {"string", NULL, 0},  {"list", NULL, 0},    {"stream", NULL, 0},
+    {"set", "SSCAN", 1}, {"zset", "ZSCAN", 2}, {"hash", "HSCAN", 2},
+};
+
+static const struct key_type *find_type(struct slice name)
+{
+    for (size_t i = 0; i < sizeof key_types / sizeof key_types[0]; i++) {
+        if (slice_is_word(name, key_types[i].name)) {
+            return &key_types[i];
+        }
+    }
+    return NULL;
+}
+
+static bool check_members(struct check *check, struct slice key, const struct key_type *type)
+{
+    struct channel *channel = check->scan.channel;
+    char cursor[64] = "0";
+    do {
+        struct response reply;
+        request_begin(&channel->out, 5);
+        request_add(&channel->out, slice_of_string(type->scan));
+        request_add(&channel->out, key);
+        request_add(&channel->out, slice_of_string(cursor));
+        request_add(&channel->out, slice_of_string("COUNT"));
+        request_add(&channel->out, slice_of_string("1000"));
+        if (!channel_read(channel, &reply)) {
+            return false;
+        }
+        const struct slice next = response_next(&reply).text;
+        (void)snprintf(cursor, sizeof cursor, "%.*s", SHOWN(next));
+        struct response members = response_next(&reply);
+        for (int64_t i = 0; members.text.size > 0; i++) {
+            if (response_next(&members).text.size > MEMBER_SIZE_MAX && i % type->step == 0) {
+                report_key(check, key, "a member or field name is larger than 32 MiB");
+                return true;
+            }
+        }
+    } while (cursor[0] != '\0' && strcmp(cursor, "0") != 0);
+    return true;
+}
+
+/* A key that needs more requests. */
+struct noted_key {
+    struct slice name;
+    const struct key_type *type;
+    uint64_t size; /* 0: unknown */
+    bool is_sampled;
+};
+
+/* Reads the key's TYPE and MEMORY USAGE, and appends a struct noted_key if kvapp can store it. */
+static bool check_key(struct check *check, struct slice key, struct buf *noted)
+{
+    struct response reply;
+    uint64_t database = 0;
+    if (!channel_read(check->scan.channel, &reply)) {
+        return false;
+    }
+    const struct key_type *type = find_type(reply.text);
+    char unknown[128];
+    (void)snprintf(unknown, sizeof unknown, "kvapp does not have the type %.*s", SHOWN(reply.text));
+    if (!channel_read(check->scan.channel, &reply)) {
+        return false;
+    }
+    (void)number_parse_digits(slice_of_string(check->scan.database), &database);
+    const char *problem = type == NULL ? unknown : source_key_problem(key, database);
+    check->key_count++;
+    if (problem != NULL) {
+        report_key(check, key, problem);
+    } else {
+        const uint64_t size = reply.type == ':' ? (uint64_t)reply.number : 0;
+        const struct noted_key one = {key, type, size,
+                                      memory_estimate_wants(&check->memory, key, size)};
+        buf_append(noted, &one, sizeof one);
+    }
+    return true;
+}
+
+static bool look_closer(struct check *check, const struct noted_key *key)
+{
+    struct response dump;
+    if (key->is_sampled) {
+        channel_request_key(check->scan.channel, WORDS("DUMP"), key->name);
+        if (!channel_read(check->scan.channel, &dump)) {
+            return false;
+        }
+        memory_estimate_add(&check->memory, key->name, key->size, dump.text);
+    }
+    const bool may_be_large = key->size == 0 || key->size > VALUE_SIZE_MAX;
+    return key->type->scan == NULL || !may_be_large || check_members(check, key->name, key->type);
+}
+
+static bool on_page(struct scan *scan, struct response keys)
+{
+    struct check *check = CONTAINER_OF(scan, struct check, scan);
+    for (struct response rest = keys; rest.text.size > 0;) {
+        const struct slice key = response_next(&rest).text;
+        channel_request_key(scan->channel, WORDS("TYPE"), key);
+        channel_request_key(scan->channel, WORDS("MEMORY", "USAGE"), key);
+    }
+    struct buf noted = {0};
+    bool is_read = true;
+    while (is_read && keys.text.size > 0) {
+        is_read = check_key(check, response_next(&keys).text, &noted);
+    }
+    for (size_t at = 0; is_read && at < noted.size; at += sizeof(struct noted_key)) {
+        struct noted_key key;
+        memcpy(&key, noted.data + at, sizeof key);
+        is_read = look_closer(check, &key);
+    }
+    buf_done(&noted);
+    return is_read || shard_fail(check->shard);
+}
+
+/* ---- servers ---- */
+
+/* The reply to COMMAND INFO has null for an unknown command. */
+static bool is_described(struct response reply)
+{
+    return response_next(&reply).number > 0;
+}
+
+static bool is_write(struct response reply)
+{
+    struct response command = response_next(&reply);
+    (void)response_next(&command);
+    (void)response_next(&command);
+    for (struct response flags = response_next(&command);
+         flags.type == '*' && flags.text.size > 0;) {
+        if (slice_is_word(response_next(&flags).text, "write")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool check_command(struct check *check, const char *name)
+{
+    struct response reply;
+    if (!target_demand(&check->source->migration->target, WORDS("COMMAND", "INFO", name), &reply)) {
+        return migrate_fail_at_target(check->source->migration);
+    }
+    if (is_described(reply)) {
+        return true;
+    }
+    if (!shard_call(check->shard, WORDS("COMMAND", "INFO", name), &reply)) {
+        return false;
+    }
+    if (is_write(reply)) {
+        migrate_say("Warning: clients of %s have used %s, which kvapp does not have",
+                    check->shard->address, name);
+    }
+    return true;
+}
+
+static bool check_commands(struct check *check)
+{
+    const struct slice prefix = slice_of_string("cmdstat_");
+    struct response info;
+    struct buf statistics = {0};
+    bool is_checked = shard_demand(check->shard, WORDS("INFO", "commandstats"), &info);
+    if (is_checked) {
+        buf_append_slice(&statistics, info.text);
+    }
+    for (struct slice lines = buf_slice(&statistics); is_checked && lines.size > 0;) {
+        struct slice line = text_split(&lines, '\n');
+        const struct slice field = text_split(&line, ':');
+        if (slice_has_prefix(field, prefix)) {
+            char name[128];
+            (void)snprintf(name, sizeof name, "%.*s", (int)(field.size - prefix.size),
+                           (const char *)field.data + prefix.size);
+            is_checked = check_command(check, name);
+        }
+    }
+    buf_done(&statistics);
+    return is_checked;
+}
+
+/* The setting is "normal 0 0 0 slave HARD SOFT SECONDS pubsub ...". Returns 0 without a limit. */
+static uint64_t replica_buffer_limit(struct slice setting)
+{
+    uint64_t limit = 0;
+    while (setting.size > 0) {
+        const struct slice word = text_split(&setting, ' ');
+        if (slice_is_word(word, "slave") || slice_is_word(word, "replica")) {
+            (void)number_parse_digits(text_split(&setting, ' '), &limit);
+        }
+    }
+    return limit;
+}
+
+static bool check_psync(struct check *check)
+{
+    struct shard *shard = check->shard;
+    const char *psync = options_string(check->source->migration->options, OPTION_PSYNC_COMMAND);
+    struct response reply;
+    /* Without arguments, the command fails whether or not it exists, and starts nothing. */
+    if (!shard_call(shard, WORDS(psync), &reply)) {
+        return false;
+    }
+    if (!response_is_error(&reply, "ERR wrong number")) {
+        check->problem_count++;
+        migrate_say("Problem: %s refuses %s (%.*s). If it was renamed, use --psync-command; if it "
+                    "is unavailable, use --scan.",
+                    shard->address, psync, SHOWN(reply.text));
+    }
+    return true;
+}
+
+static bool check_settings(struct check *check)
+{
+    struct shard *shard = check->shard;
+    struct response reply;
+    if (!shard_call(shard, WORDS("CONFIG", "GET", "client-output-buffer-limit"), &reply)) {
+        return false;
+    }
+    const uint64_t limit =
+        replica_buffer_limit(response_field(reply, "client-output-buffer-limit").text);
+    if (limit != 0 && limit / MIB < OUTPUT_BUFFER_MIB_MIN) {
+        migrate_say("Warning: %s drops a replica with %" PRIu64 " MiB of unread writes, which a "
+                    "full sync may exceed. Increase its client-output-buffer-limit.",
+                    shard->address, limit / MIB);
+    }
+    if (!shard_demand(shard, WORDS("INFO"), &reply)) {
+        return false;
+    }
+    const uint64_t backlog = response_info_number(reply.text, "repl_backlog_size");
+    if (backlog / MIB < BACKLOG_MIB_MIN && !check->source->uses_scan) {
+        migrate_say("Warning: the backlog of %s has only %" PRIu64 " MiB, so a short interruption "
+                    "may need a new full sync. Fix: CONFIG SET repl-backlog-size 256mb",
+                    shard->address, backlog / MIB);
+    }
+    return true;
+}
+
+static bool check_memory(struct check *check)
+{
+    struct migration *migration = check->source->migration;
+    struct target_abilities abilities;
+    struct response info;
+    if (!target_read_abilities(&migration->target, &abilities) ||
+        !target_demand(&migration->target, WORDS("INFO", "memory"), &info)) {
+        return migrate_fail_at_target(migration);
+    }
+    /* The migration replaces the keys that the cluster has now. */
+    const uint64_t room =
+        abilities.free_memory + response_info_number(info.text, "used_memory_keys");
+    const uint64_t needed = memory_estimate_bytes(&check->memory);
+    if (needed > room - room / TIGHT_PARTS) {
+        check->problem_count += needed > room;
+        migrate_say("%s: the keys need about %" PRIu64
+                    " MiB of memory, and the cluster has %" PRIu64
+                    " MiB for them. It evicts nothing during a migration, so raise its limit.",
+                    needed > room ? "Problem" : "Warning", needed / MIB, room / MIB);
+    }
+    return true;
+}
+
+static bool check_cluster(struct check *check)
+{
+    struct migration *migration = check->source->migration;
+    bool is_empty = true;
+    if (!migration->replaces && check->source->link_count == 0 &&
+        !source_cluster_is_empty(check->source, &is_empty)) {
+        return false;
+    }
+    if (!is_empty) {
+        check->problem_count++;
+        migrate_say("Problem: the cluster is not empty; --replace deletes its data");
+    }
+    return true;
+}
+
+static bool check_rollback(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct response reply;
+    bool has_sentinels = false;
+    if (source->is_cluster || source->uses_scan) {
+        migrate_say("The cut-over will be one-way, so a rollback loses the writes after it.");
+        return true;
+    }
+    if (!shard_find_sentinels(shard, &has_sentinels) ||
+        !shard_call(shard, WORDS("COMMAND", "INFO", "failover"), &reply)) {
+        return false;
+    }
+    const bool lacks_failover = reply.type == '*' && !is_described(reply);
+    if (has_sentinels) {
+        migrate_say("Warning: Sentinel monitors %s. Stop all Sentinels before the cut-over, or it "
+                    "will be one-way.",
+                    shard->address);
+    }
+    if (lacks_failover) {
+        migrate_say("Warning: the source has no FAILOVER, so the cut-over will be one-way.");
+    }
+    if (source_check_rollback_version(source) && !has_sentinels && !lacks_failover) {
+        migrate_say("The source's version allows a rollback without loss.");
+    }
+    (void)source_can_log_in(source, source->migration->target.channel.address);
+    return true;
+}
+
+static bool check_all(struct check *check)
+{
+    struct source *source = check->source;
+    for (size_t i = 0; i < source->count; i++) {
+        check->shard = &source->shards[i];
+        check->scan = (struct scan){.channel = &check->shard->channel, .on_page = on_page};
+        check->problem_count += source->uses_scan && !mirror_is_possible(source);
+        if ((!source->uses_scan && !check_psync(check)) || !check_settings(check) ||
+            !check_commands(check) || !scan_all(&check->scan)) {
+            return false;
+        }
+    }
+    if (!check_memory(check) || !check_cluster(check) || !source_compare_settings(source) ||
+        !source_compare_logins(source)) {
+        return false;
+    }
+    check->problem_count += !site_check(source);
+    if (!source->is_kvapp && !check_rollback(source)) {
+        return false;
+    }
+    migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64 " do not fit, %" PRIu64
+                " other problem%s.",
+                check->key_count, memory_estimate_bytes(&check->memory) / MIB, check->bad_key_count,
+                check->problem_count, check->problem_count == 1 ? "" : "s");
+    return check->bad_key_count + check->problem_count == 0;
+}
+
+bool source_check(struct source *source)
+{
+    struct check check = {.source = source};
+    struct response info;
+    if (!source_check_no_cycle(source) ||
+        !shard_demand(&source->shards[0], WORDS("INFO", "memory"), &info)) {
+        return false;
+    }
+    const uint64_t memory = response_info_number(info.text, "used_memory");
+    if (!shard_demand(&source->shards[0], WORDS("INFO", "keyspace"), &info)) {
+        return false;
+    }
+    /* The shards of a Redis Cluster have similar sizes. */
+    memory_estimate_init(&check.memory, source->count * key_count_in_info(info.text),
+                         source->count * memory);
+    const bool has_passed = check_all(&check);
+    memory_estimate_done(&check.memory);
+    return has_passed;
+}

@@ -1,0 +1,115 @@
+#include "tools/migrate/redis/fingerprint.h"
+
+#include "base/amounts.h"
+#include "base/hash.h"
+#include "base/limits.h"
+#include "state/rdb/file.h"
+
+enum { ID_SIZE = 16, COUNTER_CACHE_AT = 8, COUNTER_HEADER_SIZE = 16 };
+
+/* kvapp shortens the later expiries that Valkey allows for fields. */
+static const uint64_t FIELD_EXPIRY_MAX_MS = (UINT64_C(1) << 46) - 1;
+
+/* The fingerprint is the sum of the elements' hashes, so their order does not matter. An element
+ * whose place matters is hashed with its context. */
+struct hashing {
+    struct rdb_sink sink;
+    enum rdb_kind kind;
+    uint64_t now_ms;
+    uint64_t sum;
+    uint64_t count;
+    uint64_t group;
+    uint64_t consumer;
+};
+
+static uint64_t mix(uint64_t context, struct slice bytes)
+{
+    return hash_bytes_seeded(bytes.data, bytes.size, context);
+}
+
+static uint64_t hash_stream_part(struct hashing *hashing, struct slice part)
+{
+    struct reader reader = reader_of(part);
+    const uint8_t kind = reader_u8(&reader);
+    const struct slice id = reader_bytes(&reader, ID_SIZE);
+    switch (kind) {
+    case STREAM_PART_FACTS:
+        return mix(kind, id);
+    case STREAM_PART_GROUP:
+        (void)reader_u64(&reader);
+        hashing->group = mix(kind, slice_of(reader.at, reader.left));
+        return mix(hashing->group, id);
+    case STREAM_PART_CONSUMER:
+        /* Redis 7.0 does not replicate the creation of a consumer that has read nothing. */
+        hashing->consumer = mix(hashing->group, slice_of(reader.at, reader.left));
+        return 0;
+    case STREAM_PART_PENDING:
+        return mix(hashing->consumer, id);
+    default:
+        return mix(kind, part);
+    }
+}
+
+/* PFCOUNT caches its result in the header of a HyperLogLog, but not on kvapp. */
+static uint64_t hash_string(struct slice string)
+{
+    if (string.size < COUNTER_HEADER_SIZE || !slice_has_prefix(string, slice_of_string("HYLL"))) {
+        return mix(RDB_KIND_STRING, string);
+    }
+    return mix(mix(RDB_KIND_STRING, slice_of(string.data, COUNTER_CACHE_AT)),
+               slice_of(string.data + COUNTER_HEADER_SIZE, string.size - COUNTER_HEADER_SIZE));
+}
+
+static uint64_t hash_element(struct hashing *hashing, const struct slice *strings)
+{
+    switch (hashing->kind) {
+    case RDB_KIND_STREAM:
+        return hash_stream_part(hashing, strings[0]);
+    case RDB_KIND_STRING:
+        return hash_string(strings[0]);
+    case RDB_KIND_LIST:
+        return mix(RDB_KINDS + hashing->count, strings[0]);
+    case RDB_KIND_HASH:
+    case RDB_KIND_HASH_EXPIRING: {
+        const uint64_t expires_ms = hashing->kind == RDB_KIND_HASH
+                                        ? 0
+                                        : least(get_u64(strings[2].data), FIELD_EXPIRY_MAX_MS);
+        const bool has_expired = expires_ms != 0 && expires_ms <= hashing->now_ms;
+        return has_expired ? 0 : mix(mix(RDB_KIND_HASH, strings[0]) + expires_ms, strings[1]);
+    }
+    case RDB_KIND_SORTED_SET: {
+        const uint64_t score = get_u64(strings[1].data);
+        const bool is_zero = score << 1 == 0; /* kvapp has no -0 */
+        return mix(mix(hashing->kind, strings[0]) + (is_zero ? 0 : score), strings[0]);
+    }
+    default:
+        return mix(hashing->kind, strings[0]);
+    }
+}
+
+static bool on_element(struct rdb_sink *sink, const struct slice *strings, size_t count)
+{
+    struct hashing *hashing = CONTAINER_OF(sink, struct hashing, sink);
+    (void)count;
+    hashing->sum += hash_element(hashing, strings);
+    hashing->count++;
+    return true;
+}
+
+bool fingerprint_of_dump(struct slice dump, uint64_t now_ms, uint64_t *ret_fingerprint)
+{
+    struct rdb_input input = {0};
+    struct hashing hashing = {.sink.take = on_element, .now_ms = now_ms};
+    uint8_t type;
+    if (!rdb_open_dump(&input, dump, &type)) {
+        return false;
+    }
+    input.string_max = STRING_SIZE_MAX;
+    input.packed_max = STRING_SIZE_MAX;
+    hashing.kind = rdb_kind_of(&input, type);
+    if (input.has_error || !rdb_read_value(&input, type, &hashing.sink)) {
+        return false;
+    }
+    *ret_fingerprint = hashing.sum;
+    return true;
+}

@@ -1,0 +1,234 @@
+#include "tools/migrate/redis/follower.h"
+
+#include <string.h>
+
+enum {
+    SOURCE_TIMEOUT_MS = 60 * 1000, /* Redis's repl-timeout; it sends a PING every 10 seconds */
+    KVAPP_TIMEOUT_MS = 15 * 1000,  /* kvapp sends a PING every second, and has other servers */
+    SILENT_MS = 12 * 1000,         /* A PING is overdue, so the source counts as unreachable. */
+    PSYNC_REPLY_US = 1000 * 1000,
+    REPORT_US = 5 * 1000 * 1000,
+    CAUGHT_UP_LAG = 1024 * 1024,
+    PINGS_SIZE = 100, /* An idle source sends less than this between two reports. */
+};
+
+static void report(struct follower *follower, uint64_t committed)
+{
+    const struct applier *applier = &follower->base.applier;
+    const char *address = follower->base.name;
+    const uint64_t now_us = io_now_us(follower->feed.channel.io);
+    if (applier_is_in(applier, LINK_PHASE_FOLLOWING) && !follower->has_caught_up &&
+        applier->lag < CAUGHT_UP_LAG) {
+        follower->has_caught_up = true;
+        migrate_say("%s: caught up. Keep this command running until the cut-over.", address);
+    }
+    if (follower->is_quiet || now_us < follower->reported_us + REPORT_US) {
+        return;
+    }
+    if (applier_is_in(applier, LINK_PHASE_COPYING)) {
+        migrate_say("%s: copied %" PRIu64 " keys (%" PRIu64 " MiB); lag %" PRIu64 " bytes", address,
+                    follower->base.key_count, follower->feed.read >> 20, applier->lag);
+    } else if (committed - follower->reported_offset > PINGS_SIZE) {
+        migrate_say("%s: at offset %" PRIu64 "; lag %" PRIu64 " bytes", address, committed,
+                    applier->lag);
+    }
+    follower->reported_us = now_us;
+    follower->reported_offset = committed;
+}
+
+bool follower_poll(struct follower *follower)
+{
+    struct applier *applier = &follower->base.applier;
+    struct feed *feed = &follower->feed;
+    if (feed->spool_error != 0) {
+        char text[512];
+        spool_explain(&feed->spool, feed->spool_error, text, sizeof text);
+        return applier_fail(applier, "%s", text);
+    }
+    if (!applier_poll(applier)) {
+        return false;
+    }
+    const uint64_t committed = position_parse(applier->committed).offset;
+    if (applier_is_in(applier, LINK_PHASE_COPYING)) {
+        applier->lag = feed->written - feed->read;
+    } else {
+        applier->lag = feed->received.offset > committed ? feed->received.offset - committed : 0;
+    }
+    if (applier_is_in(applier, LINK_PHASE_FOLLOWING)) {
+        feed_acknowledge(feed, committed);
+    }
+    report(follower, committed);
+    return true;
+}
+
+/* A source that is slow to answer PSYNC is writing its RDB file, so it is not unreachable. */
+static bool on_wait(struct channel *channel)
+{
+    struct follower *follower = CONTAINER_OF(channel, struct follower, feed.channel);
+    const uint64_t asked_us = follower->feed.asked_us;
+    if (asked_us != 0 && io_now_us(channel->io) > asked_us + PSYNC_REPLY_US) {
+        follower->base.applier.phase = LINK_PHASE_COPYING;
+    }
+    return follower_poll(follower);
+}
+
+/* ---- the steps of follow.h ---- */
+
+static struct follower *follower_of(struct link_follower *base)
+{
+    return CONTAINER_OF(base, struct follower, base);
+}
+
+/* All servers of a kvapp cluster have the same stream. */
+static void choose_next_server(struct follower *follower)
+{
+    const struct address_list *servers = &follower->migration->url.servers;
+    const struct listed_member *last = address_list_find_address(servers, follower->base.name);
+    follower->base.name = servers->at[(size_t)(last - servers->at + 1) % servers->count].address;
+}
+
+/* A cut-over compares the committed id with the source's, so a new id is committed immediately. */
+static enum source_offer resume(struct follower *follower)
+{
+    char text[TARGET_TEXT_SIZE];
+    memcpy(follower->position.id, follower->feed.received.id, sizeof follower->position.id);
+    position_format(&follower->position, text);
+    migrate_say("%s: resuming at offset %" PRIu64, follower->base.name,
+                follower->feed.received.offset);
+    return applier_submit(&follower->base.applier, text) ? OFFER_CHANGES : OFFER_NOTHING;
+}
+
+/* A source that was made a replica of the cluster meanwhile would send each write back forever. */
+static bool check_no_cycle(struct follower *follower)
+{
+    struct applier *applier = &follower->base.applier;
+    struct response info;
+    return !applier_drain(applier) ||
+           !target_demand(applier->target, WORDS("INFO", "replication"), &info) ||
+           !slice_is_word(info_field(info.text, "master_replid"), follower->feed.start.id) ||
+           applier_fail(applier, "the source has become a replica of this cluster; send it "
+                                 "REPLICAOF NO ONE, and run this command again");
+}
+
+static enum source_offer connect_source(struct link_follower *base)
+{
+    struct follower *follower = follower_of(base);
+    struct feed *feed = &follower->feed;
+    if (follower->is_kvapp && follower->has_connected) {
+        choose_next_server(follower);
+    }
+    follower->has_connected = true;
+    /* A restarted kvapp server may lack a part of the stream that the others still have. */
+    feed->declines_copy =
+        follower->is_kvapp && follower->declined_count + 1 < follower->migration->url.servers.count;
+    switch (feed_connect(feed, base->name)) {
+    case FEED_CONTINUES:
+        follower->declined_count = 0;
+        return resume(follower);
+    case FEED_COPIES:
+        follower->declined_count = 0;
+        return check_no_cycle(follower) ? OFFER_COPY : OFFER_NOTHING;
+    case FEED_COPY_LOST:
+        return OFFER_LOST_COPY;
+    case FEED_DECLINED:
+        follower->declined_count++;
+        return OFFER_NOTHING;
+    case FEED_REFUSED:
+        (void)applier_fail(&base->applier,
+                           "the source: %s\nIts user needs PSYNC and REPLCONF. If PSYNC "
+                           "was renamed, use --psync-command; if it is unavailable, use --scan.",
+                           feed->channel.error);
+        return OFFER_NOTHING;
+    default:
+        return OFFER_NOTHING;
+    }
+}
+
+static bool copy(struct link_follower *base, char ret_position[TARGET_TEXT_SIZE])
+{
+    struct follower *follower = follower_of(base);
+    const struct position old = position_parse(base->applier.committed);
+    migrate_say("%s: starting a full sync%s", base->name,
+                old.id[0] == '\0' || base->group != NULL
+                    ? ""
+                    : ", because the source cannot resume. If it has not restarted, increase its "
+                      "repl-backlog-size.");
+    base->has_same_history = strcmp(old.id, follower->feed.start.id) == 0;
+    follower->has_caught_up = false;
+    follower->position = follower->feed.start;
+    buf_clear(&follower->input.bytes);
+    follower->input.scanned = 0;
+    if (!follower_load_file(follower)) {
+        /* Even if the whole file has arrived, the stream after it must not be resumed. */
+        follower->feed.received = (struct position){0};
+        return false;
+    }
+    feed_end_rdb(&follower->feed);
+    position_format(&follower->position, ret_position);
+    return true;
+}
+
+static void follow_stream(struct link_follower *base)
+{
+    struct follower *follower = follower_of(base);
+    struct feed *feed = &follower->feed;
+    uint64_t heard_us = io_now_us(feed->channel.io);
+    while (follower_poll(follower) && channel_is_up(&feed->channel)) {
+        if (feed_read_stream(feed, &follower->input.bytes)) {
+            (void)follower_apply_stream(follower);
+            heard_us = io_now_us(feed->channel.io);
+        } else {
+            (void)channel_wait(&feed->channel, 0);
+        }
+        /* The ACKs keep the channel active, so it would not time out. */
+        const uint64_t silent_ms = (io_now_us(feed->channel.io) - heard_us) / 1000;
+        base->applier.phase = silent_ms > SILENT_MS ? LINK_PHASE_CONNECTING : LINK_PHASE_FOLLOWING;
+        if (silent_ms > feed->channel.timeout_ms) {
+            (void)channel_fail(&feed->channel, "no PING for %u ms", feed->channel.timeout_ms);
+        }
+    }
+}
+
+static const char *problem(struct link_follower *base)
+{
+    return follower_of(base)->feed.channel.error;
+}
+
+static const struct follow_steps steps = {connect_source, copy, follow_stream, problem};
+
+enum link_end follower_run(struct follower *follower, struct migration *migration,
+                           const atomic_bool *stops)
+{
+    char error[512];
+    const struct link_group *group = follower->base.group;
+    follower->base.steps = &steps;
+    follower->base.name = follower->shard->address;
+    follower->base.nothing_copied = POSITION_NOTHING_COPIED;
+    follower->migration = migration;
+    follower->position = position_parse(follower->shard->link.position);
+    follower->is_quiet = options_number(migration->options, OPTION_QUIET) != 0;
+    follower->reported_us = io_clock_us(migration->io);
+    follower->feed = (struct feed){
+        .channel =
+            source_channel(migration, follower->is_kvapp ? KVAPP_TIMEOUT_MS : SOURCE_TIMEOUT_MS),
+        .psync = options_string(migration->options, OPTION_PSYNC_COMMAND),
+        .received = follower->position,
+    };
+    follower->feed.channel.on_wait = on_wait;
+    if (group != NULL && group->copies) {
+        follower->feed.received.id[0] = '\0';
+    }
+    if (!spool_open(&follower->feed.spool, error, sizeof error)) {
+        (void)migrate_fail("%s", error);
+        return LINK_FAILED;
+    }
+    (void)target_connect(&migration->target); /* If this fails, the applier keeps trying. */
+    feed_init(&follower->feed);
+    applier_init(&follower->base.applier, &migration->target, &follower->shard->link);
+    follower->base.applier.stops = stops;
+    (void)follow_run(&follower->base);
+    applier_done(&follower->base.applier);
+    feed_done(&follower->feed);
+    buf_done(&follower->input.bytes);
+    return follower->base.applier.end;
+}

@@ -1,0 +1,171 @@
+/*
+ * Loads the source's RDB file with KV.LOAD. Expired keys and fields are loaded, too, because the
+ * stream may renew them. Until the last transaction, the position is "copy N REPLID", from which no
+ * program resumes.
+ */
+#include "tools/migrate/redis/follower.h"
+
+#include "base/escape.h"
+#include "state/commands/dump/load.h"
+#include "state/rdb/file.h"
+#include "state/rdb/foreign.h"
+
+struct copy {
+    struct follower *follower;
+    struct rdb_input input;
+    struct rdb_visitor visitor;
+    struct load_arguments load;
+    struct buf chunk;
+    unsigned database;
+    bool is_cut_off; /* The file ends early, but is not damaged. */
+};
+
+static bool submit(struct follower *follower)
+{
+    char position[TARGET_TEXT_SIZE];
+    (void)snprintf(position, sizeof position, "copy %" PRIu64 " %s", ++follower->copy_count,
+                   follower->position.id);
+    return applier_submit(&follower->base.applier, position);
+}
+
+static bool await_more(struct follower *follower)
+{
+    return follower->feed.awaits_rdb && channel_wait(&follower->feed.channel, 0);
+}
+
+static bool await_whole_file(struct follower *follower)
+{
+    while (follower_poll(follower) && await_more(follower)) {
+    }
+    return !follower->feed.awaits_rdb;
+}
+
+static struct slice on_more(struct rdb_input *input)
+{
+    struct copy *copy = CONTAINER_OF(input, struct copy, input);
+    struct follower *follower = copy->follower;
+    buf_clear(&copy->chunk);
+    while (follower_poll(follower) && !feed_read_rdb(&follower->feed, &copy->chunk) &&
+           await_more(follower)) {
+    }
+    copy->is_cut_off = copy->chunk.size == 0 && follower->feed.awaits_rdb;
+    return buf_slice(&copy->chunk);
+}
+
+static bool on_part(struct load_arguments *load)
+{
+    struct copy *copy = CONTAINER_OF(load, struct copy, load);
+    struct applier *applier = &copy->follower->base.applier;
+    struct reader arguments = reader_of(buf_slice(&load->arguments));
+    struct buf *out = applier_add_in(applier, copy->database);
+    request_begin(out, 1 + reader_count_sized(arguments));
+    request_add(out, slice_of_string("KV.LOAD"));
+    while (arguments.left > 0) {
+        request_add(out, reader_sized(&arguments));
+    }
+    return !applier_is_full(applier) || submit(copy->follower);
+}
+
+static bool refuse_key(struct copy *copy, const struct rdb_key *key, const char *problem)
+{
+    enum { SHOWN_SIZE_MAX = 200 };
+    struct buf name = {0};
+    escape_text(
+        slice_of(key->name.data, key->name.size < SHOWN_SIZE_MAX ? key->name.size : SHOWN_SIZE_MAX),
+        &name);
+    (void)applier_fail(
+        &copy->follower->base.applier,
+        "the key \"%.*s\" in database %u cannot be migrated: %s. Change or delete it "
+        "at the source; --check lists all such keys.",
+        SHOWN(name), key->database, problem);
+    buf_done(&name);
+    return false;
+}
+
+static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const struct rdb_key *key)
+{
+    struct copy *copy = CONTAINER_OF(visitor, struct copy, visitor);
+    const char *problem = key->kind == RDB_KIND_MODULE || key->kind == RDB_KIND_FOREIGN
+                              ? "kvapp does not have its type"
+                              : source_key_problem(key->name, key->database);
+    if (problem != NULL) {
+        return refuse_key(copy, key, problem);
+    }
+    char expiry[INTEGER_TEXT_SIZE_MAX];
+    const char *begin = number_write_before(expiry + sizeof expiry, (int64_t)key->expires_ms);
+    copy->database = key->database;
+    copy->load.kind = key->kind;
+    copy->load.words = (struct load_words){
+        .key = key->name,
+        .mode = slice_of_string("REPLACE"),
+        .expiry = slice_of(begin, (size_t)(expiry + sizeof expiry - begin)),
+    };
+    load_arguments_begin(&copy->load);
+    const bool is_read = rdb_read_value(input, key->type, &copy->load.sink);
+    if (copy->load.too_large > 0 || input->skipped > 0) {
+        return refuse_key(copy, key, "one of its elements exceeds the size limits");
+    }
+    copy->follower->base.key_count += is_read;
+    return is_read && (copy->load.part_count == 0 || on_part(&copy->load));
+}
+
+static bool on_function(struct rdb_visitor *visitor, struct slice text)
+{
+    struct follower *follower = CONTAINER_OF(visitor, struct copy, visitor)->follower;
+    if (!follow_is_first(&follower->base)) {
+        return true;
+    }
+    struct buf *out = applier_add(&follower->base.applier);
+    request_begin(out, 3);
+    request_add(out, slice_of_string("FUNCTION"));
+    request_add(out, slice_of_string("LOAD"));
+    request_add(out, text);
+    return submit(follower);
+}
+
+/* A source that is itself a replica passes on a stream that does not begin with SELECT. */
+static void on_fact(struct rdb_visitor *visitor, struct slice name, struct slice value)
+{
+    struct follower *follower = CONTAINER_OF(visitor, struct copy, visitor)->follower;
+    if (slice_is_word(name, "repl-stream-db")) {
+        (void)number_parse_digits(value, &follower->position.database);
+    }
+}
+
+static void on_module_data(struct rdb_visitor *visitor, const char *module)
+{
+    (void)visitor;
+    migrate_say("Note: the settings of the module %s are not migrated", module);
+}
+
+static bool load(struct copy *copy)
+{
+    struct follower *follower = copy->follower;
+    rdb_input_begin(&copy->input, slice_of(NULL, 0), on_more);
+    copy->input.string_max = STRING_SIZE_MAX;
+    copy->input.packed_max = STRING_SIZE_MAX;
+    if (!rdb_read_file(&copy->input, &copy->visitor)) {
+        /* A retry would fail again, and cost the source a fork each time. */
+        return !copy->is_cut_off &&
+               applier_fail(&follower->base.applier, "the source's RDB file cannot be read: %s%s%s",
+                            copy->input.error, copy->input.cure == NULL ? "" : "; ",
+                            copy->input.cure == NULL ? "" : copy->input.cure);
+    }
+    return await_whole_file(follower);
+}
+
+bool follower_load_file(struct follower *follower)
+{
+    struct copy copy = {
+        .follower = follower,
+        .visitor = {.key = on_key,
+                    .function = on_function,
+                    .fact = on_fact,
+                    .module_data = on_module_data},
+        .load = {.part = on_part},
+    };
+    const bool is_loaded = load(&copy);
+    load_arguments_done(&copy.load);
+    buf_done(&copy.chunk);
+    return is_loaded && submit(follower);
+}

@@ -1,0 +1,251 @@
+/* Starts or resumes a migration: creates the links, and runs one follower per primary, each in its
+ * own thread. If one shard of a Redis Cluster fails over or needs a full sync, all start again. */
+#include "tools/migrate/redis/follower.h"
+
+#include "base/memory.h"
+#include "tools/migrate/redis/cycle.h"
+#include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/site.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+/* ---- safety checks ---- */
+
+static bool check_empty(struct source *source)
+{
+    bool is_empty = false;
+    return source_cluster_is_empty(source, &is_empty) &&
+           (is_empty ||
+            migrate_fail(
+                "the cluster is not empty; --replace deletes all its Redis keys and functions"));
+}
+
+static bool has_id(const char *position, struct slice id)
+{
+    return id.size == REPLICATION_ID_SIZE &&
+           memmem(position, strlen(position), id.data, id.size) != NULL;
+}
+
+/* After a failover at the source, the address differs, but the history is the same. */
+static bool check_history(struct source *source, struct shard *shard)
+{
+    const char *position = shard->link.position;
+    struct response info;
+    if (strcmp(shard->link.source, source->migration->url.shown) == 0 ||
+        strcmp(position, POSITION_NOTHING_COPIED) == 0) {
+        return true;
+    }
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    return has_id(position, info_field(info.text, "master_replid")) ||
+           has_id(position, info_field(info.text, "master_replid2")) ||
+           migrate_fail("the cluster follows another source, %s; --replace deletes that copy",
+                        shard->link.source);
+}
+
+static bool check_resumable(struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        const struct target_link *link = &source->shards[i].link;
+        if (link->epoch[0] == '\0' || source->link_count != source->count) {
+            return migrate_fail("the cluster follows a source with other shards; start again with "
+                                "--replace");
+        }
+        if (!follow_check_link(link) || !check_history(source, &source->shards[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool may_start(struct source *source)
+{
+    if ((source->uses_scan && !mirror_is_possible(source)) || !source_check_no_cycle(source)) {
+        return false;
+    }
+    return source->migration->replaces ||
+           (source->link_count == 0 ? check_empty(source) : check_resumable(source));
+}
+
+/* ---- links ---- */
+
+static bool stop_other_links(struct source *source)
+{
+    struct target *target = &source->migration->target;
+    struct target_link *links;
+    size_t count;
+    if (!target_list(target, false, &links, &count)) {
+        return false;
+    }
+    bool is_stopped = true;
+    for (size_t i = 0; i < count && is_stopped; i++) {
+        bool is_used = false;
+        for (size_t j = 0; j < source->count; j++) {
+            is_used = is_used || strcmp(source->shards[j].link.name, links[i].name) == 0;
+        }
+        is_stopped = is_used || target_stop(target, links[i].name);
+    }
+    free(links);
+    return is_stopped;
+}
+
+static bool start_links(struct source *source, bool resets)
+{
+    struct migration *migration = source->migration;
+    for (size_t i = 0; i < source->count; i++) {
+        if (!migration_start_link(migration, &source->shards[i].link, resets)) {
+            return migrate_fail_at_target(migration);
+        }
+    }
+    return stop_other_links(source) || migrate_fail_at_target(migration);
+}
+
+static bool can_resume(const struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        if (position_parse(source->shards[i].link.position).id[0] == '\0') {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* ---- threads ---- */
+
+struct worker {
+    pthread_t thread;
+    struct migration migration;
+    struct follower follower;
+    atomic_bool *stops;
+    enum link_end end;
+};
+
+static void *work(void *context)
+{
+    struct worker *worker = context;
+    worker->end = migration_open(&worker->migration)
+                      ? follower_run(&worker->follower, &worker->migration, worker->stops)
+                      : LINK_FAILED;
+    atomic_store(worker->stops, true);
+    migration_close(&worker->migration);
+    return NULL;
+}
+
+static enum link_end run_followers(struct source *source, bool copies, bool may_replace)
+{
+    struct link_group group = {.count = source->count, .copies = copies};
+    struct worker *workers = memory_new(source->count, sizeof *workers);
+    atomic_bool stops = false;
+    enum link_end end = LINK_RUNS;
+    size_t started = 0;
+    for (; started < source->count; started++) {
+        struct worker *worker = &workers[started];
+        worker->migration = *source->migration;
+        worker->stops = &stops;
+        worker->follower.shard = &source->shards[started];
+        worker->follower.base.group = source->count > 1 ? &group : NULL;
+        worker->follower.base.is_first = started == 0;
+        worker->follower.base.may_replace = may_replace;
+        worker->follower.is_kvapp = source->is_kvapp;
+        channel_close(&source->shards[started].channel);
+        if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
+            (void)migrate_fail("a thread cannot be started; check `ulimit -u`");
+            atomic_store(&stops, true);
+            end = LINK_FAILED;
+            break;
+        }
+    }
+    for (size_t i = 0; i < started; i++) {
+        (void)pthread_join(workers[i].thread, NULL);
+        end = workers[i].end > end ? workers[i].end : end;
+    }
+    free(workers);
+    return end;
+}
+
+/* Errors are left to the next step. */
+static void note_connecting(struct source *source)
+{
+    struct response reply;
+    for (size_t i = 0; i < source->count; i++) {
+        if (!target_note(&source->migration->target, &source->shards[i].link, LINK_PHASE_CONNECTING,
+                         0, &reply)) {
+            return;
+        }
+    }
+}
+
+/* Returns how the migration has ended, or LINK_RUNS if the followers can start again. */
+static enum link_end rediscover(struct source *source, uint32_t pause_ms)
+{
+    struct migration *migration = source->migration;
+    channel_close(&migration->target.channel);
+    note_connecting(source);
+    for (bool is_found = false; !is_found; pause_ms = retry_pause_ms(pause_ms, 0, false)) {
+        if (!channel_sleep(migration->io, pause_ms)) {
+            return LINK_INTERRUPTED;
+        }
+        is_found = source_rediscover(source);
+    }
+    if (!source_load_links(source)) {
+        return LINK_FAILED;
+    }
+    if (source->link_count == 0) {
+        return LINK_REMOVED;
+    }
+    return check_resumable(source) && start_links(source, false) ? LINK_RUNS : LINK_FAILED;
+}
+
+static enum link_end follow_primaries(struct source *source, bool may_replace)
+{
+    struct io *io = source->migration->io;
+    enum link_end cause = LINK_RUNS;
+    for (uint32_t pause_ms = 0;;) {
+        const bool copies = cause == LINK_NEEDS_COPY || !can_resume(source);
+        const bool was_lost = cause == LINK_LOST_PRIMARY;
+        const uint64_t begin_us = io_clock_us(io);
+        may_replace = may_replace && !can_resume(source);
+        cause = run_followers(source, copies, may_replace);
+        if (cause != LINK_LOST_PRIMARY && cause != LINK_NEEDS_COPY) {
+            return cause;
+        }
+        if (cause == LINK_LOST_PRIMARY && !was_lost) {
+            migrate_say("A primary is unreachable; asking the Redis Cluster for its successor");
+        }
+        pause_ms = retry_pause_ms(pause_ms, io_clock_us(io) - begin_us, copies);
+        const enum link_end end = rediscover(source, pause_ms);
+        if (end != LINK_RUNS) {
+            return end;
+        }
+    }
+}
+
+bool source_follow(struct source *source)
+{
+    struct migration *migration = source->migration;
+    const bool may_replace = migration->replaces || source->link_count == 0;
+    struct site_follower *site = NULL;
+    if (!may_start(source) || !start_links(source, migration->replaces) ||
+        !site_follow(source, &site)) {
+        return false;
+    }
+    enum link_end end = LINK_FAILED;
+    if (source_copy_users(source, false) && (!source->is_kvapp || source_copy_settings(source))) {
+        migrate_say("Following %s. The cluster serves reads, and refuses other writes.",
+                    migration->url.shown);
+        end = source->uses_scan ? mirror_run(source, may_replace)
+                                : follow_primaries(source, may_replace);
+    }
+    const bool has_etcd_keys = site_stop_following(site);
+    if (end == LINK_REMOVED) {
+        migrate_say("The cluster no longer follows the source, and accepts writes.");
+    } else if (end == LINK_TAKEN_OVER) {
+        (void)migrate_fail("another kvapp migrate has taken over");
+    } else if (end == LINK_INTERRUPTED) {
+        migrate_say("Interrupted. Run `kvapp migrate %s%s` to continue.", migration->url.shown,
+                    source->uses_scan ? " --scan" : "");
+    }
+    return end == LINK_REMOVED && has_etcd_keys;
+}

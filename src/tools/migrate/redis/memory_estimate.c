@@ -1,0 +1,104 @@
+#include "tools/migrate/redis/memory_estimate.h"
+
+#include "base/amounts.h"
+#include "base/hash.h"
+#include "state/commands/call.h"
+#include "state/commands/dump/load.h"
+#include "state/machine/kv.h"
+#include "state/rdb/file.h"
+
+enum {
+    SAMPLE_COUNT = 10000,
+    SAMPLE_SIZE = 32 * 1024 * 1024,
+    LARGE_KEY_SIZE = 1024 * 1024,
+};
+
+void memory_estimate_init(struct memory_estimate *estimate, uint64_t key_count, uint64_t memory)
+{
+    *estimate = (struct memory_estimate){
+        .kv = kv_new(&kv_options_default),
+        .stride = larger(key_count / SAMPLE_COUNT, memory / SAMPLE_SIZE) + 1,
+    };
+}
+
+void memory_estimate_done(struct memory_estimate *estimate)
+{
+    kv_free(estimate->kv);
+}
+
+/* If the source forbids MEMORY USAGE, all keys have the same weight. */
+static uint64_t weight_of(uint64_t size)
+{
+    return larger(size, 1);
+}
+
+bool memory_estimate_wants(struct memory_estimate *estimate, struct slice key, uint64_t size)
+{
+    if (size >= LARGE_KEY_SIZE) {
+        estimate->large_size += size;
+        return false;
+    }
+    estimate->small_size += weight_of(size);
+    return hash_bytes(key.data, key.size) % estimate->stride == 0;
+}
+
+struct loading {
+    struct load_arguments load;
+    struct kv *kv;
+};
+
+static bool apply_part(struct load_arguments *load)
+{
+    struct kv *kv = CONTAINER_OF(load, struct loading, load)->kv;
+    const struct command call = {.operation = OPERATION_CALL,
+                                 .number = LOAD_NUMBER,
+                                 .arguments = buf_slice(&load->arguments)};
+    struct buf encoded = {0};
+    struct reply reply = {.status = command_check(&call)};
+    if (reply.status == 0) {
+        command_encode(&call, &encoded);
+        kv_apply(kv, kv_applied_index(kv) + 1, 1, buf_slice(&encoded), &reply);
+    }
+    buf_done(&encoded);
+    return reply.status == 0;
+}
+
+void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uint64_t size,
+                         struct slice dump)
+{
+    struct rdb_input input = {0};
+    uint8_t type;
+    if (!rdb_open_dump(&input, dump, &type)) {
+        return;
+    }
+    /* Other databases may have a key with the same name. */
+    struct buf name = {0};
+    buf_append_slice(&name, key);
+    for (struct item room;
+         map_find_stored(kv_map(estimate->kv), 0, buf_slice(&name), &room) != NULL;) {
+        buf_put_u8(&name, (uint8_t)kv_applied_index(estimate->kv));
+    }
+    input.string_max = input.packed_max = STRING_SIZE_MAX;
+    struct loading loading = {
+        .load = {.words = {buf_slice(&name), slice_of_string("REPLACE"), slice_of_string("0")},
+                 .kind = rdb_kind_of(&input, type),
+                 .part = apply_part},
+        .kv = estimate->kv,
+    };
+    if (!input.has_error) {
+        load_arguments_begin(&loading.load);
+        if (rdb_read_value(&input, type, &loading.load.sink) && apply_part(&loading.load)) {
+            estimate->sample_size += weight_of(size);
+        }
+    }
+    load_arguments_done(&loading.load);
+    buf_done(&name);
+}
+
+uint64_t memory_estimate_bytes(const struct memory_estimate *estimate)
+{
+    const double ratio = estimate->sample_size == 0
+                             ? 1
+                             : (double)kv_memory(estimate->kv) / (double)estimate->sample_size;
+    return estimate->large_size + (uint64_t)(ratio * (double)estimate->small_size);
+}

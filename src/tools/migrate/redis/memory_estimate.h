@@ -1,0 +1,33 @@
+/*
+ * Predicts how much memory the cluster needs for a source's keys. Redis's own figure can be far off
+ * in either direction, so a sample of the keys is loaded into a state machine in this process.
+ */
+#ifndef TOOLS_MIGRATE_REDIS_MEMORY_ESTIMATE_H
+#define TOOLS_MIGRATE_REDIS_MEMORY_ESTIMATE_H
+
+#include "base/bytes.h"
+
+struct memory_estimate {
+    struct kv *kv;
+    uint64_t stride; /* One of so many keys is sampled. */
+    /* bytes at the source */
+    uint64_t small_size;
+    uint64_t sample_size;
+    uint64_t large_size; /* of keys whose DUMP would block it; they count with this size */
+};
+
+/* The arguments are the totals of the source. */
+void memory_estimate_init(struct memory_estimate *estimate, uint64_t key_count, uint64_t memory);
+void memory_estimate_done(struct memory_estimate *estimate);
+
+/* Counts a key with its MEMORY USAGE, or 0 if that is unknown. Returns whether it belongs to the
+ * sample. */
+bool memory_estimate_wants(struct memory_estimate *estimate, struct slice key, uint64_t size);
+
+/* Adds such a key with the result of DUMP. */
+void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uint64_t size,
+                         struct slice dump);
+
+uint64_t memory_estimate_bytes(const struct memory_estimate *estimate);
+
+#endif

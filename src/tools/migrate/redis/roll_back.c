@@ -1,0 +1,246 @@
+/*
+ * --roll-back. A new link stops the cluster's writes. When the old Redis has replicated all of
+ * them, it is promoted, and the cluster follows it from the offset of the promotion.
+ *
+ * --force makes the source writable from any state, even while the cluster is down.
+ */
+#include "tools/migrate/redis/source.h"
+
+#include "tools/common/interrupt.h"
+#include "tools/migrate/applier.h"
+#include "tools/migrate/redis/fence.h"
+#include "tools/migrate/redis/position.h"
+#include "tools/migrate/redis/site.h"
+
+enum { POLL_MS = 5 };
+
+static bool check_no_errors(struct shard *shard)
+{
+    struct response info;
+    return shard_demand(shard, WORDS("INFO", "stats"), &info) &&
+           (response_info_number(info.text, "unexpected_error_replies") == 0 ||
+            migrate_fail("%s failed to apply some writes of the cluster; its log lists them. To "
+                         "roll back without them, send it CONFIG RESETSTAT.",
+                         shard->address));
+}
+
+static bool check_replica(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    bool replicates = false;
+    if (!shard_replicates_cluster(source, shard, &replicates)) {
+        return false;
+    }
+    if (!replicates || source->is_cluster) {
+        return migrate_fail(
+            "%s is not a replica of this cluster; make it one with REPLICAOF, and "
+            "wait until it is in sync. --force rolls back without the writes that it lacks.",
+            shard->address);
+    }
+    /* An interrupted rollback leaves a link without a position. */
+    const bool is_own_link = shard->link.epoch[0] != '\0' && shard->link.position[0] == '\0';
+    return source->link_count == (is_own_link ? 1 : 0) ||
+           migrate_fail("the cluster follows a source; cut over first");
+}
+
+static bool await_replica(struct source *source)
+{
+    struct migration *migration = source->migration;
+    struct shard *shard = &source->shards[0];
+    struct position end = {0};
+    struct response info;
+    /* INFO is local to a server, so the server must be one that has applied the new link. */
+    char asked[ADDRESS_SIZE_MAX];
+    memcpy(asked, migration->target.channel.address, sizeof asked);
+    if (!channel_demand(&migration->target.channel, WORDS("INFO", "replication"), &info)) {
+        return migrate_fail_at_target(migration);
+    }
+    const bool has_id = position_set_id(&end, info_field(info.text, "master_replid"));
+    end.offset = response_info_number(info.text, "master_repl_offset");
+    const uint64_t until_us = io_clock_us(migration->io) + shard->channel.timeout_ms * 1000ULL;
+    do {
+        if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+            return false;
+        }
+        if (has_id && slice_is_word(info_field(info.text, "master_replid"), end.id) &&
+            response_info_number(info.text, "slave_repl_offset") >= end.offset) {
+            return true;
+        }
+    } while (io_clock_us(migration->io) < until_us && channel_sleep(migration->io, POLL_MS));
+    return migrate_fail("%s has not caught up with %s within --timeout", shard->address, asked);
+}
+
+/* Clients may write right after the promotion, so the position is where the new history begins. A
+ * promoted Redis starts its stream with SELECT. */
+static bool store_position(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct position start = {0};
+    struct response info;
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    const uint64_t first = response_info_number(info.text, "second_repl_offset");
+    if (first == 0 || !position_set_id(&start, info_field(info.text, "master_replid"))) {
+        return true; /* Without a position, following starts with a full sync. */
+    }
+    char text[TARGET_TEXT_SIZE];
+    struct applier applier;
+    start.offset = first - 1;
+    position_format(&start, text);
+    applier_init(&applier, &source->migration->target, &shard->link);
+    const bool is_stored = applier_submit(&applier, text) && applier_drain(&applier);
+    applier_done(&applier);
+    return is_stored;
+}
+
+/* Undoes the link while the old Redis is certainly still a replica. */
+static bool give_up(struct source *source)
+{
+    interrupt_forget();
+    if (target_stop(&source->migration->target, source->shards[0].link.name)) {
+        migrate_say("Nothing was rolled back, and the cluster accepts writes again.");
+    } else {
+        migrate_say(
+            "The cluster refuses writes. Run --roll-back again, or send it KV.FOLLOW STOP.");
+    }
+    return false;
+}
+
+/* ---- --force: the steps of hand_over.h ---- */
+
+bool source_say_what_is_lost(void *context, bool is_cluster_fenced)
+{
+    struct source *source = context;
+    struct shard *shard = &source->shards[0];
+    struct response info;
+    bool replicates = false;
+    if (is_cluster_fenced && shard_replicates_cluster(source, shard, &replicates) && replicates &&
+        await_replica(source) && check_no_errors(shard)) {
+        return true;
+    }
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    const struct slice down = info_field(info.text, "master_link_down_since_seconds");
+    /* The followers of a kvapp source also call themselves replicas. */
+    if (source->is_kvapp || !slice_is_word(info_field(info.text, "role"), "slave")) {
+        migrate_say("Warning: the source is not a replica, so it lacks all writes that the cluster "
+                    "has accepted since a cut-over.");
+    } else if (down.size > 0 && down.data[0] != '-') {
+        migrate_say("Warning: the source lost its connection to the cluster %.*s seconds ago, and "
+                    "lacks all writes since then.",
+                    SHOWN(down));
+    } else {
+        migrate_say("Warning: the source may lack the cluster's most recent writes.");
+    }
+    return true;
+}
+
+/* Promoting the replica of a running Redis would leave two primaries. */
+static bool check_no_other_primary(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    const struct target *target = &source->migration->target;
+    struct response info = {0};
+    char primary[ADDRESS_SIZE_MAX];
+    bool replicates = false;
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    address_join(info_field(info.text, "master_host"),
+                 (int64_t)response_info_number(info.text, "master_port"), primary);
+    return !slice_is_word(info_field(info.text, "master_link_status"), "up") ||
+           address_list_find_address(&target->servers, primary) != NULL ||
+           (channel_is_up(&target->channel) &&
+            shard_replicates_cluster(source, shard, &replicates) && replicates) ||
+           migrate_fail(
+               "%s is a replica of %s, so it was not reopened. If that is the primary now, "
+               "run this command for it. If it leads to the cluster, first send the "
+               "source REPLICAOF NO ONE.",
+               shard->address, primary);
+}
+
+bool source_reopen(void *context, bool has_diverged)
+{
+    struct source *source = context;
+    struct channel *cluster = &source->migration->target.channel;
+    struct response info = {0};
+    if (!source->is_kvapp && !check_no_other_primary(source)) {
+        return false;
+    }
+    if (source->is_kvapp && has_diverged) {
+        const bool is_known =
+            channel_is_up(cluster) && channel_call(cluster, WORDS("INFO", "migration"), &info);
+        const uint64_t last = is_known ? response_info_number(info.text, "migration_revision") : 0;
+        if (!fence_skip_revisions(&source->shards[0], last)) {
+            return false;
+        }
+    }
+    bool is_open = true;
+    for (size_t i = 0; i < source->count; i++) {
+        is_open = fence_lift_all(source, &source->shards[i]) && is_open;
+    }
+    return is_open;
+}
+
+/* A kvapp source without a fence has either been reopened, or has returned after a failure. Then
+ * the cluster's etcd keyspace is assumed to be its copy. */
+static bool force(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct response info = {0};
+    unsigned fenced = 0;
+    if (source->is_kvapp) {
+        if (!fence_find_keyspaces(shard, &fenced) ||
+            !shard_demand(shard, WORDS("INFO", "etcd"), &info)) {
+            return false;
+        }
+        source->moves_etcd =
+            fenced != 0 ? (fenced & FOLLOWED_ETCD) != 0 : site_uses_etcd(info.text);
+    }
+    if (source->moves_etcd && fenced == 0) {
+        migrate_say("Warning: the cluster's etcd keys are assumed to be a copy of the source's, so "
+                    "--replace will delete them. If they are not, send it KV.FOLLOW STOP etcd.");
+    }
+    struct hand_over hand_over = source_hand_over(source);
+    return hand_over_force_back(&hand_over);
+}
+
+bool source_roll_back(struct source *source)
+{
+    struct migration *migration = source->migration;
+    struct shard *shard = &source->shards[0];
+    struct response reply;
+    if (options_number(migration->options, OPTION_FORCE) != 0) {
+        return force(source);
+    }
+    if (!source_load_links(source)) {
+        return migrate_fail("nothing was rolled back. If the cluster is down, add --force, which "
+                            "may lose its most recent writes.");
+    }
+    if (!check_replica(source) || !check_no_errors(shard)) {
+        return false;
+    }
+    if (!migration_start_link(migration, &shard->link, true)) {
+        (void)migrate_fail_at_target(migration);
+        return give_up(source);
+    }
+    /* The promotion disconnects the source's replicas, so their fences are lifted before it. */
+    if (!await_replica(source) || !check_no_errors(shard) || !fence_lift(source, shard)) {
+        return give_up(source);
+    }
+    if (!shard_call(shard, WORDS("REPLICAOF", "NO", "ONE"), &reply)) {
+        return migrate_fail("the cluster refuses writes. If the source is still a replica, run "
+                            "--roll-back again; otherwise, run `kvapp migrate` without it.");
+    }
+    if (reply.type == '-') {
+        (void)migrate_fail("REPLICAOF failed: %.*s", SHOWN(reply.text));
+        return give_up(source);
+    }
+    (void)fence_persist(&shard->channel);
+    migrate_say("The source has all data and accepts writes. The cluster refuses them.\nPoint your "
+                "applications at %s now.",
+                shard->address);
+    return store_position(source) && source_load_links(source) && source_follow(source);
+}

@@ -1,0 +1,21 @@
+/* Visits all keys of a Redis or of the cluster, a page at a time. */
+#ifndef TOOLS_MIGRATE_REDIS_SCAN_H
+#define TOOLS_MIGRATE_REDIS_SCAN_H
+
+#include "tools/migrate/channel.h"
+
+/* The caller embeds this struct. */
+struct scan {
+    struct channel *channel;
+    /* Gets an array of keys. The channel has their database selected, and is free for requests. */
+    bool (*on_page)(struct scan *scan, struct response keys);
+    char database[24];
+};
+
+/* Returns false if on_page did, or after printing the channel's error. */
+bool scan_all(struct scan *scan);
+
+/* Prints a finding about a key of the current database. */
+void scan_report(const struct scan *scan, struct slice key, const char *finding);
+
+#endif

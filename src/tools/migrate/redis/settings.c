@@ -1,0 +1,95 @@
+/* The settings that applications depend on. Each is copied only if the cluster still has its
+ * default value, because the operator may have chosen another one on purpose. */
+#include "tools/migrate/redis/source.h"
+
+enum { VALUE_SIZE = 64 };
+
+/* INFO has the policy even if CONFIG is forbidden. A value that cannot be read has the type 0. */
+static struct response policy_in(struct response info)
+{
+    const struct slice policy = info_field(info.text, "maxmemory_policy");
+    return (struct response){.type = policy.size > 0 ? '$' : 0, .text = policy};
+}
+
+static struct response events_in(struct response reply)
+{
+    return response_field(reply, "notify-keyspace-events");
+}
+
+static bool has_policy(const char *cluster, const char *source)
+{
+    return strcmp(cluster, source) == 0;
+}
+
+/* Additional events harm no application. */
+static bool has_events(const char *cluster, const char *source)
+{
+    const char *implied = strchr(cluster, 'A') != NULL ? "g$lshzxetd" : "";
+    while (*source != '\0' && (strchr(cluster, *source) || strchr(implied, *source))) {
+        source++;
+    }
+    return *source == '\0';
+}
+
+struct compared_setting {
+    const char *name;
+    const char *initial;
+    const char *const *request;
+    struct response (*value_in)(struct response reply);
+    bool (*is_met)(const char *cluster, const char *source);
+};
+
+static bool compare(struct source *source, const struct compared_setting *setting, bool copies)
+{
+    struct response reply;
+    char theirs[VALUE_SIZE];
+    char ours[VALUE_SIZE];
+    if (!shard_call(&source->shards[0], setting->request, &reply)) {
+        return false;
+    }
+    if (setting->value_in(reply).type != '$') {
+        return true;
+    }
+    (void)snprintf(theirs, sizeof theirs, "%.*s", SHOWN(setting->value_in(reply).text));
+    if (!target_call(&source->migration->target, setting->request, &reply)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    (void)snprintf(ours, sizeof ours, "%.*s", SHOWN(setting->value_in(reply).text));
+    if (setting->value_in(reply).type != '$' || setting->is_met(ours, theirs)) {
+        return true;
+    }
+    const bool is_initial = strcmp(ours, setting->initial) == 0;
+    if (is_initial && !copies) {
+        migrate_say("The cut-over will send the cluster: CONFIG SET %s %s", setting->name, theirs);
+    } else if (is_initial &&
+               target_call(&source->migration->target,
+                           WORDS("CONFIG", "SET", setting->name, theirs), &reply) &&
+               reply.type == '+') {
+        migrate_say("Set %s to %s, as at the source", setting->name, theirs);
+    } else {
+        migrate_say("Warning: %s is \"%s\" at the source, but \"%s\" in the cluster. If your "
+                    "applications rely on it, send the cluster: CONFIG SET %s %s",
+                    setting->name, theirs, ours, setting->name, theirs);
+    }
+    return true;
+}
+
+static bool compare_all(struct source *source, bool copies)
+{
+    const struct compared_setting policy = {"maxmemory-policy", "noeviction",
+                                            WORDS("INFO", "memory"), policy_in, has_policy};
+    const struct compared_setting events = {"notify-keyspace-events", "",
+                                            WORDS("CONFIG", "GET", "notify-keyspace-events"),
+                                            events_in, has_events};
+    return compare(source, &policy, copies) && compare(source, &events, copies);
+}
+
+bool source_compare_settings(struct source *source)
+{
+    return compare_all(source, false);
+}
+
+bool source_copy_settings(struct source *source)
+{
+    return compare_all(source, true);
+}

@@ -1,0 +1,284 @@
+#include "tools/migrate/redis/site.h"
+
+#include "base/hash.h"
+#include "base/memory.h"
+#include "tools/migrate/etcd/compare.h"
+#include "tools/migrate/etcd/etcd.h"
+#include "tools/migrate/redis/position.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+enum { LOOK_MS = 250, USERS_US = 1000 * 1000 };
+
+enum etcd_use {
+    ETCD_UNUSED,
+    ETCD_WANTED,
+    ETCD_LINKED,
+    ETCD_OCCUPIED, /* The cluster has etcd data of its own, or from another migration. */
+};
+
+bool site_uses_etcd(struct slice info)
+{
+    return response_info_number(info, "etcd_revision") > 1 ||
+           response_info_number(info, "etcd_leases") > 0;
+}
+
+/* `info` is the source's INFO etcd. Leaves errors in the target. */
+static bool find_use(struct target *target, struct slice info, enum etcd_use *ret_use)
+{
+    const bool is_used = site_uses_etcd(info);
+    struct target_link link = {.name = ETCD_LINK, .is_etcd = true};
+    struct target_keyspace own;
+    if (!target_find(target, &link) || !target_read_etcd(target, &own)) {
+        return false;
+    }
+    const bool has_data = own.keys + own.users_and_roles > 0;
+    const bool has_link = link.epoch[0] != '\0';
+    const bool is_of_site =
+        strcmp(link.source, FENCE_SOURCE) == 0 ||
+        slice_has_prefix(slice_of_string(link.source), slice_of_string("redis"));
+    *ret_use = has_link && is_of_site ? ETCD_LINKED
+               : has_link || has_data ? ETCD_OCCUPIED
+               : is_used              ? ETCD_WANTED
+                                      : ETCD_UNUSED;
+    if (*ret_use == ETCD_OCCUPIED && is_used) {
+        migrate_say("Warning: the source's etcd keys stay behind, because the cluster has other "
+                    "etcd data. To copy them, first delete its etcd keys, users and roles.");
+    }
+    return true;
+}
+
+/* The etcd follower needs its own TLS context, which offers HTTP/2. */
+static bool open_for_etcd(const struct migration *migration, struct migration *ret_own)
+{
+    *ret_own = *migration;
+    if (ret_own->url.user[0] == '\0' && ret_own->url.password[0] != '\0') {
+        (void)snprintf(ret_own->url.user, sizeof ret_own->url.user, "default");
+    }
+    return migration_open(ret_own);
+}
+
+/* Tells the cluster that removing the link promotes a site, and above which revision. */
+static bool record_revision(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    struct response info;
+    bool is_stored = false;
+    if (!shard_demand(shard, WORDS("INFO", "migration"), &info)) {
+        return false;
+    }
+    const uint64_t revision = response_info_number(info.text, "migration_revision");
+    if (!target_record(&source->migration->target, shard->link.name, LINK_RECORD_SITE, revision,
+                       &is_stored)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    if (!is_stored) {
+        migrate_say("Warning: after a promotion, fencing tokens may be lower than the source's. To "
+                    "prevent that, run `kvapp client upgrade finish`, and restart this command.");
+    }
+    return true;
+}
+
+/* ---- following ---- */
+
+struct site_follower {
+    pthread_t threads[2];
+    size_t thread_count;
+    struct migration migration;
+    atomic_bool stops;
+    bool has_failed;
+};
+
+static enum etcd_use await_use(struct site_follower *follower, struct migration *own)
+{
+    struct channel channel = source_channel(own, own->connection.options.timeout_ms);
+    enum etcd_use use = ETCD_UNUSED;
+    size_t next = 0;
+    do {
+        struct response info;
+        const struct address_list *servers = &own->url.servers;
+        if ((channel_is_up(&channel) ||
+             channel_open(&channel, servers->at[next++ % servers->count].address)) &&
+            channel_call(&channel, WORDS("INFO", "etcd"), &info)) {
+            (void)find_use(&own->target, info.text, &use);
+        }
+    } while (use == ETCD_UNUSED && !atomic_load(&follower->stops) &&
+             channel_sleep(own->io, LOOK_MS));
+    channel_close(&channel);
+    return use;
+}
+
+static void *follow_etcd(void *context)
+{
+    struct site_follower *follower = context;
+    struct migration own;
+    follower->has_failed = !open_for_etcd(&follower->migration, &own);
+    const enum etcd_use use = follower->has_failed ? ETCD_UNUSED : await_use(follower, &own);
+    if ((use == ETCD_WANTED || use == ETCD_LINKED) && !atomic_load(&follower->stops) &&
+        !etcd_run(&own, etcd_follow, &follower->stops)) {
+        follower->has_failed = true;
+        (void)migrate_fail("the source's etcd keys are not followed, but its Redis keys still are");
+    }
+    migration_close(&own);
+    return NULL;
+}
+
+/* Prints nothing. */
+static bool read_users_digest(struct channel *channel, uint64_t *ret_digest)
+{
+    struct response users;
+    struct response settings;
+    if (!channel_call(channel, WORDS("ACL", "LIST"), &users) || error_is_transient(&users)) {
+        return false;
+    }
+    const uint64_t digest = hash_bytes(users.text.data, users.text.size);
+    if (!channel_call(channel, WORDS("CONFIG", "GET", "maxmemory-policy", "notify-keyspace-events"),
+                      &settings)) {
+        return false;
+    }
+    *ret_digest = hash_bytes_seeded(settings.text.data, settings.text.size, digest);
+    return true;
+}
+
+/* Compares replication ids, so that a site that has lost its data cannot delete our users. */
+static bool is_followed(struct target *target, struct shard *shard)
+{
+    struct response info;
+    if (!target_find(target, &shard->link) || shard->link.epoch[0] == '\0') {
+        return false;
+    }
+    const struct position at = position_parse(shard->link.position);
+    return at.id[0] != '\0' && channel_call(&shard->channel, WORDS("INFO", "replication"), &info) &&
+           slice_is_word(info_field(info.text, "master_replid"), at.id);
+}
+
+static void *follow_users(void *context)
+{
+    struct site_follower *follower = context;
+    struct migration own = follower->migration;
+    const struct address_list *servers = &own.url.servers;
+    const bool is_open = migration_open(&own);
+    struct shard shard = shard_of(&own, own.url.address, REDIS_LINK);
+    struct source source = {.migration = &own, .is_kvapp = true, .shards = &shard, .count = 1};
+    uint64_t due_us = 0;
+    uint64_t copied_digest = 0;
+    for (size_t next = 0;
+         is_open && channel_sleep(own.io, LOOK_MS) && !atomic_load(&follower->stops);) {
+        uint64_t digest = 0;
+        if (io_now_us(own.io) < due_us) {
+            continue;
+        }
+        due_us = io_now_us(own.io) + USERS_US;
+        if (!channel_is_up(&shard.channel)) {
+            memcpy(shard.address, servers->at[next++ % servers->count].address, ADDRESS_SIZE_MAX);
+            (void)channel_open(&shard.channel, shard.address);
+        }
+        if (read_users_digest(&shard.channel, &digest) && digest != copied_digest &&
+            is_followed(&own.target, &shard) && source_copy_users(&source, true) &&
+            source_copy_settings(&source)) {
+            copied_digest = digest;
+        }
+    }
+    channel_close(&shard.channel);
+    migration_close(&own);
+    return NULL;
+}
+
+bool site_follow(struct source *source, struct site_follower **ret_follower)
+{
+    void *(*const jobs[])(void *) = {follow_etcd, follow_users};
+    if (!source->is_kvapp) {
+        return true;
+    }
+    if (!record_revision(source)) {
+        return false;
+    }
+    struct site_follower *follower = memory_new(1, sizeof *follower);
+    follower->migration = *source->migration;
+    for (size_t i = 0; i < sizeof jobs / sizeof jobs[0]; i++, follower->thread_count++) {
+        if (pthread_create(&follower->threads[i], NULL, jobs[i], follower) != 0) {
+            (void)site_stop_following(follower);
+            return migrate_fail("a thread cannot be started; check `ulimit -u`");
+        }
+    }
+    *ret_follower = follower;
+    return true;
+}
+
+bool site_stop_following(struct site_follower *follower)
+{
+    if (follower == NULL) {
+        return true;
+    }
+    atomic_store(&follower->stops, true);
+    for (size_t i = 0; i < follower->thread_count; i++) {
+        (void)pthread_join(follower->threads[i], NULL);
+    }
+    const bool has_failed = follower->has_failed;
+    free(follower);
+    return !has_failed;
+}
+
+/* ---- the other modes ---- */
+
+static bool run(struct source *source, bool (*step)(struct etcd_follower *follower))
+{
+    struct response info;
+    enum etcd_use use = ETCD_UNUSED;
+    if (!source->is_kvapp) {
+        return true;
+    }
+    if (!shard_demand(&source->shards[0], WORDS("INFO", "etcd"), &info)) {
+        return false;
+    }
+    if (!find_use(&source->migration->target, info.text, &use)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    source->moves_etcd = use != ETCD_OCCUPIED;
+    if (use == ETCD_UNUSED || use == ETCD_OCCUPIED) {
+        return true;
+    }
+    struct migration own;
+    const bool is_done = open_for_etcd(source->migration, &own) && etcd_run(&own, step, NULL);
+    migration_close(&own);
+    return is_done;
+}
+
+bool site_check(struct source *source)
+{
+    return run(source, etcd_check);
+}
+
+static bool verify(struct etcd_follower *follower)
+{
+    return etcd_follower_await(follower) && etcd_verify(follower);
+}
+
+bool site_verify(struct source *source)
+{
+    return source->link_count == 0 || run(source, verify);
+}
+
+bool site_await(struct source *source)
+{
+    return run(source, etcd_follower_await);
+}
+
+/* The running follower keeps its link, so it continues if the cut-over fails. */
+static bool drain(struct etcd_follower *follower)
+{
+    struct buf leases = {0};
+    const bool is_read = etcd_follower_await(follower) &&
+                         etcd_source_put_leases(&follower->source, &leases) &&
+                         etcd_follower_queue_users(follower);
+    etcd_follower_queue(follower, "LEASES", buf_slice(&leases));
+    buf_done(&leases);
+    return is_read && etcd_follower_commit(follower);
+}
+
+bool site_drain(struct source *source)
+{
+    return !source->is_kvapp ||
+           (record_revision(source) && (!source->moves_etcd || run(source, drain)));
+}

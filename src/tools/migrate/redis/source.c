@@ -1,0 +1,385 @@
+#include "tools/migrate/redis/source.h"
+
+#include "base/memory.h"
+#include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/position.h"
+
+#include <stdlib.h>
+
+enum { POLL_MS = 5, REPLICA_TIMEOUT_MS = 2000 };
+
+struct channel source_channel(const struct migration *migration, uint32_t timeout_ms)
+{
+    return (struct channel){.io = migration->io,
+                            .tls = migration->source_tls,
+                            .user = migration->url.user,
+                            .password = migration->url.password,
+                            .timeout_ms = timeout_ms};
+}
+
+const char *source_key_problem(struct slice name, uint64_t database)
+{
+    if (name.size > KEY_SIZE_MAX) {
+        return "its name is longer than 64 KiB";
+    }
+    return database >= DATABASES ? "kvapp only has the databases 0 to 15" : NULL;
+}
+
+/* ---- talking to a primary ---- */
+
+bool shard_fail(const struct shard *shard)
+{
+    return migrate_fail("the source: %s%s", shard->channel.error,
+                        shard->channel.is_refused
+                            ? " (see `kvapp help migrate` for the source's login and TLS)"
+                            : "");
+}
+
+static bool reach(struct shard *shard)
+{
+    return channel_is_up(&shard->channel) || channel_open(&shard->channel, shard->address);
+}
+
+bool shard_call(struct shard *shard, const char *const *words, struct response *ret_reply)
+{
+    return (reach(shard) && channel_call(&shard->channel, words, ret_reply)) || shard_fail(shard);
+}
+
+bool shard_demand(struct shard *shard, const char *const *words, struct response *ret_reply)
+{
+    return (reach(shard) && channel_demand(&shard->channel, words, ret_reply)) || shard_fail(shard);
+}
+
+/* The state of a primary that the cluster must reach: an offset, or a token with --scan. */
+struct goal {
+    struct position position;
+    char token[TOKEN_SIZE];
+};
+
+void shard_make_token(const struct shard *shard, char ret_token[TOKEN_SIZE])
+{
+    (void)snprintf(ret_token, TOKEN_SIZE, "%" PRIu64, io_random(shard->channel.io) >> 1);
+}
+
+static bool set_goal(struct shard *shard, struct goal *goal)
+{
+    struct response reply = {0};
+    if (shard->last_token[0] != '\0') {
+        memcpy(goal->token, shard->last_token, sizeof goal->token);
+        return true;
+    }
+    if (mirror_token(shard->link.position) != NULL) {
+        shard_make_token(shard, goal->token);
+        return shard_demand(shard, WORDS("PUBLISH", MIRROR_CHANNEL, goal->token), &reply);
+    }
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
+        return false;
+    }
+    (void)position_set_id(&goal->position, info_field(reply.text, "master_replid"));
+    goal->position.offset = response_info_number(reply.text, "master_repl_offset");
+    return true;
+}
+
+static bool has_reached(const struct target_link *link, const struct goal *goal)
+{
+    const struct position at = position_parse(link->position);
+    const char *token = mirror_token(link->position);
+    if (target_link_is_broken(link)) {
+        return false;
+    }
+    if (goal->token[0] != '\0') {
+        return token != NULL && strcmp(token, goal->token) == 0;
+    }
+    return at.id[0] != '\0' && strcmp(at.id, goal->position.id) == 0 &&
+           at.offset >= goal->position.offset;
+}
+
+bool shard_await_cluster(struct source *source, struct shard *shard)
+{
+    struct migration *migration = source->migration;
+    struct goal goal = {0};
+    if (!set_goal(shard, &goal)) {
+        return false;
+    }
+    const uint64_t until_us = io_clock_us(migration->io) + shard->channel.timeout_ms * 1000ULL;
+    do {
+        if (!target_find(&migration->target, &shard->link)) {
+            return migrate_fail_at_target(migration);
+        }
+        if (shard->link.epoch[0] == '\0') {
+            return migrate_fail("the cluster no longer follows %s", shard->address);
+        }
+        if (has_reached(&shard->link, &goal)) {
+            return true;
+        }
+    } while (io_clock_us(migration->io) < until_us && channel_sleep(migration->io, POLL_MS));
+    return migrate_fail("the cluster has not caught up with %s within --timeout; check that "
+                        "`kvapp migrate %s` is running, and wait until its lag is small",
+                        shard->address, migration->url.shown);
+}
+
+bool shard_await_all(struct source *source, struct shard *shard)
+{
+    struct response reply;
+    return (mirror_token(shard->link.position) == NULL || shard->last_token[0] != '\0' ||
+            shard_demand(shard, WORDS("PUBLISH", MIRROR_CHANNEL, MIRROR_REFRESH), &reply)) &&
+           shard_await_cluster(source, shard);
+}
+
+bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates)
+{
+    struct response info = {0};
+    struct position stream = {0};
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    const bool is_replica = slice_is_word(info_field(info.text, "role"), "slave") &&
+                            position_set_id(&stream, info_field(info.text, "master_replid"));
+    if (!target_demand(&source->migration->target, WORDS("INFO", "replication"), &info)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    *ret_replicates =
+        is_replica && slice_is_word(info_field(info.text, "master_replid"), stream.id);
+    return true;
+}
+
+bool shard_find_sentinels(struct shard *shard, bool *ret_has_sentinels)
+{
+    struct response reply = {0};
+    if (!shard_call(shard, WORDS("PUBSUB", "NUMSUB", "__sentinel__:hello"), &reply)) {
+        return false;
+    }
+    *ret_has_sentinels =
+        reply.type == '*' && response_field(reply, "__sentinel__:hello").number > 0;
+    return true;
+}
+
+bool source_check_rollback_version(const struct source *source)
+{
+    if (source->major_version < 7) {
+        migrate_say("Warning: do not rely on a rollback to Redis before 7.0. It rejects some "
+                    "stream commands, and if it ever needs a full sync, it deletes its keys and "
+                    "cannot load the cluster's. With --cut-over --one-way, it keeps them.");
+    }
+    return source->major_version >= 7;
+}
+
+bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
+{
+    struct target *target = &source->migration->target;
+    struct response functions;
+    uint64_t key_count = 0;
+    if (!target_count_keys(target, false, &key_count) ||
+        !target_demand(target, WORDS("FUNCTION", "LIST"), &functions)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    *ret_is_empty = key_count == 0 && functions.number == 0;
+    return true;
+}
+
+/* ---- replicas ---- */
+
+/* Appends an address for each line like "slave0:ip=HOST,port=PORT,state=online". The migration has
+ * port 0, and a stand-in has the address of a server of the cluster. */
+static void list_replicas(const struct source *source, struct slice info, struct buf *out)
+{
+    while (info.size > 0) {
+        struct slice line = text_split(&info, '\n');
+        const bool is_replica = slice_has_prefix(text_split(&line, '='), slice_of_string("slave"));
+        const struct slice host = text_split(&line, ',');
+        char address[ADDRESS_SIZE_MAX] = "";
+        int64_t port = 0;
+        (void)text_split(&line, '=');
+        if (is_replica && number_parse(text_split(&line, ','), &port) && port != 0) {
+            address_join(host, port, address);
+            if (address_list_find_address(&source->migration->target.servers, address) == NULL) {
+                buf_append(out, address, sizeof address);
+            }
+        }
+    }
+}
+
+bool shard_visit_replicas(struct source *source, struct shard *shard,
+                          bool (*visit)(struct channel *server), const char *consequence)
+{
+    const struct address_list *servers = &source->migration->url.servers;
+    struct response info = {0};
+    const bool is_known = shard->replicas.size > 0; /* Cached: a role change drops replicas. */
+    if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
+        return false;
+    }
+    if (!is_known && !source->is_kvapp) {
+        list_replicas(source, info.text, &shard->replicas);
+    }
+    for (size_t i = 0; !is_known && source->is_kvapp && i < servers->count; i++) {
+        if (strcmp(servers->at[i].address, shard->address) != 0) {
+            buf_append(&shard->replicas, servers->at[i].address, ADDRESS_SIZE_MAX);
+        }
+    }
+    for (size_t at = 0; at < shard->replicas.size; at += ADDRESS_SIZE_MAX) {
+        const char *address = (const char *)shard->replicas.data + at;
+        struct channel server = source_channel(source->migration, REPLICA_TIMEOUT_MS);
+        if (!channel_open(&server, address) || !visit(&server)) {
+            migrate_say("Warning: %s %s (%s)", address, consequence,
+                        server.error[0] != '\0' ? server.error : "it forbids CONFIG");
+        }
+        channel_close(&server);
+    }
+    return true;
+}
+
+/* ---- finding the primaries ---- */
+
+struct shard shard_of(const struct migration *migration, const char *address, const char *name)
+{
+    struct shard shard = {.channel =
+                              source_channel(migration, migration->connection.options.timeout_ms)};
+    (void)snprintf(shard.address, sizeof shard.address, "%s", address);
+    (void)snprintf(shard.link.name, sizeof shard.link.name, "%s", name);
+    return shard;
+}
+
+static void free_shards(struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        channel_close(&source->shards[i].channel);
+        buf_done(&source->shards[i].replicas);
+    }
+    free(source->shards);
+}
+
+static int compare_shards(const void *a, const void *b)
+{
+    return strcmp(((const struct shard *)a)->link.name, ((const struct shard *)b)->link.name);
+}
+
+/* Reads one range of CLUSTER SLOTS. A link is named after the lowest slot of its shard, which a
+ * failover does not change. */
+static struct shard shard_of_range(const struct source *source, const struct shard *asked,
+                                   struct response range)
+{
+    char own_host[ADDRESS_SIZE_MAX];
+    char address[ADDRESS_SIZE_MAX];
+    char name[32];
+    const char *own_port;
+    (void)snprintf(name, sizeof name, "redis-slot-%05" PRId64, response_next(&range).number);
+    (void)response_next(&range);
+    struct response primary = response_next(&range);
+    struct slice host = response_next(&primary).text;
+    address_host_and_port(asked->address, own_host, &own_port);
+    host = host.size > 0 ? host : slice_of_string(own_host);
+    address_join(host, response_next(&primary).number, address);
+    return shard_of(source->migration, address, name);
+}
+
+static bool discover(struct source *source, struct shard *asked)
+{
+    struct response ranges;
+    if (!reach(asked) || !channel_demand(&asked->channel, WORDS("CLUSTER", "SLOTS"), &ranges)) {
+        return false;
+    }
+    if (ranges.type != '*' || ranges.number < 1) {
+        return channel_fail(&asked->channel, "no slots are assigned");
+    }
+    struct shard *shards = memory_new(1, sizeof *shards);
+    size_t count = 0;
+    size_t capacity = 1;
+    while (ranges.text.size > 0) {
+        const struct shard shard = shard_of_range(source, asked, response_next(&ranges));
+        size_t i = 0;
+        while (i < count && strcmp(shards[i].address, shard.address) != 0) {
+            i++;
+        }
+        if (i == count) {
+            shards = memory_make_room(shards, count, &capacity, sizeof *shards);
+            shards[count++] = shard;
+        } else if (compare_shards(&shard, &shards[i]) < 0) {
+            shards[i] = shard;
+        }
+    }
+    qsort(shards, count, sizeof *shards, compare_shards);
+    free_shards(source);
+    source->shards = shards;
+    source->count = count;
+    return true;
+}
+
+bool source_rediscover(struct source *source)
+{
+    for (size_t i = 0; i < source->count; i++) {
+        if (discover(source, &source->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool source_load_links(struct source *source)
+{
+    struct target_link *links;
+    if (!target_list(&source->migration->target, false, &links, &source->link_count)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    for (size_t i = 0; i < source->count; i++) {
+        struct target_link *link = &source->shards[i].link;
+        link->epoch[0] = '\0';
+        for (size_t j = 0; j < source->link_count; j++) {
+            if (strcmp(links[j].name, link->name) == 0) {
+                *link = links[j];
+            }
+        }
+    }
+    free(links);
+    return true;
+}
+
+/* Uses the first of the URL's servers that responds. */
+static void choose_server(struct source *source)
+{
+    const struct address_list *servers = &source->migration->url.servers;
+    struct shard *shard = &source->shards[0];
+    for (size_t i = 1; i < servers->count && !reach(shard) && !shard->channel.is_refused; i++) {
+        memcpy(shard->address, servers->at[i].address, sizeof shard->address);
+    }
+}
+
+static bool open_source(struct source *source)
+{
+    struct response info = {0};
+    choose_server(source);
+    if (!shard_demand(&source->shards[0], WORDS("INFO"), &info)) {
+        return false;
+    }
+    struct slice version = info_field(info.text, "redis_version");
+    (void)number_parse_digits(text_split(&version, '.'), &source->major_version);
+    source->is_kvapp = info_field(info.text, "kvapp_version").size > 0;
+    source->is_cluster =
+        !source->is_kvapp && response_info_number(info.text, "cluster_enabled") == 1;
+    if (source->migration->url.servers.count > 1 && !source->is_kvapp && !source->is_cluster) {
+        return migrate_fail("only a kvapp cluster or a Redis Cluster can have several addresses; "
+                            "name the primary alone");
+    }
+    if (source->is_cluster && !discover(source, &source->shards[0])) {
+        return shard_fail(&source->shards[0]);
+    }
+    /* A rollback may be needed because the cluster is down. */
+    return source->migration->mode == MIGRATE_ROLL_BACK || source_load_links(source);
+}
+
+typedef bool (*mode_fn)(struct source *source);
+
+bool migrate_redis(struct migration *migration)
+{
+    static const mode_fn modes[] = {
+        [MIGRATE_FOLLOW] = source_follow,       [MIGRATE_CHECK] = source_check,
+        [MIGRATE_VERIFY] = source_verify,       [MIGRATE_CUT_OVER] = source_cut_over,
+        [MIGRATE_ROLL_BACK] = source_roll_back,
+    };
+    struct source source = {
+        .migration = migration, .shards = memory_new(1, sizeof *source.shards), .count = 1};
+    source.uses_scan = options_number(migration->options, OPTION_SCAN) != 0;
+    source.shards[0] = shard_of(migration, migration->url.address, REDIS_LINK);
+    const bool succeeded = open_source(&source) && modes[migration->mode](&source);
+    free_shards(&source);
+    return succeeded;
+}

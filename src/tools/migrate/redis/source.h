@@ -1,0 +1,122 @@
+/* A Redis, Valkey, Redis Cluster or kvapp cluster as a source: its primaries, and their links. */
+#ifndef TOOLS_MIGRATE_REDIS_SOURCE_H
+#define TOOLS_MIGRATE_REDIS_SOURCE_H
+
+#include "tools/migrate/hand_over.h"
+
+#define REDIS_LINK "redis" /* of a source with one primary */
+
+enum { TOKEN_SIZE = 24, RUN_ID_SIZE = 41 };
+
+/* How a primary's writes were blocked (fence.h), from the least to the most durable way. */
+enum fence { FENCE_NONE, FENCE_BY_PAUSE, FENCE_BY_SETTING, FENCE_BY_SAVED_SETTING, FENCE_BY_LINK };
+
+/* A primary. A source without cluster mode has one. */
+struct shard {
+    char address[ADDRESS_SIZE_MAX];
+    struct channel channel;      /* for ordinary commands; opened on demand */
+    struct target_link link;     /* Its epoch is empty if the cluster does not follow the shard. */
+    char last_token[TOKEN_SIZE]; /* --scan: was published when writes were paused; may be empty */
+    struct buf replicas;         /* addresses, from the first time that any were listed */
+    enum fence fence;
+    bool is_fenced_in_file;   /* by fence_raise_for_restart */
+    char run_id[RUN_ID_SIZE]; /* when that fence was raised */
+};
+
+struct source {
+    struct migration *migration;
+    bool is_cluster;        /* a Redis Cluster */
+    bool is_kvapp;          /* another kvapp cluster, which counts as one primary */
+    bool moves_etcd;        /* The cut-over includes the etcd keyspace of that cluster: site.h */
+    bool uses_scan;         /* --scan */
+    uint64_t major_version; /* of Redis, or the one that the source claims to be */
+    struct shard *shards;   /* ordered by their first slot */
+    size_t count;
+    size_t link_count; /* of all Redis links, including those that match no shard */
+};
+
+/* Runs the mode that the options select. */
+bool migrate_redis(struct migration *migration);
+
+/* Returns a channel with the source's login and TLS. */
+struct channel source_channel(const struct migration *migration, uint32_t timeout_ms);
+
+/* Returns a primary without a connection, whose link has this name. */
+struct shard shard_of(const struct migration *migration, const char *address, const char *name);
+
+/* Asks the primaries of a Redis Cluster who the primaries are now. Prints nothing. */
+bool source_rediscover(struct source *source);
+
+/* Returns why kvapp cannot store a key with this name and database, or NULL. */
+const char *source_key_problem(struct slice name, uint64_t database);
+
+/* The functions below print why they fail. */
+
+/* Reloads the shards' links from the cluster. */
+bool source_load_links(struct source *source);
+
+/* Whether the cluster has neither functions nor Redis keys, except for its change stream. */
+bool source_cluster_is_empty(struct source *source, bool *ret_is_empty);
+
+/* Sends a command to a primary. shard_demand also fails after an error reply. */
+bool shard_call(struct shard *shard, const char *const *words, struct response *ret_reply);
+bool shard_demand(struct shard *shard, const char *const *words, struct response *ret_reply);
+bool shard_fail(const struct shard *shard);
+
+/* Calls `visit` with a channel to each replica, or to each other server of a kvapp source. If that
+ * fails, warns that the server `consequence`, and continues. */
+bool shard_visit_replicas(struct source *source, struct shard *shard,
+                          bool (*visit)(struct channel *server), const char *consequence);
+
+/* With --scan, a published token marks a place among the source's events (mirror.h). */
+void shard_make_token(const struct shard *shard, char ret_token[TOKEN_SIZE]);
+
+/* Waits until the cluster has committed everything that the primary has executed so far. */
+bool shard_await_cluster(struct source *source, struct shard *shard);
+
+/* The same, and with --scan, includes the changes that cause no events. */
+bool shard_await_all(struct source *source, struct shard *shard);
+
+/* Whether the primary's stream is that of the cluster, as after a cut-over. */
+bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates);
+
+/* Detects whether Sentinel monitors the primary. Reports none if the primary refuses PUBSUB. */
+bool shard_find_sentinels(struct shard *shard, bool *ret_has_sentinels);
+
+/* The modes, each in its own file. */
+bool source_follow(struct source *source);
+bool source_check(struct source *source);
+bool source_verify(struct source *source);
+bool source_cut_over(struct source *source);
+bool source_roll_back(struct source *source);
+
+/* roll_back.c and cut_over.c: the source's part of hand_over.h. */
+struct hand_over source_hand_over(struct source *source);
+bool source_say_what_is_lost(void *source, bool is_cluster_fenced);
+bool source_reopen(void *source, bool has_diverged);
+
+/* users.c: creates and updates users as the source has them. The links must exist. A source that
+ * has restarted may have lost its users, so set `deletes` only if its data is intact. */
+bool source_copy_users(struct source *source, bool deletes);
+
+/* users.c: prints the users that differ, and counts those that a cut-over would not correct. */
+bool source_compare_users(struct source *source, uint64_t *ret_different_count);
+
+/* users.c: warns if the source requires a login, and the cluster does not. */
+bool source_compare_logins(struct source *source);
+
+/* settings.c: both warn of the source's settings that the cluster lacks. The second one copies
+ * those for which the cluster has no value of its own. */
+bool source_compare_settings(struct source *source);
+bool source_copy_settings(struct source *source);
+
+/* subscribers.c: for the end of a cut-over. */
+void source_disconnect_subscribers(struct source *source);
+
+/* functions.c: prints the libraries that differ. */
+bool source_compare_functions(struct source *source, uint64_t *ret_different_count);
+
+/* Returns false, with a warning, if the source is too old to be a reliable replica of kvapp. */
+bool source_check_rollback_version(const struct source *source);
+
+#endif

@@ -1,0 +1,264 @@
+/*
+ * Turns the replication stream into followed transactions. Many commands share a transaction, and a
+ * MULTI of the source is never split. Most commands are passed on byte for byte.
+ */
+#include "tools/migrate/redis/follower.h"
+
+/* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
+ * is passed on unchanged. */
+typedef bool (*filter_fn)(struct follower *follower, struct response arguments);
+
+static bool drop(struct follower *follower, struct response arguments)
+{
+    (void)follower;
+    (void)arguments;
+    return false;
+}
+
+static bool filter_select(struct follower *follower, struct response arguments)
+{
+    if (!number_parse_digits(response_next(&arguments).text, &follower->position.database)) {
+        (void)applier_fail(&follower->base.applier, "the source has sent a malformed SELECT");
+    }
+    return false;
+}
+
+static bool filter_publish(struct follower *follower, struct response arguments)
+{
+    (void)follower;
+    return !slice_is_word(response_next(&arguments).text, "__sentinel__:hello");
+}
+
+static bool filter_function(struct follower *follower, struct response arguments)
+{
+    (void)arguments;
+    return follow_is_first(&follower->base);
+}
+
+static bool filter_flush(struct follower *follower, struct response arguments)
+{
+    (void)arguments;
+    if (follower->base.group != NULL) {
+        migrate_say("%s was flushed, so all shards are copied again", follower->base.name);
+        return applier_end(&follower->base.applier, LINK_NEEDS_COPY);
+    }
+    return true;
+}
+
+/* The old shard's DEL could be applied after the new shard's RESTORE. */
+static bool refuse_resharding(struct follower *follower, struct response arguments)
+{
+    (void)arguments;
+    return applier_fail(&follower->base.applier,
+                        "the Redis Cluster is moving slots; start again with "
+                        "--replace when it has finished");
+}
+
+static bool count_costly(struct follower *follower, struct response arguments)
+{
+    (void)arguments;
+    follower->base.applier.costly_count++;
+    return true;
+}
+
+/* Returns the last expiry among the options of SET or MSETEX, as encoded words. */
+static struct response find_expiry(struct response options)
+{
+    struct response expiry = {0};
+    while (options.text.size > 0) {
+        const uint8_t *begin = options.text.data;
+        const struct slice word = response_next(&options).text;
+        const bool is_time = slice_is_word(word, "pxat") || slice_is_word(word, "exat") ||
+                             slice_is_word(word, "px") || slice_is_word(word, "ex");
+        const bool is_comparison = word.size > 2 && slice_is_word(slice_of(word.data, 2), "if");
+        if (is_time || is_comparison) {
+            (void)response_next(&options);
+        }
+        if (is_time || slice_is_word(word, "keepttl")) {
+            expiry.number = is_time ? 2 : 1;
+            expiry.text = slice_of(begin, (size_t)(options.text.data - begin));
+        }
+    }
+    return expiry;
+}
+
+/* Sources replicate combinations of options that kvapp rejects, such as IFEQ with XX, or EX with
+ * PXAT. They only replicate writes whose conditions were true, so only the last expiry is needed.
+ * The options come after `count` arguments. */
+static bool keep_only_expiry(struct follower *follower, const char *name, struct response arguments,
+                             int64_t count)
+{
+    if (count >= arguments.number - 1) {
+        return true;
+    }
+    struct response options = arguments;
+    for (int64_t i = 0; i < count; i++) {
+        (void)response_next(&options);
+    }
+    const struct response expiry = find_expiry(options);
+    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
+    request_begin(out, (size_t)(1 + count + expiry.number));
+    request_add(out, slice_of_string(name));
+    buf_append(out, arguments.text.data, arguments.text.size - options.text.size);
+    buf_append_slice(out, expiry.text);
+    return false;
+}
+
+static bool filter_set(struct follower *follower, struct response arguments)
+{
+    return keep_only_expiry(follower, "SET", arguments, 2);
+}
+
+static bool filter_msetex(struct follower *follower, struct response arguments)
+{
+    struct response rest = arguments;
+    int64_t pairs = 0;
+    return !number_parse(response_next(&rest).text, &pairs) || pairs < 1 || pairs > INT32_MAX ||
+           keep_only_expiry(follower, "MSETEX", arguments, 1 + 2 * pairs);
+}
+
+/* Redis 8 and Valkey only use the low 32 bits of LSET's index. */
+static bool wrap_index(struct follower *follower, struct response arguments)
+{
+    const struct slice key = response_next(&arguments).text;
+    int64_t index = 0;
+    if (!number_parse(response_next(&arguments).text, &index) || index == (int32_t)index) {
+        return true;
+    }
+    char wrapped[24];
+    (void)snprintf(wrapped, sizeof wrapped, "%" PRId32, (int32_t)index);
+    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
+    request_begin(out, 4);
+    request_add(out, slice_of_string("LSET"));
+    request_add(out, key);
+    request_add(out, slice_of_string(wrapped));
+    request_add(out, response_next(&arguments).text);
+    return false;
+}
+
+/* Valkey accepts any word in place of FIELDS in HGETDEL and HPERSIST. */
+static bool restore_fields(struct follower *follower, const char *name, struct response arguments)
+{
+    const struct slice key = response_next(&arguments).text;
+    const struct response word = response_next(&arguments);
+    if (word.type == 0 || slice_is_word(word.text, "fields")) {
+        return true;
+    }
+    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
+    request_begin(out, (size_t)arguments.number);
+    request_add(out, slice_of_string(name));
+    request_add(out, key);
+    request_add(out, slice_of_string("FIELDS"));
+    buf_append_slice(out, arguments.text);
+    return false;
+}
+
+static bool filter_hgetdel(struct follower *follower, struct response arguments)
+{
+    return restore_fields(follower, "HGETDEL", arguments);
+}
+
+static bool filter_hpersist(struct follower *follower, struct response arguments)
+{
+    return restore_fields(follower, "HPERSIST", arguments);
+}
+
+#define NAME(text)                                                                                 \
+    {                                                                                              \
+        (const uint8_t *)(text), sizeof(text) - 1                                                  \
+    }
+
+static const struct {
+    struct slice name;
+    filter_fn filter;
+} filters[] = {
+    {NAME("set"), filter_set},
+    {NAME("multi"), drop},
+    {NAME("exec"), drop},
+    {NAME("ping"), drop},
+    {NAME("replconf"), drop},
+    {NAME("select"), filter_select},
+    {NAME("publish"), filter_publish},
+    {NAME("function"), filter_function},
+    {NAME("flushall"), filter_flush},
+    {NAME("flushdb"), filter_flush},
+    {NAME("restore-asking"), refuse_resharding},
+    {NAME("msetex"), filter_msetex},
+    {NAME("lset"), wrap_index},
+    {NAME("hgetdel"), filter_hgetdel},
+    {NAME("hpersist"), filter_hpersist},
+    {NAME("bitop"), count_costly},
+    {NAME("geosearchstore"), count_costly},
+    {NAME("linsert"), count_costly},
+    {NAME("lrem"), count_costly},
+    {NAME("sdiffstore"), count_costly},
+    {NAME("sinterstore"), count_costly},
+    {NAME("sort"), count_costly},
+    {NAME("sunionstore"), count_costly},
+    {NAME("zdiffstore"), count_costly},
+    {NAME("zinterstore"), count_costly},
+    {NAME("zrangestore"), count_costly},
+    {NAME("zunionstore"), count_costly},
+};
+
+static bool passes(struct follower *follower, struct response command)
+{
+    const struct slice name = response_next(&command).text;
+    for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
+        if (name.size == filters[i].name.size &&
+            slice_is_word(name, (const char *)filters[i].name.data)) {
+            return filters[i].filter(follower, command);
+        }
+    }
+    return true;
+}
+
+/* Adds one command, or a whole MULTI. */
+static void add_unit(struct follower *follower, struct slice unit)
+{
+    struct response command;
+    follower->position.offset += unit.size;
+    for (const uint8_t *begin = unit.data; response_decode(&unit, &command) == 0;
+         begin = unit.data) {
+        if (passes(follower, command)) {
+            buf_append(applier_add_in(&follower->base.applier, follower->position.database), begin,
+                       (size_t)(unit.data - begin));
+        }
+    }
+}
+
+static bool submit(struct follower *follower)
+{
+    char position[TARGET_TEXT_SIZE];
+    position_format(&follower->position, position);
+    return applier_submit(&follower->base.applier, position);
+}
+
+bool follower_apply_stream(struct follower *follower)
+{
+    struct stream_input *input = &follower->input;
+    struct applier *applier = &follower->base.applier;
+    const uint8_t *unit = input->bytes.data;
+    struct slice rest = slice_of(unit + input->scanned, input->bytes.size - input->scanned);
+    bool is_in_multi = input->scanned > 0;
+    bool has_unsubmitted = false;
+    struct response command;
+    int err = 0;
+    while (applier->end == LINK_RUNS && (err = response_decode(&rest, &command)) == 0 &&
+           command.type == '*') {
+        const struct slice name = response_next(&command).text;
+        is_in_multi = is_in_multi ? !slice_is_word(name, "exec") : slice_is_word(name, "multi");
+        if (!is_in_multi) {
+            add_unit(follower, slice_of(unit, (size_t)(rest.data - unit)));
+            unit = rest.data;
+            has_unsubmitted = !applier_is_full(applier) || !submit(follower);
+        }
+    }
+    if (err != KV_ERR_INCOMPLETE) {
+        return applier_fail(applier, "the source's stream is malformed after offset %" PRIu64,
+                            follower->position.offset);
+    }
+    input->scanned = (size_t)(rest.data - unit);
+    buf_consume(&input->bytes, (size_t)(unit - input->bytes.data));
+    return !has_unsubmitted || submit(follower);
+}

@@ -1,0 +1,115 @@
+/*
+ * The cluster that receives the data: a channel to one of its servers, preferably the leader, and
+ * the KV.FOLLOW commands (state/commands/admin/follow.h). Functions that return false leave the
+ * reason in `channel.error`.
+ */
+#ifndef TOOLS_MIGRATE_TARGET_H
+#define TOOLS_MIGRATE_TARGET_H
+
+#include "base/address_list.h"
+#include "state/commands/admin/follow.h"
+#include "tools/common/cli.h"
+#include "tools/migrate/channel.h"
+
+struct target {
+    struct channel channel;
+    struct address_list servers; /* with their client ports */
+    size_t next;                 /* the server to try first */
+    struct io_tls *tls;
+    bool lacks_link; /* The last target_demand failed with NOLINK. */
+};
+
+/* Does not connect yet. `connection` must outlive the target. */
+bool target_init(struct target *target, struct io *io, const struct cli_connection *connection);
+void target_done(struct target *target);
+
+/* Connects to the next server that responds. Tries each server once. */
+bool target_connect(struct target *target);
+
+/* Sends a command that is safe to repeat. Reconnects and retries until the timeout. Other error
+ * replies are returned as replies. */
+bool target_call(struct target *target, const char *const *words, struct response *ret_reply);
+/* The same, but an error reply is a failure. */
+bool target_demand(struct target *target, const char *const *words, struct response *ret_reply);
+
+struct target_abilities {
+    bool has_level_9;     /* It knows records, and KV.ETCDIMPORT COMPACT. */
+    uint64_t free_memory; /* by which the data may grow on the fullest server */
+};
+
+bool target_read_abilities(struct target *target, struct target_abilities *ret_abilities);
+
+/* A cut-over stores this in the cluster with etcd's last data, as three u64. */
+struct cut_over_receipt {
+    uint64_t cluster_id; /* etcd's */
+    int64_t revision;
+    uint64_t fence;
+};
+
+/* The cluster's etcd keyspace, as KV.ETCDINFO describes it. */
+struct target_keyspace {
+    int64_t revision;
+    uint64_t keys;
+    uint64_t users_and_roles;
+    bool is_auth_enabled;
+    struct cut_over_receipt receipt; /* zeros if there is none */
+};
+
+bool target_read_etcd(struct target *target, struct target_keyspace *ret_keyspace);
+
+/* Counts the keys of one keyspace. The change stream does not count. */
+bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count);
+
+/* Puts the key of a kvapp cluster's change stream into the empty `name`, if that stream exists and
+ * the user may see it. The channel must be open. May select database 0. */
+bool channel_find_change_stream(struct channel *channel, struct buf *name);
+
+/* Returns the first value in an INFO line, such as 7 for "db0:keys=7,expires=2". 0: none. */
+uint64_t first_number_in_info(struct slice line);
+
+/* Returns the number of keys in all databases, from the text of INFO keyspace. */
+uint64_t key_count_in_info(struct slice info);
+
+/* Returns the cluster id from the text of a kvapp server's INFO. */
+uint64_t cluster_id_in_info(struct slice info);
+
+enum { TARGET_TEXT_SIZE = 256 };
+
+struct target_link {
+    char name[TARGET_TEXT_SIZE];
+    bool is_etcd;
+    char source[TARGET_TEXT_SIZE];
+    char epoch[24]; /* in decimal, as commands need it */
+    char position[TARGET_TEXT_SIZE];
+    char phase[TARGET_TEXT_SIZE];
+    uint64_t lag;
+    uint64_t noted_ms;
+    char error[TARGET_TEXT_SIZE];
+};
+
+static inline bool target_link_is_broken(const struct target_link *link)
+{
+    return link->error[0] != '\0' || strcmp(link->phase, LINK_PHASE_FAILED) == 0;
+}
+
+/* Lists the links of one keyspace. The caller frees *ret_links. */
+bool target_list(struct target *target, bool is_etcd, struct target_link **ret_links,
+                 size_t *ret_count);
+
+/* Reloads the link called link->name. If it does not exist, link->epoch becomes empty. */
+bool target_find(struct target *target, struct target_link *link);
+
+/* Creates or takes over the link with this name, keyspace and source, and fills in the rest. */
+bool target_start(struct target *target, struct target_link *link, bool resets);
+
+/* The reply is OK, or an error: NOLINK after a cut-over, FENCED after a takeover. */
+bool target_note(struct target *target, const struct target_link *link, const char *phase,
+                 uint64_t lag, struct response *ret_reply);
+
+/* Stores a record. Below feature level 9, succeeds without storing anything. */
+bool target_record(struct target *target, const char *link, const char *name, uint64_t number,
+                   bool *ret_is_stored);
+
+bool target_stop(struct target *target, const char *name);
+
+#endif

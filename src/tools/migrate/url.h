@@ -1,0 +1,23 @@
+/* The URL of a source: SCHEME://[USER[:PASSWORD]@]HOST[:PORT][,HOST[:PORT]]..., with %XX escapes in
+ * the login. */
+#ifndef TOOLS_MIGRATE_URL_H
+#define TOOLS_MIGRATE_URL_H
+
+#include "base/address_list.h"
+#include "tools/common/password.h"
+
+struct source_url {
+    bool is_etcd;
+    bool uses_tls;
+    struct address_list servers;
+    char address[ADDRESS_SIZE_MAX]; /* host:port of the first server */
+    /* The URL without the login, for messages and links. */
+    char shown[MEMBERS_MAX * ADDRESS_SIZE_MAX + 16];
+    char user[PASSWORD_SIZE]; /* empty: none */
+    char password[PASSWORD_SIZE];
+};
+
+/* Returns NULL, or what is wrong. The message never quotes the URL, which may have a password. */
+const char *source_url_parse(const char *text, struct source_url *ret_url);
+
+#endif

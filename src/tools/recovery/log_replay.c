@@ -1,0 +1,189 @@
+#include "tools/recovery/log_replay.h"
+
+#include "node/quarantine/crash_record.h"
+#include "node/quarantine/explain.h"
+#include "state/machine/kv.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* ---- --skip ---- */
+
+/* Parses "17" or "17-20", and returns what follows; NULL if it is neither. */
+static const char *parse_range(const char *text, struct index_range *ret_range)
+{
+    char *end = NULL;
+    if (*text < '1' || *text > '9') {
+        return NULL;
+    }
+    ret_range->first = strtoull(text, &end, 10);
+    ret_range->last = ret_range->first;
+    if (end[0] == '-' && end[1] >= '1' && end[1] <= '9') {
+        ret_range->last = strtoull(end + 1, &end, 10);
+    }
+    return ret_range->first <= ret_range->last ? end : NULL;
+}
+
+bool log_replay_init(struct log_replay *replay, const char *path, const struct options *options,
+                     char *error, size_t error_size)
+{
+    *replay =
+        (struct log_replay){.path = path, .limit_ms = options_number(options, OPTION_WATCHDOG)};
+    const char *at = options_string(options, OPTION_SKIP);
+    while (at != NULL) {
+        at = replay->skipped_count == SKIPPED_RANGES_MAX
+                 ? NULL
+                 : parse_range(at, &replay->skipped[replay->skipped_count++]);
+        if (at == NULL || (*at != ',' && *at != '\0')) {
+            (void)snprintf(error, error_size,
+                           "--skip takes up to %d indexes or ranges, such as 17 or 17-20,31",
+                           SKIPPED_RANGES_MAX);
+            return false;
+        }
+        at = *at == ',' ? at + 1 : NULL;
+    }
+    return true;
+}
+
+bool log_replay_check_skipped(const struct log_replay *replay, uint64_t first, uint64_t last,
+                              char *error, size_t error_size)
+{
+    for (size_t i = 0; i < replay->skipped_count; i++) {
+        const struct index_range *range = &replay->skipped[i];
+        if (range->first < first || range->last > last) {
+            const bool is_early = range->first < first;
+            (void)snprintf(error, error_size, "entry %" PRIu64 " cannot be skipped: %s %" PRIu64,
+                           is_early ? range->first : range->last,
+                           is_early ? "the snapshot already contains the entries up to"
+                                    : "the log ends with entry",
+                           is_early ? first - 1 : last);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_skipped(const struct log_replay *replay, uint64_t index)
+{
+    for (size_t i = 0; i < replay->skipped_count; i++) {
+        if (replay->skipped[i].first <= index && index <= replay->skipped[i].last) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- in signal handlers ---- */
+
+static _Noreturn void fail(const struct log_replay *replay, enum crash_cause cause)
+{
+    const struct entry *entry = replay->entry;
+    struct command command;
+    struct label label = {0};
+    if (pausing.subject.command != NULL) {
+        label = label_of_command(pausing.subject.command);
+    } else if (command_decode(entry_command(entry->kind, entry->payload), &command) == 0) {
+        label = label_of_command(&command);
+    }
+    char text[ENTRY_TEXT_SIZE];
+    printf("%s: %s cannot be applied: %s.\n"
+           "A server is held at this entry, and a cluster can void it: `kvapp client quarantine "
+           "void --dry-run`.\nTo continue without a cluster, add %" PRIu64
+           " to the option --skip of `kvapp recover`.\n",
+           replay->path, quarantine_entry_text(entry->index, &label, entry->time_ms, text),
+           crash_cause_text(cause), entry->index);
+    (void)fflush(stdout);
+    _exit(EXIT_FAILURE);
+}
+
+static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
+{
+    struct log_replay *replay = CONTAINER_OF(guard, struct log_replay, guard);
+    (void)is_blocked;
+    if (replay->entry == NULL) {
+        return NULL;
+    }
+    replay->entry_ms += ms;
+    if (replay->limit_ms != 0 &&
+        replay->entry_ms >= replay->limit_ms + kv_explained_ms(replay->kv)) {
+        fail(replay, CRASH_TIMEOUT);
+    }
+    if (io_resident_bytes() > replay->memory_max) {
+        fail(replay, CRASH_MEMORY);
+    }
+    return NULL;
+}
+
+static void on_fault(struct io_guard *guard, int number)
+{
+    const struct log_replay *replay = CONTAINER_OF(guard, struct log_replay, guard);
+    if (replay->entry != NULL) {
+        fail(replay, number == SIGABRT ? CRASH_CHECK : CRASH_SIGNAL);
+    }
+}
+
+/* ---- applying ---- */
+
+/* Stops a little before the OOM killer would, which leaves no chance to name the entry. */
+static uint64_t memory_max(void)
+{
+    struct io_memory memory;
+    io_memory(NULL, &memory);
+    uint64_t most = UINT64_MAX;
+    for (size_t i = 0; i < memory.limit_count; i++) {
+        const uint64_t limit = io_resident_bytes() + memory.limits[i].available / 8 * 7;
+        most = limit < most ? limit : most;
+    }
+    return most;
+}
+
+void log_replay_begin(struct log_replay *replay)
+{
+    replay->memory_max = memory_max();
+    replay->guard = (struct io_guard){.on_tick = on_tick, .on_fault = on_fault};
+    (void)io_guard_start(&replay->guard);
+}
+
+void log_replay_end(struct log_replay *replay)
+{
+    io_guard_stop(&replay->guard);
+    decisions_done(&replay->decisions);
+}
+
+static void never_pause(struct pauser *pauser)
+{
+    (void)pauser;
+    pausing.budget = INT64_MAX;
+}
+
+static void on_no_memory(struct pauser *pauser, size_t size)
+{
+    (void)size;
+    fail(CONTAINER_OF(pauser, struct log_replay, pauser), CRASH_MEMORY);
+}
+
+void log_replay_apply(struct log_replay *replay, struct kv *kv, const struct entry *entry)
+{
+    struct slice command = entry_command(entry->kind, entry->payload);
+    if (decisions_find_void(&replay->decisions, entry->index, UINT64_MAX) != NULL) {
+        command = slice_of(NULL, 0);
+    } else if (command.size > 0 && is_skipped(replay, entry->index)) {
+        command = slice_of(NULL, 0);
+        replay->skipped_commands++;
+    }
+    struct reply reply;
+    replay->pauser = (struct pauser){.pause = never_pause,
+                                     .wait_for_memory = on_no_memory,
+                                     .budget = INT64_MAX,
+                                     .allocations = INT64_MAX};
+    replay->entry_ms = 0;
+    replay->kv = kv;
+    pause_begin(&replay->pauser);
+    replay->entry = entry;
+    kv_apply(kv, entry->index, entry->time_ms, command, &reply);
+    replay->entry = NULL;
+    pause_end();
+}

@@ -1,0 +1,329 @@
+/*
+ * When a majority of the servers is lost, the others cannot elect a leader. This is right, because
+ * the lost servers may have been the only ones with some acknowledged writes. A user who accepts
+ * that loss can make a new cluster of one server here.
+ *
+ * The new data directory contains a snapshot of the state after the newest old snapshot and all log
+ * entries after it. This server is the only member. The cluster id is new, so the other old servers
+ * cannot connect: their logs may differ. They join again with empty directories.
+ */
+#include "tools/recovery/recover.h"
+
+#include "base/memory.h"
+#include "protocol/peer/membership.h"
+#include "state/machine/kv.h"
+#include "tools/common/storage_blocking.h"
+#include "tools/recovery/data_dir_replace.h"
+#include "tools/recovery/log_replay.h"
+#include "tools/recovery/new_revisions.h"
+#include "tools/recovery/recover_candidates.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { RECOVER_DONE = 0, RECOVER_FAILED = 1, RECOVER_USAGE = 2 };
+
+static int refuse(const char *sentence, int exit_status)
+{
+    (void)fprintf(stderr, "kvapp recover: %s\n", sentence);
+    return exit_status;
+}
+
+/* ---- the new directory ---- */
+
+struct recovery {
+    struct recover_candidate candidate;
+    const char *address; /* the server's address in the new membership */
+    struct blocking_storage old;
+    struct blocking_storage new;
+    struct data_dir_replace replace;
+    struct log_replay replay;
+};
+
+static uint64_t new_cluster_id(struct recovery *recovery)
+{
+    uint64_t id = 0;
+    while (id == 0 || id == recovery->candidate.identity.cluster_id) {
+        id = io_random(recovery->old.io);
+    }
+    return id;
+}
+
+static int read_snapshot(struct recovery *recovery, uint64_t index, struct kv **ret_kv)
+{
+    struct blocking_snapshot reading;
+    blocking_snapshot_init_in(&reading, recovery->old.io, recovery->candidate.path, index,
+                              recovery->candidate.identity.cluster_id);
+    int err = blocking_storage_load(&recovery->old, &reading, ret_kv);
+    snapshot_walk_done(&reading.walk);
+    return err;
+}
+
+/* Reads the complete state from the old directory. */
+static int read_old(struct recovery *recovery, struct kv **ret_kv)
+{
+    uint64_t snapshot = storage_snapshot_newest(recovery->old.storage);
+    if (!log_replay_check_skipped(&recovery->replay, snapshot + 1,
+                                  storage_last_index(recovery->old.storage), recovery->old.sentence,
+                                  sizeof recovery->old.sentence)) {
+        return KV_ERR_INVALID;
+    }
+    if (snapshot == 0) {
+        *ret_kv = kv_new(&kv_options_default);
+    } else if (read_snapshot(recovery, snapshot, ret_kv) != 0) {
+        return recovery->old.err;
+    }
+    return blocking_storage_apply_log(&recovery->old, *ret_kv, &recovery->replay);
+}
+
+static int write_new(struct recovery *recovery, struct kv *kv)
+{
+    struct storage_recovered found;
+    storage_recovered(recovery->old.storage, &found);
+    struct raft_membership alone = {
+        .count = 1,
+        .members = {{.id = recovery->candidate.identity.node_id, .voter = true}},
+        .level = recovery->candidate.membership.level,
+    };
+    (void)snprintf(alone.members[0].address, sizeof alone.members[0].address, "%s",
+                   recovery->address);
+    new_revisions_apply(kv, new_revisions_choose(kv_applied_index(kv), "recover"), alone.level);
+    struct buf membership = {0};
+    membership_encode(&alone, &membership);
+    const struct identity identity = {
+        .cluster_id = new_cluster_id(recovery),
+        .node_id = recovery->candidate.identity.node_id,
+    };
+    int err = blocking_storage_open(&recovery->new, recovery->replace.making, &identity,
+                                    buf_slice(&membership));
+    if (err == 0) {
+        err =
+            blocking_storage_begin_with(&recovery->new, kv, found.term + 1, buf_slice(&membership));
+    }
+    buf_done(&membership);
+    int closing = blocking_storage_close(&recovery->new);
+    return err != 0 ? err : closing;
+}
+
+/* Returns 0, or an error that was printed. */
+static int make(struct recovery *recovery)
+{
+    const struct recover_candidate *candidate = &recovery->candidate;
+    const struct identity old = {.node_id = candidate->identity.node_id};
+    struct kv *kv = NULL;
+    int err = blocking_storage_open(&recovery->old, candidate->path, &old, (struct slice){0});
+    err = err != 0 ? err : read_old(recovery, &kv);
+    const struct blocking_storage *failed = &recovery->old;
+    if (err == 0) {
+        err = write_new(recovery, kv);
+        failed = &recovery->new;
+    }
+    kv_free(kv);
+    int closing = blocking_storage_close(&recovery->old);
+    if (err == 0 && closing != 0) {
+        err = closing;
+        failed = &recovery->old;
+    }
+    if (err != 0) {
+        (void)refuse(failed->sentence, RECOVER_FAILED);
+    }
+    return err;
+}
+
+static int finish(struct recovery *recovery, const char *path)
+{
+    if (data_dir_replace_finish(&recovery->replace) != 0) {
+        return refuse(recovery->replace.sentence, RECOVER_FAILED);
+    }
+    struct recover_candidate made;
+    recover_candidate_read(&made, path);
+    if (made.unusable[0] != '\0') {
+        return refuse(made.unusable, RECOVER_FAILED);
+    }
+    printf("%s: server %" PRIu64 " is the only one of the new cluster %016" PRIx64
+           ", whose entries go on behind %" PRIu64
+           ".\nThe old files are in %s/before-recovery. Start the server; other servers join it "
+           "with empty\ndirectories.\n",
+           path, made.identity.node_id, made.identity.cluster_id, made.last_index, path);
+    return RECOVER_DONE;
+}
+
+/* ---- one directory, with --yes ---- */
+
+/* Returns the address at which new members will find the server. Returns NULL, after printing an
+ * error, if it is unknown. */
+static const char *address_of(const struct recover_candidate *candidate,
+                              const struct options *options)
+{
+    if (options_given(options, OPTION_BIND)) {
+        return options_string(options, OPTION_BIND);
+    }
+    const struct raft_member *self =
+        raft_find_member(&candidate->membership, candidate->identity.node_id);
+    if (self != NULL) {
+        return self->address;
+    }
+    (void)refuse("the directory does not contain the address of its server; set it with --bind",
+                 RECOVER_USAGE);
+    return NULL;
+}
+
+static int recover_afresh(struct recovery *recovery, const char *path,
+                          const struct options *options)
+{
+    struct recover_candidate *candidate = &recovery->candidate;
+    recover_candidate_read(candidate, path);
+    recover_candidate_print(candidate);
+    if (candidate->unusable[0] != '\0') {
+        return RECOVER_FAILED;
+    }
+    recovery->address = address_of(candidate, options);
+    if (recovery->address == NULL) {
+        return RECOVER_USAGE;
+    }
+    if (data_dir_replace_begin(&recovery->replace) != 0) {
+        return refuse(recovery->replace.sentence, RECOVER_FAILED);
+    }
+    if (make(recovery) != 0) {
+        return RECOVER_FAILED;
+    }
+    if (recovery->replay.skipped_count > 0) {
+        printf("%s: --skip has removed the writes of %" PRIu64 " %s\n", path,
+               recovery->replay.skipped_commands,
+               recovery->replay.skipped_commands == 1 ? "entry" : "entries");
+    }
+    if (data_dir_replace_made(&recovery->replace) != 0) {
+        return refuse(recovery->replace.sentence, RECOVER_FAILED);
+    }
+    return finish(recovery, path);
+}
+
+static int recover(const char *path, const struct options *options, const struct log_replay *replay)
+{
+    struct recovery recovery = {.replay = *replay};
+    bool unfinished = false;
+    if (data_dir_replace_init(&recovery.replace, path, "recovery", true) != 0 ||
+        data_dir_replace_is_unfinished(&recovery.replace, &unfinished) != 0) {
+        return refuse(recovery.replace.sentence, RECOVER_FAILED);
+    }
+    if (unfinished) {
+        printf("%s: a recovery was interrupted; it goes on\n", path);
+        return finish(&recovery, path);
+    }
+    return recover_afresh(&recovery, path, options);
+}
+
+/* ---- without --yes ---- */
+
+/* Prints a space and the word, in single quotes if a POSIX shell needs them. */
+static void print_word(const char *word)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:=@_";
+    const char *quote = word[0] != '\0' && word[strspn(word, plain)] == '\0' ? "" : "'";
+    printf(" %s", quote);
+    for (const char *at = word; *at != '\0'; at++) {
+        printf("%c%s", *at, *at == '\'' ? "\\''" : "");
+    }
+    printf("%s", quote);
+}
+
+/* Prints the command that does what was previewed, so it has all of the preview's options. */
+static void print_command(const char *path, const struct options *options)
+{
+    static const enum option_id repeated[] = {OPTION_BIND, OPTION_SKIP};
+    printf("kvapp recover --yes");
+    for (size_t i = 0; i < sizeof repeated / sizeof repeated[0]; i++) {
+        if (options_given(options, repeated[i])) {
+            printf(" --%s", option_table[repeated[i]].name);
+            print_word(options_string(options, repeated[i]));
+        }
+    }
+    if (options_given(options, OPTION_WATCHDOG)) {
+        printf(" --watchdog %" PRIu64 "ms", options_number(options, OPTION_WATCHDOG));
+    }
+    printf("%s", path[0] == '-' ? " --" : "");
+    print_word(path);
+}
+
+static void print_plan(const struct recover_candidate *best, const struct options *options)
+{
+    if (options->argument_count > 1) {
+        printf("\nGo on with %s: of those that can be used its log is the most recent, by the "
+               "term\nof its last entry, then by its index. Look at every directory that is left "
+               "before you choose.\n",
+               best->path);
+    }
+    printf("\n    ");
+    print_command(best->path, options);
+    printf("\n\nThis command would make a new cluster of server %" PRIu64
+           " alone, with all of its entries%s.\n"
+           "It keeps the old files in %s/before-recovery.\n"
+           "Run it only if a majority of the members is permanently lost: if they come back, they\n"
+           "and the new cluster know nothing of each other.\n",
+           best->identity.node_id,
+           options_given(options, OPTION_SKIP)
+               ? "\nexcept those of --skip, whose writes are lost (\"kvapp inspect\" shows them)"
+               : "",
+           best->path);
+}
+
+/* Whether all usable directories belong to the cluster of `best`. */
+static bool are_of_one_cluster(const struct recover_candidate *candidates, size_t count,
+                               const struct recover_candidate *best)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (candidates[i].unusable[0] == '\0' &&
+            candidates[i].identity.cluster_id != best->identity.cluster_id) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static int report(const struct options *options, const struct log_replay *replay)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    size_t count = options->argument_count;
+    struct recover_candidate *candidates = memory_new(count, sizeof *candidates);
+    bool all_usable = true;
+    for (size_t i = 0; i < count; i++) {
+        recover_candidate_read(&candidates[i], (const char *)options->arguments[i].data);
+        recover_candidate_print(&candidates[i]);
+        all_usable = all_usable && candidates[i].unusable[0] == '\0';
+    }
+    const struct recover_candidate *best = recover_candidates_best(candidates, count);
+    int exit_status = all_usable ? RECOVER_DONE : RECOVER_FAILED;
+    if (best != NULL && !are_of_one_cluster(candidates, count, best)) {
+        exit_status = refuse("the directories belong to different clusters", RECOVER_FAILED);
+    } else if (best != NULL && !log_replay_check_skipped(replay, best->snapshot + 1,
+                                                         best->last_index, error, sizeof error)) {
+        exit_status = refuse(error, RECOVER_FAILED);
+    } else if (best != NULL) {
+        print_plan(best, options);
+    }
+    free(candidates);
+    return exit_status;
+}
+
+int recover_main(const struct options *options)
+{
+    if (options->argument_count == 0) {
+        return refuse("name the remaining data directories: kvapp recover DIR...", RECOVER_USAGE);
+    }
+    const char *path = (const char *)options->arguments[0].data;
+    char error[OPTIONS_ERROR_SIZE];
+    struct log_replay replay;
+    if (!log_replay_init(&replay, path, options, error, sizeof error)) {
+        return refuse(error, RECOVER_USAGE);
+    }
+    if (options_number(options, OPTION_YES) == 0) {
+        return report(options, &replay);
+    }
+    if (options->argument_count != 1) {
+        return refuse("with --yes, name only the directory to continue with", RECOVER_USAGE);
+    }
+    return recover(path, options, &replay);
+}

@@ -1,0 +1,166 @@
+#include "tools/recovery/recover_candidates.h"
+
+#include "protocol/peer/membership.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* ---- looking ---- */
+
+static void take_membership(struct recover_candidate *candidate, struct slice encoded,
+                            uint64_t index)
+{
+    if (membership_decode(encoded, &candidate->membership) == 0) {
+        candidate->has_membership = true;
+        candidate->membership_index = index;
+    }
+}
+
+static void take_entry(void *context, const struct entry *entry)
+{
+    if (entry->kind == ENTRY_MEMBERSHIP) {
+        take_membership(context, entry->payload, entry->index);
+    }
+}
+
+static void judge(struct recover_candidate *candidate, const struct inspection *inspection)
+{
+    char *why = candidate->unusable;
+    size_t size = sizeof candidate->unusable;
+    if (inspection->server_running) {
+        (void)snprintf(why, size, "a server is running on it; stop it first");
+        return;
+    }
+    for (size_t i = 0; i < inspection->finding_count && i < FINDINGS_MAX; i++) {
+        const struct finding *finding = &inspection->findings[i];
+        if (finding->verdict == VERDICT_REFUSED) {
+            (void)snprintf(why, size, "a server refuses it: %s: %s", finding->file.text,
+                           finding->what);
+            return;
+        }
+    }
+    if (!inspection->dir.has_identity) {
+        (void)snprintf(why, size, "it has no IDENTITY");
+    } else if (candidate->last_index == 0) {
+        (void)snprintf(why, size, "no entry is in it");
+    }
+}
+
+static void take_what_is_there(struct recover_candidate *candidate, struct inspection *inspection)
+{
+    candidate->identity = inspection->dir.identity;
+    candidate->term = inspection->dir.vote.term;
+    candidate->outdated = inspection->dir.vote.outdated;
+    const struct data_snapshot *newest = data_dir_snapshot(&inspection->dir);
+    if (newest != NULL) {
+        candidate->snapshot = newest->index;
+        candidate->last_index = newest->index;
+        candidate->last_term = newest->walk.header.term;
+        take_membership(candidate, buf_slice(&newest->walk.membership), newest->index);
+    } else if (inspection->dir.initial_members.size > 0) {
+        take_membership(candidate, buf_slice(&inspection->dir.initial_members), 0);
+    }
+    if (inspection->last_index > candidate->last_index) {
+        candidate->last_index = inspection->last_index;
+        candidate->last_term = inspection->last_term;
+        inspection_entries(inspection, candidate->snapshot + 1, inspection->last_index, UINT64_MAX,
+                           take_entry, candidate);
+    }
+    if (candidate->term < candidate->last_term) {
+        candidate->term = candidate->last_term;
+    }
+}
+
+void recover_candidate_read(struct recover_candidate *candidate, const char *path)
+{
+    *candidate = (struct recover_candidate){.path = path};
+    struct inspection inspection;
+    if (inspection_open(&inspection, path, candidate->unusable, sizeof candidate->unusable) != 0) {
+        return;
+    }
+    inspection_read(&inspection);
+    take_what_is_there(candidate, &inspection);
+    judge(candidate, &inspection);
+    inspection_done(&inspection);
+}
+
+/* ---- telling ---- */
+
+static void print_members(const struct recover_candidate *candidate)
+{
+    if (!candidate->has_membership) {
+        printf("  members    none are written down\n");
+        return;
+    }
+    struct buf encoded = {0};
+    struct buf line = {0};
+    membership_encode(&candidate->membership, &encoded);
+    membership_describe(buf_slice(&encoded), &line);
+    printf("  members    %.*s, as of ", (int)line.size, (const char *)line.data);
+    if (candidate->membership_index == 0) {
+        printf("the cluster's beginning\n");
+    } else {
+        printf("entry %" PRIu64 "\n", candidate->membership_index);
+    }
+    buf_done(&encoded);
+    buf_done(&line);
+    if (raft_find_member(&candidate->membership, candidate->identity.node_id) == NULL) {
+        printf("  no member  server %" PRIu64
+               " is none of them: it was removed, or never added, and may lack a lot\n",
+               candidate->identity.node_id);
+    }
+}
+
+/* Prints what may be lost. A log does not say which of its entries are committed; only those in a
+ * snapshot surely are. */
+static void print_loss(const struct recover_candidate *candidate)
+{
+    if (candidate->snapshot > 0) {
+        printf("  committed  for sure up to entry %" PRIu64 ", which the snapshot holds\n",
+               candidate->snapshot);
+    }
+    if (candidate->last_index > candidate->snapshot) {
+        printf("  in doubt   entries %" PRIu64 " to %" PRIu64
+               ": what a majority had of them was acknowledged; all would be kept\n",
+               candidate->snapshot + 1, candidate->last_index);
+    }
+    printf("  lost       whatever was acknowledged behind entry %" PRIu64 "%s\n",
+           candidate->last_index,
+           candidate->outdated ? ", and there was more: this is an older copy" : "");
+}
+
+void recover_candidate_print(const struct recover_candidate *candidate)
+{
+    printf("%s\n", candidate->path);
+    if (candidate->last_index > 0) {
+        printf("  identity   node %" PRIu64 " of cluster %016" PRIx64 ", incarnation %016" PRIx64
+               "\n",
+               candidate->identity.node_id, candidate->identity.cluster_id,
+               candidate->identity.incarnation);
+        printf("  term       %" PRIu64 "\n", candidate->term);
+        printf("  last       entry %" PRIu64 " of term %" PRIu64 "\n", candidate->last_index,
+               candidate->last_term);
+        print_members(candidate);
+        print_loss(candidate);
+    }
+    if (candidate->unusable[0] != '\0') {
+        printf("  unusable   %s\n", candidate->unusable);
+    }
+}
+
+const struct recover_candidate *recover_candidates_best(const struct recover_candidate *candidates,
+                                                        size_t count)
+{
+    const struct recover_candidate *best = NULL;
+    for (size_t i = 0; i < count; i++) {
+        const struct recover_candidate *one = &candidates[i];
+        if (one->unusable[0] != '\0') {
+            continue;
+        }
+        if (best == NULL || one->last_term > best->last_term ||
+            (one->last_term == best->last_term && one->last_index > best->last_index)) {
+            best = one;
+        }
+    }
+    return best;
+}

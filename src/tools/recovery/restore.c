@@ -1,0 +1,346 @@
+/*
+ * Makes a data directory from a backup. The state comes from the file, the members come from the
+ * command line, and the cluster is new.
+ *
+ * The new cluster id is computed from the file and the list of members. So all members that are
+ * restored from the same file with the same list belong to one cluster, and no server of the old
+ * cluster does. Terms continue after those of the backup.
+ *
+ * The new revisions come from the clock (new_revisions.h), but members are restored at different
+ * times. So only the first member, which has the lowest id, reads its clock. The others get an
+ * earlier state of the same Raft history, in which they cannot be elected:
+ *
+ *     the others          the backup's index   the first member votes, the others are learners
+ *     the first member    the new revision     all members vote
+ *
+ * The others vote for the first member, and then receive its snapshot. With --new-revision, all
+ * members get the later state.
+ */
+#include "tools/recovery/restore.h"
+
+#include "base/hash.h"
+#include "config/config_file.h"
+#include "node/config.h"
+#include "protocol/peer/membership.h"
+#include "server/options.h"
+#include "server/process/server.h"
+#include "server/process/server_check.h"
+#include "state/machine/kv.h"
+#include "tools/backup/backup_file.h"
+#include "tools/common/storage_blocking.h"
+#include "tools/inspect/inspect.h"
+#include "tools/recovery/data_dir_replace.h"
+#include "tools/recovery/new_revisions.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+enum { RESTORE_DONE = 0, RESTORE_FAILED = 1, RESTORE_USAGE = 2 };
+
+/* A restore in progress. */
+struct restoring {
+    struct backup_file file;
+    const char *directory;
+    struct node_config config;
+    struct buf membership;
+    struct snapshot_header header; /* the header of the backup */
+    uint64_t asked_revision;       /* --new-revision; 0: not given */
+    uint64_t revision; /* at which this member continues; 0: the first member will tell it */
+    uint64_t cluster_id;
+    struct data_dir_replace replace;
+};
+
+static int refuse(const char *sentence, int exit_status)
+{
+    (void)fprintf(stderr, "kvapp restore: %s\n", sentence);
+    return exit_status;
+}
+
+/* Reports an error in the backup. */
+static int refuse_backup(const struct restoring *restoring, char *sentence, size_t size)
+{
+    backup_file_name_it(&restoring->file, sentence, size);
+    return refuse(sentence, RESTORE_FAILED);
+}
+
+static void encode_members(struct restoring *restoring)
+{
+    struct raft_membership membership;
+    membership_of_list(&restoring->config.members, &membership);
+    membership_encode(&membership, &restoring->membership);
+}
+
+static uint64_t first_member(const struct restoring *restoring)
+{
+    struct raft_membership membership;
+    membership_of_list(&restoring->config.members, &membership);
+    return membership.members[0].id;
+}
+
+/* Returns the same id for the same file, members and options, and never 0 or the old cluster's id.
+ * A single member has nobody to agree with, so the low half of its id differs in each restore. */
+static uint64_t new_cluster_id(const struct restoring *restoring)
+{
+    const struct snapshot_header *header = &restoring->header;
+    uint64_t id = hash_bytes_seeded(restoring->membership.data, restoring->membership.size,
+                                    header->salt ^ header->cluster_id);
+    /* This also keeps out members that were restored by a version that numbers differently. */
+    uint8_t asked[sizeof(uint64_t)];
+    put_u64(asked, restoring->asked_revision);
+    id = hash_bytes_seeded(asked, sizeof asked, id);
+    if (restoring->config.members.count == 1) {
+        id ^= (uint32_t)restoring->revision;
+    }
+    while (id == 0 || id == header->cluster_id) {
+        id++;
+    }
+    return id;
+}
+
+/* ---- the new files ---- */
+
+/* Gives the state its new revisions, if this member knows them, and encodes the members of that
+ * state. The feature level stays that of the backup. */
+static int renew_state(const struct restoring *restoring, struct kv *kv, struct slice old_members,
+                       struct buf *out)
+{
+    struct raft_membership before;
+    const int err = membership_decode(old_members, &before);
+    if (err != 0) {
+        return err;
+    }
+    struct raft_membership members;
+    membership_of_list(&restoring->config.members, &members);
+    members.level = before.level;
+    if (restoring->revision != 0) {
+        new_revisions_apply(kv, restoring->revision, members.level);
+    } else {
+        for (size_t i = 1; i < members.count; i++) {
+            members.members[i].voter = false;
+        }
+    }
+    membership_encode(&members, out);
+    return 0;
+}
+
+static int fill(struct restoring *restoring, struct blocking_storage *store,
+                struct blocking_snapshot *reading)
+{
+    struct kv *kv = NULL;
+    struct buf members = {0};
+    int err = blocking_storage_load(store, reading, &kv);
+    if (err == 0) {
+        err = renew_state(restoring, kv, buf_slice(&reading->walk.membership), &members);
+        if (err != 0) {
+            (void)snprintf(store->sentence, sizeof store->sentence,
+                           "%s: its list of members cannot be read: %s", restoring->file.name,
+                           kvapp_err_sentence(err));
+        }
+    }
+    if (err == 0) {
+        err = blocking_storage_begin_with(store, kv, restoring->header.term, buf_slice(&members));
+    }
+    buf_done(&members);
+    kv_free(kv);
+    return err;
+}
+
+/* Returns 0, or an error that was printed. */
+static int make(struct restoring *restoring)
+{
+    struct blocking_storage store;
+    struct blocking_snapshot reading;
+    const struct identity identity = {
+        .cluster_id = restoring->cluster_id,
+        .node_id = restoring->config.id,
+    };
+    int err = blocking_storage_open(&store, restoring->replace.making, &identity,
+                                    buf_slice(&restoring->membership));
+    if (err == 0) {
+        blocking_snapshot_init(&reading, store.io, restoring->file.path,
+                               restoring->header.cluster_id);
+        err = fill(restoring, &store, &reading);
+        snapshot_walk_done(&reading.walk);
+    }
+    int closing = blocking_storage_close(&store);
+    err = err != 0 ? err : closing;
+    if (err != 0) {
+        (void)refuse_backup(restoring, store.sentence, sizeof store.sentence);
+        return err;
+    }
+    err = data_dir_replace_made(&restoring->replace);
+    if (err != 0) {
+        (void)refuse(restoring->replace.sentence, RESTORE_FAILED);
+    }
+    return err;
+}
+
+/* Prints the members. The user may have forgotten --cluster, or the list may come from the
+ * environment. */
+static void print_members(const struct address_list *members)
+{
+    printf("Its members: ");
+    for (size_t i = 0; i < members->count; i++) {
+        const struct listed_member *member = &members->at[i];
+        printf("%s%" PRIu64 "=%s", i == 0 ? "" : ",", member->id, member->address);
+    }
+    printf("\n");
+}
+
+static int finish(struct restoring *restoring)
+{
+    if (data_dir_replace_finish(&restoring->replace) != 0) {
+        return refuse(restoring->replace.sentence, RESTORE_FAILED);
+    }
+    char error[1024];
+    struct inspection inspection;
+    if (inspection_open(&inspection, restoring->directory, error, sizeof error) != 0) {
+        return refuse(error, RESTORE_FAILED);
+    }
+    const struct identity identity = inspection.dir.identity;
+    inspection_done(&inspection);
+    if (identity.cluster_id >> 32 != restoring->cluster_id >> 32 ||
+        identity.node_id != restoring->config.id) {
+        (void)snprintf(error, sizeof error,
+                       "%s: this has finished an interrupted restore of another file, with other "
+                       "members or for another server; empty the directory and run restore again",
+                       restoring->directory);
+        return refuse(error, RESTORE_FAILED);
+    }
+    printf("%s: server %" PRIu64 " of the new cluster %016" PRIx64
+           ", with everything up to revision %" PRIu64 "\n",
+           restoring->directory, identity.node_id, identity.cluster_id, restoring->header.index);
+    if (restoring->file.chosen != NULL) {
+        /* A newer backup may arrive before the next member is restored. */
+        printf("Its file: %s\n", restoring->file.chosen);
+    }
+    print_members(&restoring->config.members);
+    if (restoring->config.members.count > 1) {
+        printf("Restore the other members from the same file with the same --cluster, then start "
+               "all of them.\n");
+    }
+    if (restoring->config.members.count > 1 && restoring->asked_revision == 0) {
+        printf("The cluster cannot begin without server %" PRIu64 ", which is its first leader.\n",
+               first_member(restoring));
+    }
+    return RESTORE_DONE;
+}
+
+/* ---- the steps ---- */
+
+/* Checks that the directory is unused or contains an interrupted restore. Returns 0, or an error
+ * that was printed. */
+static int check_directory(struct restoring *restoring, bool *ret_unfinished)
+{
+    struct stat about;
+    *ret_unfinished = false;
+    if (stat(restoring->directory, &about) != 0) {
+        return 0; /* The directory does not exist yet. Other errors will show when it is created. */
+    }
+    struct data_dir_replace *replace = &restoring->replace;
+    int err = data_dir_replace_is_unfinished(replace, ret_unfinished);
+    if (err == 0 && !*ret_unfinished) {
+        err = data_dir_replace_begin(replace);
+    }
+    if (err != 0) {
+        (void)refuse(replace->sentence, RESTORE_FAILED);
+    }
+    return err;
+}
+
+/* Reads the backup's header, which determines the new revisions and the new cluster id. */
+static int read_header(struct restoring *restoring, char *error, size_t error_size)
+{
+    const int err = backup_header(restoring->file.path, &restoring->header, error, error_size);
+    if (err != 0) {
+        return err;
+    }
+    const uint64_t index = restoring->header.index;
+    restoring->revision = restoring->asked_revision;
+    if (restoring->revision != 0 && restoring->revision <= index) {
+        (void)snprintf(error, error_size,
+                       "%s: has revisions up to %" PRIu64 "; --new-revision must be above every "
+                       "revision that a client has seen",
+                       restoring->file.path, index);
+        return KV_ERR_INVALID;
+    }
+    if (restoring->revision == 0 && restoring->config.id == first_member(restoring)) {
+        restoring->revision = new_revisions_choose(index, "restore");
+    }
+    restoring->cluster_id = new_cluster_id(restoring);
+    return 0;
+}
+
+static int restore(struct restoring *restoring)
+{
+    char error[1024];
+    if (read_header(restoring, error, sizeof error) != 0) {
+        return refuse_backup(restoring, error, sizeof error);
+    }
+    if (data_dir_replace_init(&restoring->replace, restoring->directory, "restore", false) != 0) {
+        return refuse(restoring->replace.sentence, RESTORE_USAGE);
+    }
+    bool unfinished;
+    if (check_directory(restoring, &unfinished) != 0 || (!unfinished && make(restoring) != 0)) {
+        return RESTORE_FAILED;
+    }
+    return finish(restoring);
+}
+
+/* The options of a server that has joined do not name the other members. Without a list, that
+ * server would become a cluster of its own. */
+static bool lacks_members(const struct options *options, char *error, size_t error_size)
+{
+    const struct config_file *file = options->file;
+    const char *variable = getenv(option_table[OPTION_JOIN].environment);
+    const bool is_in_file = file != NULL && file->settings[OPTION_JOIN].line != 0;
+    const bool joins = is_in_file || (variable != NULL && variable[0] != '\0');
+    if (!joins || options_given(options, OPTION_CLUSTER)) {
+        return false;
+    }
+    (void)snprintf(error, error_size,
+                   "%.200s has `join` and no `cluster`, so it does not say who the members of the "
+                   "new cluster are. Restore every server with the same --cluster, which lists all "
+                   "of them. Or restore only the others, and add this one afterwards, with an "
+                   "empty directory: `kvapp client member add`",
+                   is_in_file ? file->path : "the environment");
+    return true;
+}
+
+int restore_main(const struct options *options)
+{
+    for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
+        (void)fprintf(stderr, "kvapp restore: %s\n", at->text);
+    }
+    if (options->argument_count != 1) {
+        return refuse("name one backup: kvapp restore FILE", RESTORE_USAGE);
+    }
+    char error[SERVER_MISTAKE_SIZE];
+    if (lacks_members(options, error, sizeof error)) {
+        return refuse(error, RESTORE_USAGE);
+    }
+    struct kvapp_node_options node;
+    kvapp_node_options_init(&node);
+    struct restoring restoring = {
+        .directory = options_string(options, OPTION_DATA_DIR),
+        .asked_revision = options_number(options, OPTION_NEW_REVISION),
+    };
+    if (server_options_fill_member(options, &node, error, sizeof error) != 0 ||
+        node_config_init(&node, &restoring.config, error, sizeof error) != 0) {
+        static const bool about_members[OPTION_COUNT] = {
+            [OPTION_NODE_ID] = true, [OPTION_BIND] = true, [OPTION_CLUSTER] = true};
+        server_check_name_variables(options, about_members, error, sizeof error);
+        return refuse(error, RESTORE_USAGE);
+    }
+    const char *word = (const char *)options->arguments[0].data;
+    if (!backup_file_open(&restoring.file, word, error, sizeof error)) {
+        return refuse(error, RESTORE_FAILED);
+    }
+    encode_members(&restoring);
+    int exit_status = restore(&restoring);
+    buf_done(&restoring.membership);
+    backup_file_close(&restoring.file);
+    return exit_status;
+}

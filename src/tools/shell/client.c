@@ -1,0 +1,480 @@
+/* The subcommand `kvapp client`: executes one command, or starts the shell. */
+#include "tools/common/cli.h"
+
+#include "base/text_encoding.h"
+#include "config/config_file.h"
+#include "config/lookalike.h"
+#include "tools/common/advice.h"
+#include "tools/common/clock.h"
+#include "tools/common/interrupt.h"
+#include "tools/shell/command_help.h"
+#include "tools/shell/commands.h"
+#include "tools/shell/keyspace/keyspace.h"
+#include "tools/shell/shell.h"
+#include "tools/shell/steps.h"
+
+#include "base/hash.h"
+#include "base/limits.h"
+#include "base/memory.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { READ_SIZE = 65536 }; /* bytes to read from standard input at once */
+
+static const char program[] = "kvapp client ";
+
+void cli_print_help(FILE *out, const struct subcommand *subcommand)
+{
+    if (subcommand->owner != OWNER_CLIENT) {
+        options_print_help(out, subcommand);
+        return;
+    }
+    options_print_about(out, subcommand);
+    (void)fputc('\n', out);
+    command_help_print_list(out, program);
+    (void)fputs("\nOptions:\n", out);
+    options_print_list(out, OWNER_CLIENT);
+}
+
+bool cli_print_command_help(FILE *out, struct slice name)
+{
+    struct cli_row_command scratch;
+    const struct cli_command *command = cli_command_find(name, &scratch);
+    if (command != NULL) {
+        command_help_print(out, command, program);
+        (void)fputs("\n`kvapp client --help` lists the options that all commands have.\n", out);
+    }
+    return command != NULL;
+}
+
+void cli_print_help_for(const struct options *options)
+{
+    bool has_command = options->subcommand->owner == OWNER_CLIENT && options->argument_count > 0;
+    if (has_command && cli_print_command_help(stdout, options->arguments[0])) {
+        return;
+    }
+    cli_print_help(stdout, options->subcommand);
+    if (has_command) { /* `kvapp client -h 127.0.0.1 get k`, as for redis-cli */
+        (void)fflush(stdout);
+        (void)fputs(
+            "kvapp client: -h prints this help; --cluster HOST:PORT specifies the servers\n",
+            stderr);
+    }
+}
+
+/* A configuration file is that of a server, whose certificate does not concern a client. But it
+ * shows that the server speaks TLS. */
+static bool uses_tls(const struct options *options)
+{
+    if (options_given(options, OPTION_TLS)) {
+        return options_number(options, OPTION_TLS) != OPTION_TLS_OFF;
+    }
+    return options_given(options, OPTION_TLS_CA) || options_given(options, OPTION_TLS_CERT) ||
+           options_given(options, OPTION_TLS_KEY) ||
+           (options->file != NULL && options->file->settings[OPTION_TLS_CERT].line != 0);
+}
+
+/* Without a list of members, the file of a server has the address of that server. */
+static void find_address(const struct options *options, char ret_address[ADDRESS_SIZE_MAX])
+{
+    static const char *const wildcards[] = {"0.0.0.0:", "[::]:"};
+    const struct config_file *file = options->file;
+    const char *address = "127.0.0.1:8080";
+    if (file != NULL && file->settings[OPTION_BIND].line != 0) {
+        address = (const char *)file->settings[OPTION_BIND].text.data;
+    } else if (file != NULL && file->settings[OPTION_LISTEN].line != 0) {
+        address = (const char *)file->settings[OPTION_LISTEN].text.data;
+    }
+    const char *port = address;
+    for (size_t i = 0; i < 2; i++) {
+        const size_t size = strlen(wildcards[i]);
+        port = strncmp(address, wildcards[i], size) == 0 ? address + size : port;
+    }
+    (void)snprintf(ret_address, ADDRESS_SIZE_MAX, "%s%s",
+                   port == address ? "" : "127.0.0.1:", port);
+}
+
+/* Returns whether the option names a regular file. A pipe can be read only once. */
+static bool look_at_file(const struct options *options, enum option_id id, struct stat *ret_about)
+{
+    const char *path = options_string(options, id);
+    return path != NULL && stat(path, ret_about) == 0 && S_ISREG(ret_about->st_mode);
+}
+
+static uint64_t stamp_files(const struct options *options)
+{
+    static const enum option_id files[] = {OPTION_PASSWORD_FILE, OPTION_TLS_CA, OPTION_TLS_CERT,
+                                           OPTION_TLS_KEY};
+    uint64_t stamp = 0;
+    for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
+        struct stat about;
+        if (look_at_file(options, files[i], &about)) {
+            const int64_t facts[] = {(int64_t)about.st_ino, about.st_size, about.st_ctim.tv_sec,
+                                     about.st_ctim.tv_nsec};
+            stamp = hash_bytes_seeded(facts, sizeof facts, stamp);
+        }
+    }
+    return stamp;
+}
+
+bool cli_connection_init(struct cli_connection *connection, const struct options *options)
+{
+    const char *cluster = options_string(options, OPTION_CLUSTER);
+    struct stat about;
+    *connection = (struct cli_connection){
+        .given = options,
+        .has_password_file = look_at_file(options, OPTION_PASSWORD_FILE, &about),
+        .files_stamp = stamp_files(options),
+    };
+    if (!password_find(options, connection->password, connection->reason,
+                       sizeof connection->reason)) {
+        return false;
+    }
+    find_address(options, connection->address);
+    connection->options = (struct kvapp_client_options){
+        .cluster = cluster == NULL ? connection->address : cluster,
+        .timeout_ms = (uint32_t)options_number(options, OPTION_TIMEOUT),
+        .client_port_offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET),
+        .reads = (enum kvapp_reads)options_number(options, OPTION_READS),
+        .portable_io = options_number(options, OPTION_IO) == OPTION_IO_PORTABLE,
+        .user = options_string(options, OPTION_USER),
+        .password = connection->password[0] == '\0' ? NULL : connection->password,
+        .reason = connection->reason,
+        .reason_size = sizeof connection->reason,
+    };
+    if (uses_tls(options)) {
+        connection->options.tls = true;
+        connection->options.tls_ca = options_string(options, OPTION_TLS_CA);
+        connection->options.tls_cert = options_string(options, OPTION_TLS_CERT);
+        connection->options.tls_key = options_string(options, OPTION_TLS_KEY);
+    }
+    return true;
+}
+
+/* Whether standard output is a pipe whose reader has ended, as `head` does. */
+static bool reader_is_gone(void)
+{
+    struct pollfd out = {.fd = STDOUT_FILENO, .events = POLLOUT};
+    return poll(&out, 1, 0) == 1 && (out.revents & POLLERR) != 0;
+}
+
+/* Returns the command's exit status, or reports that its reply could not be printed. */
+static enum exit_status finish(struct cli *cli, enum exit_status exit_status)
+{
+    if (fflush(cli->output.out) == 0 && !ferror(cli->output.out)) {
+        /* Programs that control a shell compare its output, so it gets no hint. */
+        const bool is_shell = cli->output.program == NULL;
+        if (cli->output.has_escaped && !cli->output.quiet && !is_shell && !isatty(STDOUT_FILENO)) {
+            (void)fputs("Some bytes are shown as \\xNN or \\\\; --raw prints them unchanged\n",
+                        stderr);
+        }
+        return exit_status;
+    }
+    if (!reader_is_gone()) {
+        (void)fputs("Error: the reply could not be written\n", stderr);
+    }
+    return EXIT_NO_ANSWER;
+}
+
+/*
+ * `get KEY -x`: prints the bytes that `put KEY -x` has read, and nothing else. --json on the
+ * command line contradicts that; in the environment it is only a default.
+ */
+static enum exit_status run_exactly(struct cli *cli, const struct options *options)
+{
+    if (options_typed(options, OPTION_JSON)) {
+        return output_usage(&cli->output, "Error: -x writes the bytes of the value, and --json an "
+                                          "object; use one of them");
+    }
+    cli->output.json = false;
+    cli->output.exact = true;
+    return cli_command_run(cli, options->arguments, options->argument_count, options);
+}
+
+/* Appends each line of the text that is not empty as a word, in place and without the spaces around
+ * it. Returns their number. */
+static size_t split_lines(struct buf *text, struct buf *words)
+{
+    size_t count = 0;
+    for (char *at = (char *)text->data; at < (char *)text->data + text->size;) {
+        size_t size = 0;
+        while (at + size < (char *)text->data + text->size && at[size] != '\r' &&
+               at[size] != '\n') {
+            size++;
+        }
+        const struct slice line = lookalike_trim(slice_of(at, size));
+        if (line.size > 0) {
+            const size_t end = (size_t)((const char *)line.data - at) + line.size;
+            if (end < size && (line.data[0] == '>' || line.data[0] == '<')) {
+                (void)fputs("Note: the space at the end of a line is not a part of the password\n",
+                            stderr);
+            }
+            at[end] = '\0';
+            buf_append(words, &line, sizeof line);
+            count++;
+        }
+        at += size + 1;
+    }
+    return count;
+}
+
+/* Executes a command that ends with standard input: all of its bytes as one argument, or an
+ * argument for each line, in any encoding that text_decode reads. */
+static enum exit_status run_with_input(struct cli *cli, const struct options *options,
+                                       bool has_lines)
+{
+    struct buf input = {0};
+    size_t size = 1;
+    /* Stop reading when the input is too large for a value. The command then fails anyway. */
+    interrupt_release();
+    while (size > 0 && input.size <= (has_lines ? VALUE_SIZE_MAX : STRING_SIZE_MAX)) {
+        size = fread(buf_reserve(&input, READ_SIZE), 1, READ_SIZE, stdin);
+        input.size += size;
+    }
+    interrupt_hold();
+    struct buf text = {0};
+    if (has_lines && text_decode(buf_slice(&input), &text) == NULL) {
+        buf_clear(&input);
+        buf_append_slice(&input, buf_slice(&text));
+    }
+    buf_done(&text);
+    *buf_reserve(&input, 1) = 0; /* Commands expect a zero byte after every argument. */
+    const struct slice all = buf_slice(&input);
+    struct buf words = {0};
+    buf_append(&words, options->arguments, options->argument_count * sizeof all);
+    enum exit_status exit_status = EXIT_NO_ANSWER;
+    if (!has_lines) {
+        buf_append(&words, &all, sizeof all);
+    }
+    if (ferror(stdin)) {
+        (void)output_usage(&cli->output, "Error: standard input cannot be read");
+    } else if (has_lines && split_lines(&input, &words) == 0) {
+        exit_status = output_usage(&cli->output, "Error: -x needs a rule in each line of standard "
+                                                 "input, and that is empty");
+    } else {
+        exit_status = cli_command_run(cli, (const struct slice *)(const void *)words.data,
+                                      words.size / sizeof all, options);
+    }
+    buf_done(&words);
+    buf_done(&input);
+    return exit_status;
+}
+
+/* With -x, these subcommands read standard input, whereas the others print exact bytes. */
+static bool loads_code(const struct slice *words, size_t count)
+{
+    return count > 1 &&
+           (slice_is_word(words[0], "script") || slice_is_word(words[0], "function")) &&
+           (slice_is_word(words[1], "load") || slice_is_word(words[1], "restore"));
+}
+
+static enum exit_status run_once(struct cli *cli, const struct options *options)
+{
+    struct cli_row_command scratch;
+    const struct cli_command *command = cli_command_find(options->arguments[0], &scratch);
+    size_t count = options->argument_count;
+    if (options_number(options, OPTION_STDIN) == 0 || command == NULL) {
+        return cli_command_run(cli, options->arguments, count, options);
+    }
+    const bool takes_rules = options_precede_rules(options->arguments, count);
+    if (!takes_rules && !loads_code(options->arguments, count) && command->prints_value &&
+        count > command->arguments_min && count - 1 <= command->arguments_max) {
+        return run_exactly(cli, options);
+    }
+    if (count - 1 < command->arguments_max) {
+        return run_with_input(cli, options, takes_rules);
+    }
+    /* There is no room for another argument, so do not wait for it. */
+    return cli_show_usage(cli, command);
+}
+
+/* Lets the shell read its commands from --file. Returns false, with a sentence for the user, if
+ * that is not possible. */
+static bool use_file(const struct options *options, char *error, size_t error_size)
+{
+    const char *path = options_string(options, OPTION_FILE);
+    if (path == NULL) {
+        return true;
+    }
+    if (options->argument_count > 0) {
+        (void)snprintf(error, error_size, "--file has the commands, so there can be no other one");
+        return false;
+    }
+    const int file = open(path, O_RDONLY | O_CLOEXEC);
+    if (file < 0 || dup2(file, STDIN_FILENO) < 0) {
+        (void)snprintf(error, error_size, "%s cannot be read: %s", path, strerror(errno));
+        return false;
+    }
+    if (file != STDIN_FILENO) {
+        (void)close(file);
+    }
+    return true;
+}
+
+static bool is_interrupted(void *context)
+{
+    const struct cli *cli = context;
+    return interrupt_pending() || (cli->give_up_ns != 0 && clock_now_ns() >= cli->give_up_ns);
+}
+
+static void use_client(struct cli *cli, struct kvapp_client *client)
+{
+    cli->client = client;
+    kvapp_client_interrupt_when(client, is_interrupted, cli);
+    if (options_number(cli->connection->given, OPTION_TRACE) != 0) {
+        steps_begin(cli);
+    }
+}
+
+/* As long as the files are the same, the client stays: it has learned where the other servers
+ * are. */
+void cli_read_login_again(struct cli *cli)
+{
+    struct cli_connection *connection = cli->connection;
+    const uint64_t stamp = connection == NULL ? 0 : stamp_files(connection->given);
+    if (connection == NULL || stamp == connection->files_stamp) {
+        return;
+    }
+    struct kvapp_client *client;
+    const bool has_password = !connection->has_password_file ||
+                              password_find(connection->given, connection->password,
+                                            connection->reason, sizeof connection->reason);
+    connection->options.password = connection->password[0] == '\0' ? NULL : connection->password;
+    if (!has_password || kvapp_client_new(&connection->options, &client) != 0) {
+        (void)fprintf(cli->remarks, "Note: the login from before stays in use: %s\n",
+                      connection->reason);
+        return;
+    }
+    connection->files_stamp = stamp;
+    keyspace_close_links(cli);
+    kvapp_client_free(cli->client);
+    use_client(cli, client);
+}
+
+/* A session takes entries in the log, for which a full disk may have no room. */
+static bool needs_no_session(const struct options *options)
+{
+    struct cli_row_command scratch;
+    const struct cli_command *command =
+        options->argument_count == 0 ? NULL : cli_command_find(options->arguments[0], &scratch);
+    return command != NULL && command->needs_no_session;
+}
+
+/* Names variables that look like mistyped options, such as KVAPP_CLUSTR: the client may have asked
+ * other servers than the user meant. */
+static void explain_variables(FILE *out)
+{
+    for (char **at = environ; *at != NULL; at++) {
+        const struct slice name = slice_of(*at, strcspn(*at, "="));
+        const struct option *option = options_mistyped_variable(name, OWNER_CLIENT);
+        if (option != NULL) {
+            (void)fprintf(out, "Note: %.*s in the environment is not an option; did you mean %s?\n",
+                          (int)name.size, (const char *)name.data, option->environment);
+        }
+    }
+}
+
+void cli_explain_failure(const struct cli *cli)
+{
+    const struct cli_connection *connection = cli->connection;
+    if (connection == NULL || cli->output.json) {
+        return;
+    }
+    const bool is_login =
+        advice_unreachable_status(kvapp_client_error(cli->client)) == KV_ERR_LOGIN;
+    const char *note =
+        is_login ? password_suspicion(connection->password) : connection->given->found;
+    if (note != NULL) {
+        (void)fprintf(cli->output.complaints, "Note: %s\n", note);
+    }
+    explain_variables(cli->output.complaints);
+}
+
+/* Regular backups wait for the names of the servers: containers have none until they run. */
+static int make_client(struct cli *cli, const struct options *options)
+{
+    enum { FIRST_PAUSE_S = 1, PAUSE_S_MAX = 32, NS_PER_S = 1000000000 };
+    struct cli_connection *connection = cli->connection;
+    const bool waits = options->argument_count == 2 &&
+                       slice_is_word(options->arguments[0], "backup") &&
+                       options_number(options, OPTION_EVERY) != 0;
+    int err = kvapp_client_new(&connection->options, &cli->client);
+    for (uint64_t pause_s = FIRST_PAUSE_S; waits && err == KV_ERR_ADDRESS;) {
+        interrupt_hold_all();
+        output_failure(&cli->output, slice_of(NULL, 0), &(struct kvapp_reply){.status = err},
+                       connection->reason);
+        (void)fflush(cli->output.out);
+        if (!cli_wait_until(cli, clock_now_ns() + pause_s * NS_PER_S)) {
+            break;
+        }
+        pause_s = pause_s < PAUSE_S_MAX ? 2 * pause_s : pause_s;
+        err = kvapp_client_new(&connection->options, &cli->client);
+    }
+    return err;
+}
+
+int cli_client_main(const struct options *options, const struct backup_functions *backups)
+{
+    bool one_shot = options->argument_count > 0;
+    struct cli cli = {
+        .output = {.out = stdout,
+                   .program = one_shot ? program : NULL,
+                   .complaints = one_shot ? stderr : stdout,
+                   .json = options_number(options, OPTION_JSON) != 0,
+                   .raw = options_number(options, OPTION_RAW) != 0,
+                   .quiet = options_number(options, OPTION_QUIET) != 0},
+        .timeout_ms = (uint32_t)options_number(options, OPTION_TIMEOUT),
+        .verbose = options_number(options, OPTION_VERBOSE) != 0,
+        .remarks = stderr,
+        .interrupted = interrupt_pending,
+        .backups = backups,
+    };
+    if (!one_shot && options_number(options, OPTION_STDIN) != 0) {
+        return (int)output_usage(&cli.output,
+                                 "Error: --stdin needs a command: kvapp client put KEY --stdin");
+    }
+    if (options_given(options, OPTION_KEYSPACE) &&
+        !keyspace_select(&cli, options->values[OPTION_KEYSPACE].text)) {
+        return EXIT_USAGE;
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    if (!use_file(options, error, sizeof error)) {
+        (void)fprintf(stderr, "Error: %s\n", error);
+        return EXIT_USAGE;
+    }
+    struct cli_connection connection;
+    if (!cli_connection_init(&connection, options)) {
+        (void)fprintf(stderr, "Error: %s\n", connection.reason);
+        return EXIT_USAGE;
+    }
+    enum exit_status exit_status;
+    connection.options.no_session = needs_no_session(options);
+    cli.connection = &connection;
+    cli.uses_tls = connection.options.tls;
+    /* Ctrl-C still ends the process. */
+    int err = make_client(&cli, options);
+    interrupt_hold();
+    if (err != 0) {
+        struct kvapp_reply reply = {.status = err};
+        output_failure(&cli.output, slice_of(NULL, 0), &reply, connection.reason);
+        exit_status = output_exit_status(err);
+    } else {
+        use_client(&cli, cli.client);
+        exit_status = one_shot ? run_once(&cli, options) : shell_run(&cli);
+    }
+    exit_status = finish(&cli, exit_status);
+    if (err == 0 && exit_status == EXIT_NO_ANSWER) {
+        cli_explain_failure(&cli);
+    }
+    keyspace_close_links(&cli);
+    kvapp_client_free(err == 0 ? cli.client : NULL);
+    output_done(&cli.output);
+    interrupt_release(); /* After Ctrl-C, the process dies of SIGINT here, as its parent expects. */
+    return (int)exit_status;
+}

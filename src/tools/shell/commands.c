@@ -1,0 +1,586 @@
+#include "tools/shell/commands.h"
+
+#include "tools/backup/commands_backup.h"
+#include "tools/common/advice.h"
+#include "tools/common/clock.h"
+#include "tools/shell/command_help.h"
+#include "tools/shell/commands_config.h"
+#include "tools/shell/commands_keys.h"
+#include "tools/shell/commands_member.h"
+#include "tools/shell/commands_users.h"
+#include "tools/shell/keyspace/elsewhere.h"
+#include "tools/shell/keyspace/keyspace.h"
+#include "tools/shell/range/commands_range.h"
+#include "tools/shell/range/commands_watch.h"
+#include "tools/shell/redis/commands_types.h"
+#include "tools/shell/redis/notes.h"
+#include "tools/shell/status/commands_health.h"
+#include "tools/shell/status/status.h"
+#include "tools/shell/steps.h"
+#include "tools/shell/top/top.h"
+
+#include "base/assert.h"
+#include "base/limits.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+enum {
+    STATUS_WAIT_MS = 1000, /* a member that does not reply within this time is unreachable */
+};
+
+/* ---- replies and errors ---- */
+
+enum exit_status cli_show_reply(struct cli *cli, struct slice key, const struct kvapp_reply *reply,
+                                show_reply_fn show)
+{
+    if (reply->status != 0) {
+        return cli_show_failure(cli, "string", key, reply);
+    }
+    show(&cli->output, key, reply);
+    output_age(&cli->output, reply);
+    return EXIT_DONE;
+}
+
+enum exit_status cli_show_failure(struct cli *cli, const char *group, struct slice key,
+                                  const struct kvapp_reply *reply)
+{
+    char detail[512];
+    (void)snprintf(detail, sizeof detail, "%s", kvapp_client_error(cli->client));
+    if (reply->status == KV_ERR_WRONG_TYPE) {
+        commands_types_explain(cli, group, key, detail, sizeof detail);
+    }
+    output_failure(&cli->output, key, reply, detail);
+    output_age(&cli->output, reply);
+    /* A stale read has an index. It must work without a leader, so it does not wait for a note. */
+    if (reply->status == KV_ERR_NOT_FOUND && key.size > 0 && reply->applied_index == 0) {
+        elsewhere_note(cli, &key);
+    }
+    return output_exit_status(reply->status);
+}
+
+enum exit_status cli_show_error(struct cli *cli, int status)
+{
+    const struct kvapp_reply reply = {.status = status};
+    output_failure(&cli->output, slice_of(NULL, 0), &reply, kvapp_client_error(cli->client));
+    return output_exit_status(status);
+}
+
+/* Prints the usage and, unless it is NULL, a line with an explanation. */
+static enum exit_status show_usage_with(struct cli *cli, const struct cli_command *command,
+                                        const char *explanation)
+{
+    return output_usage(&cli->output, "Usage: %s%s%s%s%s%s", output_program(&cli->output),
+                        command->name, command->arguments[0] == '\0' ? "" : " ", command->arguments,
+                        explanation == NULL ? "" : "\n", explanation == NULL ? "" : explanation);
+}
+
+enum exit_status cli_show_usage(struct cli *cli, const struct cli_command *command)
+{
+    return show_usage_with(cli, command, NULL);
+}
+
+bool cli_parse_number(struct cli *cli, enum option_type type, const char *what, struct slice word,
+                      uint64_t *ret_number)
+{
+    const struct option number = {.type = type, .max = INT64_MAX};
+    char sentence[OPTIONS_ERROR_SIZE];
+    if (option_check(&number, what, word, ret_number, sentence, sizeof sentence) != 0) {
+        (void)output_usage(&cli->output, "Error: %s", sentence);
+        return false;
+    }
+    return true;
+}
+
+/* ---- the cluster and the shell ---- */
+
+bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_count)
+{
+    uint32_t wait_ms = cli->timeout_ms < STATUS_WAIT_MS ? cli->timeout_ms : STATUS_WAIT_MS;
+    size_t count = 0;
+    if (kvapp_status(cli->client, wait_ms, members, &count) != 0) {
+        return false;
+    }
+    if (members[0].reachable) {
+        commands_health_ask_members(cli, wait_ms, members, &count);
+    }
+    CHECK(count <= MEMBERS_MAX);
+    bool any = false;
+    for (size_t i = 0; i < count; i++) {
+        any = any || members[i].reachable;
+    }
+    *ret_count = count;
+    return any;
+}
+
+void cli_show_unreachable(struct cli *cli)
+{
+    const char *reasons = kvapp_client_error(cli->client);
+    const struct kvapp_reply reply = {.status = advice_unreachable_status(reasons)};
+    output_failure(&cli->output, slice_of(NULL, 0), &reply, reasons);
+}
+
+static enum exit_status run_quit(struct cli *cli, const struct cli_call *call)
+{
+    (void)call;
+    cli->quit = true;
+    if (!cli->output.json && !cli->output.quiet) {
+        (void)fputs("Goodbye!\n", cli->output.out);
+    }
+    return EXIT_DONE;
+}
+
+static const struct cli_command own_commands[] = {
+    {
+        .name = "get",
+        .arguments = "<key>",
+        .help = "Print the value of a key",
+        .details = "-x writes the exact bytes of the value, without a newline:\n"
+                   "    kvapp client get KEY -x > FILE",
+        .arguments_min = 1,
+        .arguments_max = 1,
+        .prints_value = true,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_get,
+    },
+    {
+        .name = "put",
+        .arguments = "<key> <value> [--ttl MS] [--if-absent]",
+        .help = "Store a value; several arguments are joined with spaces",
+        .details = "\"\" is an empty value, and -- precedes a value that starts with a dash.\n"
+                   "Outside the shell, -x reads the value from a file:\n"
+                   "    kvapp client put KEY -x < FILE",
+        .arguments_min = 2,
+        .arguments_max = SIZE_MAX,
+        .options = OWNER_PUT,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_put,
+    },
+    {
+        .name = "delete",
+        .arguments = "<key>",
+        .help = "Delete a key",
+        .arguments_min = 1,
+        .arguments_max = 1,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_delete,
+    },
+    {
+        .name = "list",
+        .arguments = "[prefix] [--limit N] [--start KEY] [--end KEY] [--values]",
+        .help = "Print the keys that begin with prefix, in order",
+        .arguments_max = 1,
+        .options = OWNER_RANGE | OWNER_LIST,
+        .keys = KEYS_OF_ALL,
+        .run = commands_range_list,
+    },
+    {
+        .name = "scan",
+        .arguments = "[prefix] [--limit N] [--start KEY] [--end KEY]",
+        .help = "Print the keys of strings with their values, separated by a tab",
+        .arguments_max = 1,
+        .options = OWNER_RANGE | OWNER_LIST,
+        .keys = KEYS_OF_ALL,
+        .run = commands_range_scan,
+    },
+    {
+        .name = "delete-range",
+        .arguments = "[prefix] [--start KEY] [--end KEY]",
+        .help = "Delete all keys with a prefix, or from --start to --end",
+        .arguments_max = 1,
+        .options = OWNER_RANGE,
+        .keys = KEYS_OF_ALL,
+        .run = commands_range_delete,
+    },
+    {
+        .name = "put-if",
+        .other_name = "cas",
+        .arguments = "<key> <revision> <value> [--ttl MS]",
+        .help = "Store a value if the key has this revision; 0: if it does not exist",
+        .arguments_min = 3,
+        .arguments_max = SIZE_MAX,
+        .options = OWNER_PUT_IF,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_put_if,
+    },
+    {
+        .name = "delete-if",
+        .arguments = "<key> <revision>",
+        .help = "Delete a key if it has this revision",
+        .arguments_min = 2,
+        .arguments_max = 2,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_delete,
+    },
+    {
+        .name = "incr",
+        .arguments = "<key> [number]",
+        .help = "Add 1, or this number, to the number in a key, and print the result",
+        .arguments_min = 1,
+        .arguments_max = 2,
+        .keys = KEYS_OF_REDIS,
+        .run = commands_keys_incr,
+    },
+    {
+        .name = "append",
+        .arguments = "<key> <value>",
+        .help = "Append to the value of a key",
+        .details = "\"\" is an empty value, and -- precedes a value that starts with a dash.\n"
+                   "Outside the shell, -x reads the value from a file:\n"
+                   "    kvapp client append KEY -x < FILE",
+        .arguments_min = 2,
+        .arguments_max = SIZE_MAX,
+        .keys = KEYS_OF_REDIS,
+        .run = commands_keys_append,
+    },
+    {
+        .name = "expire",
+        .arguments = "<key> <ms>",
+        .help = "Delete a key automatically after this time; 0: never",
+        .details = "The time is in milliseconds unless it has a unit: 250ms, 60s, 5m, 2h, 1d.",
+        .arguments_min = 2,
+        .arguments_max = 2,
+        .keys = KEYS_OF_REDIS,
+        .run = commands_keys_expire,
+    },
+    {
+        .name = "ttl",
+        .arguments = "<key>",
+        .help = "Print the milliseconds until a key expires, or never",
+        .arguments_min = 1,
+        .arguments_max = 1,
+        .keys = KEYS_OF_ALL,
+        .run = commands_keys_ttl,
+    },
+    {
+        .name = "select",
+        .arguments = "<keyspace>",
+        .help = "Use a Redis database from 0 to 15, or etcd's keyspace: select etcd",
+        .details = KEYSPACE_ETCD_COMMANDS ". Outside the shell, use --keyspace.",
+        .arguments_min = 1,
+        .arguments_max = 1,
+        .run = keyspace_run_select,
+    },
+    {
+        .name = "watch",
+        .arguments = "[prefix] [--from REVISION] [--limit N]",
+        .help = "Print each change to keys that begin with prefix, until Ctrl-C",
+        .details = "Each line shows the revision, database, event and key. The change stream must "
+                   "be enabled, and the user needs permission to read it:\n"
+                   "    kvapp client config set changes-stream changes",
+        .arguments_max = 1,
+        .needs_no_session = true,
+        .options = OWNER_WATCH,
+        .keys = KEYS_OF_REDIS,
+        .run = commands_watch_run,
+    },
+    {
+        .name = "outcome",
+        .arguments = "<session> <sequence>",
+        .help = "Show whether a write with an unknown outcome was applied",
+        .arguments_min = 2,
+        .arguments_max = 2,
+        .run = commands_keys_outcome,
+    },
+    {
+        .name = "cancel",
+        .arguments = "<session> <sequence>",
+        .help = "Make sure that a write with an unknown outcome is not applied later",
+        .arguments_min = 2,
+        .arguments_max = 2,
+        .run = commands_keys_cancel,
+    },
+    {
+        .name = "backup",
+        .arguments = "<file> [--force] | <directory> [--every 1h] [--keep 24]",
+        .help = "Save all acknowledged writes to a file (- for standard output)",
+        .details =
+            "To back up to S3, use s3://BUCKET/PREFIX as the directory. The settings come from the "
+            "variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN, AWS_REGION, "
+            "AWS_ENDPOINT_URL, AWS_S3_ADDRESSING_STYLE and AWS_CA_BUNDLE, or from the file named "
+            "by AWS_SHARED_CREDENTIALS_FILE. HTTPS_PROXY and NO_PROXY apply.\n"
+            "\n"
+            "With --every, the command may run on several machines: one takes the backups, and "
+            "another takes over if it stops. `health` reports the age of the newest backup.",
+        .needs_no_session = true,
+        .options = OWNER_BACKUP,
+        .arguments_min = 1,
+        .arguments_max = 1,
+        .run = commands_backup_run,
+    },
+    {
+        .name = "status",
+        .arguments = "",
+        .help = "Show all members with their role, term and progress",
+        .run = status_run,
+    },
+    {
+        .name = "health",
+        .arguments = "",
+        .help = "Report whether the cluster serves reads and writes, and any problems",
+        .run = commands_health_run,
+    },
+    {
+        .name = "top",
+        .arguments = "[--once]",
+        .help = "Show the hottest keys, the largest keys, and the busiest clients",
+        .details = "On a terminal, the report refreshes every second, until Ctrl-C.\n"
+                   "The user needs permission to read all keys and to run INFO.",
+        .options = OWNER_TOP,
+        .run = top_run,
+    },
+    {
+        .name = "config",
+        .arguments = "get [pattern] | set <option> <value> | save",
+        .help =
+            "Show or change options and cluster-wide settings; save writes the configuration files",
+        .arguments_min = 1,
+        .arguments_max = 3,
+        .options = OWNER_CLIENT_CONFIG,
+        .has_subcommands = true,
+        .run = commands_config_run,
+    },
+    {
+        .name = "acl",
+        .arguments = "list|getuser|whoami|setuser|deluser ...",
+        .help = "Show or change users and their permissions",
+        .details = "    acl list                     all users with their rules\n"
+                   "    acl getuser NAME             one user\n"
+                   "    acl whoami                   the current user\n"
+                   "    acl setuser NAME [RULE...]   changes a user, or creates one\n"
+                   "    acl deluser NAME...          deletes users, and closes their connections\n"
+                   "Rules use the Redis ACL syntax:\n"
+                   "    setuser app on '>its password' '~orders:*' +@all -@dangerous\n"
+                   "Outside the shell, -x reads the last rule from a file, which keeps a password "
+                   "out of the history.",
+        .arguments_min = 1,
+        .arguments_max = SIZE_MAX,
+        .target = REDIS_TO_FIRST,
+        .run = commands_users_run,
+    },
+    {
+        .name = "member",
+        .arguments = "list|add|promote|remove|replace|move ...",
+        .help = "Show or change the members; --dry-run only shows what would happen",
+        .arguments_min = 1,
+        .arguments_max = 3,
+        .options = OWNER_MEMBER,
+        .has_subcommands = true,
+        .run = commands_member_run,
+    },
+    {
+        .name = "leader",
+        .arguments = "transfer [ID]",
+        .help = "Make another voter the leader; without ID, the most up-to-date one",
+        .arguments_min = 1,
+        .arguments_max = 2,
+        .has_subcommands = true,
+        .run = commands_member_leader,
+    },
+    {
+        .name = "snapshot",
+        .arguments = "",
+        .help = "Make every member take a snapshot now",
+        .details = "Snapshots stay on the servers. `backup` saves the data to a file.",
+        .run = commands_member_snapshot,
+    },
+    {
+        .name = "quarantine",
+        .arguments = "void [INDEX]",
+        .help = "Skip a held entry that crashes servers; --dry-run shows what could be lost",
+        .arguments_min = 1,
+        .arguments_max = 2,
+        .options = OWNER_QUARANTINE,
+        .has_subcommands = true,
+        .run = commands_health_quarantine,
+    },
+    {
+        .name = "upgrade",
+        .arguments = "[finish]",
+        .help = "Show each member's feature level; finish: raise it and refuse older servers",
+        .arguments_max = 1,
+        .has_subcommands = true,
+        .run = commands_member_upgrade,
+    },
+    {
+        .name = "help",
+        .arguments = "[command]",
+        .help = "Show this help, or the help of one command",
+        .arguments_max = SIZE_MAX, /* `help member add` is about member */
+        .run = command_help_run,
+    },
+    {
+        .name = "quit",
+        .other_name = "exit",
+        .arguments = "",
+        .help = "Exit the shell",
+        .run = run_quit,
+    },
+    {0},
+};
+
+enum { OWN_COMMANDS = sizeof own_commands / sizeof own_commands[0] - 1 };
+
+const struct cli_command *cli_command_at(size_t index, struct cli_row_command *scratch)
+{
+    if (index < OWN_COMMANDS) {
+        return &own_commands[index];
+    }
+    return commands_types_at(index - OWN_COMMANDS, scratch);
+}
+
+const struct cli_command *cli_command_find_own(struct slice name)
+{
+    for (const struct cli_command *command = own_commands; command->name != NULL; command++) {
+        if (slice_is_word(name, command->name) ||
+            (command->other_name != NULL && slice_is_word(name, command->other_name))) {
+            return command;
+        }
+    }
+    return NULL;
+}
+
+const struct cli_command *cli_command_find(struct slice name, struct cli_row_command *scratch)
+{
+    const struct cli_command *own = cli_command_find_own(name);
+    return own != NULL ? own : commands_types_find(name, scratch);
+}
+
+/* Returns an option that belongs to another command, or NULL. On the command line, the
+ * options of all commands are parsed together. */
+static const struct option *misplaced_option(const struct cli_command *command,
+                                             const struct options *options)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        unsigned owners = option_table[i].owners & OWNERS_OF_COMMANDS;
+        if (owners != 0 && (owners & command->options) == 0 &&
+            options_given(options, (enum option_id)i)) {
+            return &option_table[i];
+        }
+    }
+    return NULL;
+}
+
+/* Reports an option that belongs to other commands, and names these commands. */
+static enum exit_status refuse_misplaced(struct cli *cli, const struct cli_command *command,
+                                         const struct option *option)
+{
+    struct buf owners = {0};
+    const char *joint = "; it belongs to ";
+    for (const struct cli_command *other = own_commands; other->name != NULL; other++) {
+        if ((other->options & option->owners) != 0) {
+            buf_print(&owners, "%s%s", joint, other->name);
+            joint = ", ";
+        }
+    }
+    (void)output_usage(&cli->output, "Error: %s has no option --%s%.*s", command->name,
+                       option->name, (int)owners.size, (const char *)owners.data);
+    buf_done(&owners);
+    return EXIT_USAGE;
+}
+
+/* Runs a command with its subcommand in lower case. */
+static enum exit_status run_subcommand(struct cli *cli, const struct cli_call *call)
+{
+    struct slice arguments[3];
+    char name[16] = "";
+    CHECK(call->count <= sizeof arguments / sizeof arguments[0]);
+    if (call->count == 0 || call->arguments[0].size >= sizeof name) {
+        return call->command->run(cli, call);
+    }
+    memcpy(arguments, call->arguments, call->count * sizeof arguments[0]);
+    for (size_t i = 0; i < arguments[0].size; i++) {
+        name[i] = (char)tolower(arguments[0].data[i]);
+    }
+    arguments[0] = slice_of(name, arguments[0].size);
+    struct cli_call lowered = *call;
+    lowered.arguments = arguments;
+    return call->command->run(cli, &lowered);
+}
+
+static enum exit_status run_checked(struct cli *cli, const struct cli_call *call)
+{
+    const struct option *misplaced = misplaced_option(call->command, call->options);
+    if (misplaced != NULL) {
+        return refuse_misplaced(cli, call->command, misplaced);
+    }
+    if (call->count < call->command->arguments_min || call->count > call->command->arguments_max) {
+        bool lacks_last = call->count > 0 && call->count + 1 == call->command->arguments_min;
+        bool takes_none = call->command->arguments_max == 0;
+        (void)show_usage_with(cli, call->command,
+                              lacks_last || takes_none ? call->command->details : NULL);
+        notes_after_usage(cli, call);
+        return EXIT_USAGE;
+    }
+    if (!keyspace_enter(cli, call->command)) {
+        return EXIT_USAGE;
+    }
+    uint64_t start_ns = clock_now_ns();
+    enum exit_status exit_status =
+        call->command->has_subcommands ? run_subcommand(cli, call) : call->command->run(cli, call);
+    if (exit_status == EXIT_DONE) {
+        notes_after_success(cli, call);
+    } else if (exit_status == EXIT_USAGE) {
+        notes_after_usage(cli, call);
+    }
+    steps_print(cli);
+    if (cli->verbose) {
+        (void)fflush(cli->output.out);
+        (void)fprintf(cli->remarks, "(leader %llu, %.3f ms)\n",
+                      (unsigned long long)kvapp_client_leader(cli->client),
+                      (double)(clock_now_ns() - start_ns) / 1e6);
+    }
+    return exit_status;
+}
+
+/* `put --help` in the shell. The parser rejects it, since only `kvapp client` has that option. */
+static bool asks_for_help(const struct slice *words, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (slice_equal(words[i], slice_of_string("--help")) ||
+            slice_equal(words[i], slice_of_string("-h"))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum exit_status cli_command_run(struct cli *cli, const struct slice *words, size_t count,
+                                 const struct options *options)
+{
+    if (count == 0) {
+        return EXIT_DONE;
+    }
+    struct cli_row_command scratch;
+    const struct cli_command *command = cli_command_find(words[0], &scratch);
+    if (command == NULL) {
+        return command_help_reject(cli, words[0]);
+    }
+    struct cli_call call = {.command = command,
+                            .arguments = words + 1,
+                            .count = count - 1,
+                            .options = options,
+                            .has_capitals = isupper(words[0].data[0]) != 0};
+    if (options != NULL) {
+        return run_checked(cli, &call);
+    }
+    struct options parsed;
+    char sentence[OPTIONS_ERROR_SIZE];
+    const bool has_rules = options_precede_rules(words, count); /* such as -@dangerous */
+    if (options_parse_words(command->options, call.arguments, has_rules ? 0 : call.count, &parsed,
+                            sentence, sizeof sentence) != 0) {
+        if (asks_for_help(call.arguments, call.count)) {
+            command_help_print(cli->output.out, command, output_program(&cli->output));
+            return EXIT_DONE;
+        }
+        return output_usage(&cli->output, "Error: %s", sentence);
+    }
+    if (!has_rules) {
+        call.arguments = parsed.arguments;
+        call.count = parsed.argument_count;
+    }
+    call.options = &parsed;
+    enum exit_status exit_status = run_checked(cli, &call);
+    options_done(&parsed);
+    return exit_status;
+}

@@ -1,0 +1,144 @@
+/*
+ * The commands of `kvapp client`, on the command line and in the shell. Dispatch, help, usage
+ * messages and tab completion all use one table.
+ */
+#ifndef TOOLS_SHELL_COMMANDS_H
+#define TOOLS_SHELL_COMMANDS_H
+
+#include "client/links/links.h"
+#include "config/options.h"
+#include "tools/common/cli.h"
+#include "tools/shell/output.h"
+
+/* The state that all commands share. */
+struct cli {
+    struct kvapp_client *client;
+    struct cli_connection *connection; /* what `client` was made of; NULL in tests */
+    struct output output;
+    unsigned keyspace;        /* the selected one: keyspace/keyspace.h */
+    struct redis_link *redis; /* NULL until first use */
+    struct grpc_link *etcd;   /* NULL until first use */
+    unsigned notes_used;      /* of the limit in redis/notes.c */
+    uint32_t timeout_ms;
+    bool uses_tls;    /* The connections are encrypted. */
+    bool verbose;     /* after each command, print the leader and the time it took */
+    FILE *remarks;    /* where `verbose` prints */
+    struct buf steps; /* what steps.h prints there */
+    /* Long commands call this to check for Ctrl-C. NULL: they never stop early */
+    bool (*interrupted)(void);
+    const struct backup_functions *backups;
+    uint64_t give_up_ns; /* when the present request is interrupted; 0: never */
+    bool quit;           /* set by the commands that end the shell */
+};
+
+/* Whether Ctrl-C was pressed. */
+static inline bool cli_is_interrupted(const struct cli *cli)
+{
+    return cli->interrupted != NULL && cli->interrupted();
+}
+
+/* For commands that run for months: replaces the client if the file of the password, or one of TLS,
+ * has changed. While the new files are not usable, it says so and keeps the old client. */
+void cli_read_login_again(struct cli *cli);
+
+/* After a failure, says what the user may not know about the servers or the password. */
+void cli_explain_failure(const struct cli *cli);
+
+struct cli_command;
+
+/* A command as the user typed it. */
+struct cli_call {
+    const struct cli_command *command;
+    const struct slice *arguments; /* without the command's name and options */
+    size_t count;
+    const struct options *options;
+    bool has_capitals; /* in the command's name, as Redis users type it */
+};
+
+/* In which keyspaces a command works. */
+enum cli_keys {
+    KEYS_NONE, /* It does not depend on the selected keyspace. */
+    KEYS_OF_REDIS,
+    KEYS_OF_ALL,
+};
+
+struct cli_command {
+    const char *name;
+    const char *other_name; /* NULL: none */
+    const char *arguments;  /* the arguments as the usage message shows them */
+    const char *help;
+    const char *group;      /* the type of value that the command is for; NULL: the commands that
+                               kvapp has of its own */
+    const char *complexity; /* such as O(1); NULL: not said */
+    const char *details; /* more sentences for `help COMMAND`, also shown without the last argument;
+                            NULL: none */
+    size_t arguments_min;
+    size_t arguments_max;
+    enum cli_keys keys;
+    enum redis_target target;  /* if the command is sent in the Redis protocol */
+    bool has_subcommands;      /* The first argument is a subcommand, in any letter case. */
+    bool prints_value;         /* with its arguments and -x, the command prints exact bytes */
+    bool needs_no_session;     /* Its writes may be applied twice. */
+    enum option_owner options; /* the command's own options, such as OWNER_RANGE; 0: none */
+    enum exit_status (*run)(struct cli *cli, const struct cli_call *call);
+};
+
+/* A Redis command from the rows of state/commands/call.h. Its texts are in this struct, so it must
+ * not be copied. */
+struct cli_row_command {
+    struct cli_command command;
+    char name[40];
+    char arguments[256];
+    char details[1024];
+};
+
+/*
+ * Returns the command with this index, or NULL after the last one. kvapp's own commands come
+ * first, then Redis's, without internal ones. A Redis command may be written to `scratch`, so it
+ * is valid until the next use of `scratch`.
+ */
+const struct cli_command *cli_command_at(size_t index, struct cli_row_command *scratch);
+
+/* Finds one of kvapp's own commands, which hide Redis's of the same name. */
+const struct cli_command *cli_command_find_own(struct slice name);
+
+/* Finds a command by either of its names, in any letter case. Returns NULL if there is none. */
+const struct cli_command *cli_command_find(struct slice name, struct cli_row_command *scratch);
+
+/*
+ * Executes the command in words[0], prints its reply and returns its exit status. `options` is the
+ * parsed command line, or NULL in the shell: then `words` may contain options.
+ */
+enum exit_status cli_command_run(struct cli *cli, const struct slice *words, size_t count,
+                                 const struct options *options);
+
+/* Prints "Usage: ..." for the command, as an error. Returns EXIT_USAGE. */
+enum exit_status cli_show_usage(struct cli *cli, const struct cli_command *command);
+
+typedef void (*show_reply_fn)(struct output *output, struct slice key,
+                              const struct kvapp_reply *reply);
+
+/* Prints a reply: with `show` if the call succeeded, and as an error otherwise. */
+enum exit_status cli_show_reply(struct cli *cli, struct slice key, const struct kvapp_reply *reply,
+                                show_reply_fn show);
+
+/* Prints why a command for this type of value (`group` of a command) failed. If the key has another
+ * type, names the command that reads it. */
+enum exit_status cli_show_failure(struct cli *cli, const char *group, struct slice key,
+                                  const struct kvapp_reply *reply);
+
+/* Prints why a request that concerns no key failed. */
+enum exit_status cli_show_error(struct cli *cli, int status);
+
+/* Parses a number in a command's arguments, which is an OPTION_U64 or OPTION_MS. If it is not
+ * valid, prints an error that names it `what`, such as "the revision", and returns false. */
+bool cli_parse_number(struct cli *cli, enum option_type type, const char *what, struct slice word,
+                      uint64_t *ret_number);
+
+/* Gets the status of all members. Returns false if none replied. */
+bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_count);
+
+/* Prints why cli_get_status has reached no server. */
+void cli_show_unreachable(struct cli *cli);
+
+#endif

@@ -1,0 +1,141 @@
+#include "tools/shell/keyspace/keyspace.h"
+
+#include "base/number.h"
+
+#include <stdio.h>
+
+const char *keyspace_name(unsigned keyspace, char name[KEYSPACE_NAME_SIZE])
+{
+    if (keyspace == KEYSPACE_ETCD) {
+        (void)snprintf(name, KEYSPACE_NAME_SIZE, "etcd");
+    } else {
+        (void)snprintf(name, KEYSPACE_NAME_SIZE, "%u", keyspace);
+    }
+    return name;
+}
+
+bool keyspace_select(struct cli *cli, struct slice name)
+{
+    uint64_t number = KEYSPACE_ETCD;
+    if (!slice_is_word(name, "etcd") &&
+        (!number_parse_digits(name, &number) || number >= DATABASES)) {
+        (void)output_usage(&cli->output,
+                           "Error: a keyspace is a Redis database from 0 to %d, or etcd",
+                           DATABASES - 1);
+        return false;
+    }
+    cli->keyspace = (unsigned)number;
+    return true;
+}
+
+enum exit_status keyspace_run_select(struct cli *cli, const struct cli_call *call)
+{
+    char name[KEYSPACE_NAME_SIZE];
+    if (cli->output.program != NULL) {
+        return output_usage(&cli->output,
+                            "Error: select is for the shell; a single command takes "
+                            "--keyspace, as in '%s--keyspace 3 list'",
+                            cli->output.program);
+    }
+    if (!keyspace_select(cli, call->arguments[0])) {
+        return EXIT_USAGE;
+    }
+    if (cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b, s:s}", "ok", 1, "keyspace",
+                                            keyspace_name(cli->keyspace, name)));
+    } else {
+        (void)fputs("OK\n", cli->output.out);
+    }
+    return EXIT_DONE;
+}
+
+bool keyspace_enter(struct cli *cli, const struct cli_command *command)
+{
+    const bool is_etcd = cli->keyspace == KEYSPACE_ETCD;
+    if (is_etcd && command->keys == KEYS_OF_REDIS) {
+        (void)output_usage(
+            &cli->output,
+            "Error: %s needs a Redis database, such as '%s 0'; " KEYSPACE_ETCD_COMMANDS,
+            command->name, cli->output.program == NULL ? "select" : "--keyspace");
+        return false;
+    }
+    client_select(cli->client, is_etcd || command->keys == KEYS_NONE ? 0 : (uint8_t)cli->keyspace);
+    return true;
+}
+
+/* ---- links ---- */
+
+struct redis_link *keyspace_redis_link(struct cli *cli)
+{
+    if (cli->redis == NULL) {
+        cli->redis = redis_link_new(cli->client, NULL, 0);
+    }
+    return cli->redis;
+}
+
+struct grpc_link *keyspace_etcd_link(struct cli *cli)
+{
+    if (cli->etcd == NULL) {
+        cli->etcd = grpc_link_new(cli->client);
+    }
+    return cli->etcd;
+}
+
+void keyspace_close_links(struct cli *cli)
+{
+    redis_link_free(cli->redis);
+    grpc_link_free(cli->etcd);
+    cli->redis = NULL;
+    cli->etcd = NULL;
+}
+
+/* ---- keys ---- */
+
+int keyspace_get(struct cli *cli, struct slice key, struct kvapp_reply *ret_reply)
+{
+    return cli->keyspace == KEYSPACE_ETCD ? etcd_keys_get(keyspace_etcd_link(cli), key, ret_reply)
+                                          : kvapp_get(cli->client, key.data, key.size, ret_reply);
+}
+
+int keyspace_put(struct cli *cli, struct slice key, struct slice value, const struct kvapp_how *how,
+                 struct kvapp_reply *ret_reply)
+{
+    if (cli->keyspace == KEYSPACE_ETCD) {
+        return etcd_keys_put(keyspace_etcd_link(cli), key, value, how, ret_reply);
+    }
+    return kvapp_put_with(cli->client, key.data, key.size, value.data, value.size, how, ret_reply);
+}
+
+int keyspace_delete(struct cli *cli, struct slice key, const struct kvapp_how *how,
+                    struct kvapp_reply *ret_reply)
+{
+    if (cli->keyspace == KEYSPACE_ETCD) {
+        return etcd_keys_delete(keyspace_etcd_link(cli), key, how, ret_reply);
+    }
+    return how->only_if == KVAPP_ALWAYS
+               ? kvapp_delete(cli->client, key.data, key.size, ret_reply)
+               : kvapp_delete_if(cli->client, key.data, key.size, how->revision, ret_reply);
+}
+
+int keyspace_stat(struct cli *cli, struct slice key, struct kvapp_reply *ret_reply,
+                  struct kvapp_stat *ret_stat)
+{
+    return cli->keyspace == KEYSPACE_ETCD
+               ? etcd_keys_stat(keyspace_etcd_link(cli), key, ret_reply, ret_stat)
+               : kvapp_stat(cli->client, key.data, key.size, ret_reply, ret_stat);
+}
+
+int keyspace_list(struct cli *cli, const struct kvapp_range *range, struct kvapp_reply *ret_reply)
+{
+    return cli->keyspace == KEYSPACE_ETCD
+               ? etcd_keys_list(keyspace_etcd_link(cli), range, ret_reply)
+               : kvapp_list(cli->client, range, ret_reply);
+}
+
+int keyspace_delete_range(struct cli *cli, const struct kvapp_range *range,
+                          struct kvapp_reply *ret_reply)
+{
+    return cli->keyspace == KEYSPACE_ETCD
+               ? etcd_keys_delete_range(keyspace_etcd_link(cli), range, ret_reply)
+               : kvapp_delete_range(cli->client, range, ret_reply);
+}

@@ -1,0 +1,319 @@
+#include "tools/shell/member_output.h"
+
+#include "tools/common/text_table.h"
+
+#include <inttypes.h>
+
+enum { COLUMN_COUNT = 6 };
+
+static const char *const titles[COLUMN_COUNT] = {"ID",        "ADDRESS",  "ROLE",
+                                                 "CONNECTED", "PRIORITY", "STORED"};
+
+static const bool is_number[COLUMN_COUNT] = {true, false, false, false, true, true};
+
+const struct kvapp_peer *member_output_find(const struct kvapp_peers *peers, uint64_t id)
+{
+    for (size_t i = 0; i < peers->count; i++) {
+        if (peers->at[i].id == id) {
+            return &peers->at[i];
+        }
+    }
+    return NULL;
+}
+
+/* Returns the role of a member. A learner that is never promoted is a `permanent_learner`. */
+static const char *role_of(const struct kvapp_peers *peers, const struct kvapp_peer *peer,
+                           const char *permanent_learner)
+{
+    if (peer->id == peers->leader) {
+        return "leader";
+    }
+    if (peer->voter) {
+        return peers->joint && !peer->voter_old ? "joining voter" : "voter";
+    }
+    if (peer->voter_old) {
+        return "leaving voter";
+    }
+    return peer->keep_learner ? permanent_learner : "learner";
+}
+
+/* ---- JSON ---- */
+
+static json_t *peer_object(const struct kvapp_peers *peers, const struct kvapp_peer *peer)
+{
+    json_t *object = json_object();
+    output_set_number(object, "id", peer->id);
+    output_set(object, "address", json_string(peer->address));
+    /* Programs compare the role, so JSON keeps the word of the first release. */
+    output_set(object, "role", json_string(role_of(peers, peer, "kept learner")));
+    output_set(object, "voter", json_boolean(peer->voter));
+    output_set(object, "connected", json_boolean(peer->connected));
+    output_set_number(object, "priority", peer->priority);
+    output_set_number(object, "stored", peer->match);
+    return object;
+}
+
+static json_t *members_array(const struct kvapp_peers *peers)
+{
+    json_t *array = json_array();
+    for (size_t i = 0; i < peers->count; i++) {
+        output_add(array, peer_object(peers, &peers->at[i]));
+    }
+    return array;
+}
+
+static json_t *peers_object(const struct kvapp_peers *peers)
+{
+    json_t *object = json_object();
+    output_set(object, "ok", json_true());
+    output_set_number(object, "answered", peers->answered);
+    output_set(object, "leader",
+               peers->leader == 0 ? json_null() : json_integer((json_int_t)peers->leader));
+    output_set_number(object, "index", peers->index);
+    output_set(object, "joint", json_boolean(peers->joint));
+    output_set(object, "members", members_array(peers));
+    return object;
+}
+
+static json_t *voters_object(const struct kvapp_voters *voters)
+{
+    json_t *object = json_object();
+    output_set_number(object, "voters", voters->count);
+    output_set_number(object, "quorum", voters->quorum);
+    output_set_number(object, "ready", voters->ready);
+    return object;
+}
+
+/* ---- the members ---- */
+
+static void add_row(struct text_table *table, const struct kvapp_peers *peers,
+                    const struct kvapp_peer *peer)
+{
+    text_table_add_number(table, peer->id);
+    text_table_add(table, peer->address);
+    text_table_add(table, role_of(peers, peer, "permanent learner"));
+    text_table_add(table, peer->connected ? "yes" : "no");
+    text_table_add_number(table, peer->priority);
+    if (peers->answered == peers->leader) {
+        text_table_add_number(table, peer->match);
+    } else {
+        text_table_add(table, "-");
+    }
+}
+
+void member_output_members(struct output *output, const struct kvapp_peers *peers)
+{
+    if (output->json) {
+        output_json(output, peers_object(peers));
+        return;
+    }
+    struct text_table table;
+    text_table_init(&table, titles, is_number, COLUMN_COUNT);
+    for (size_t i = 0; i < peers->count; i++) {
+        add_row(&table, peers, &peers->at[i]);
+    }
+    text_table_print(&table, output->out);
+    if (peers->answered != peers->leader) {
+        (void)fprintf(output->out, "This is what node %llu knows. %s\n",
+                      (unsigned long long)peers->answered,
+                      peers->leader == 0 ? "It reaches no leader."
+                                         : "Its leader does not answer this client.");
+    }
+}
+
+static void print_levels_json(struct output *output, const struct kvapp_levels *levels)
+{
+    json_t *members = json_array();
+    for (size_t i = 0; i < levels->peers.count; i++) {
+        json_t *member = json_object();
+        output_set_number(member, "id", levels->peers.at[i].id);
+        output_set(member, "address", json_string(levels->peers.at[i].address));
+        output_set(member, "understands",
+                   levels->understood[i] == 0 ? json_null() : json_integer(levels->understood[i]));
+        output_add(members, member);
+    }
+    json_t *object = json_object();
+    output_set(object, "ok", json_true());
+    output_set_number(object, "level", levels->used);
+    output_set(object, "members", members);
+    output_json(output, object);
+}
+
+void member_output_levels(struct output *output, const struct kvapp_levels *levels)
+{
+    static const char *const level_titles[] = {"ID", "ADDRESS", "UNDERSTANDS"};
+    static const bool level_is_number[] = {true, false, true};
+    if (output->json) {
+        print_levels_json(output, levels);
+        return;
+    }
+    struct text_table table;
+    text_table_init(&table, level_titles, level_is_number, 3);
+    for (size_t i = 0; i < levels->peers.count; i++) {
+        text_table_add_number(&table, levels->peers.at[i].id);
+        text_table_add(&table, levels->peers.at[i].address);
+        if (levels->understood[i] == 0) {
+            text_table_add(&table, "-");
+        } else {
+            text_table_add_number(&table, levels->understood[i]);
+        }
+    }
+    text_table_print(&table, output->out);
+    (void)fprintf(output->out, "the cluster works at feature level %" PRIu32 "\n", levels->used);
+}
+
+void member_output_finished(struct output *output, const struct kvapp_levels *levels)
+{
+    (void)fprintf(output->out, "OK, the cluster works at feature level %" PRIu32 "\n",
+                  levels->used);
+    (void)fflush(output->out);
+    uint32_t highest = 0;
+    for (size_t i = 0; i < levels->peers.count; i++) {
+        highest = levels->understood[i] > highest ? levels->understood[i] : highest;
+    }
+    for (size_t i = 0; highest > levels->used && i < levels->peers.count; i++) {
+        if (levels->understood[i] == levels->used) {
+            (void)fprintf(output->complaints,
+                          "node %llu at %s runs an older version of kvapp, and others understand "
+                          "feature level %" PRIu32 ": upgrade it, then finish again\n",
+                          (unsigned long long)levels->peers.at[i].id, levels->peers.at[i].address,
+                          highest);
+        }
+    }
+}
+
+/* ---- the effect of a change ---- */
+
+/* "Now: 3 voters (1, 2, 3 not connected), of which 2 must answer" */
+static void print_voters(FILE *out, const char *when, const struct kvapp_voters *voters,
+                         const struct kvapp_peers *peers)
+{
+    (void)fprintf(out, "%s%" PRIu32 " %s (", when, voters->count,
+                  voters->count == 1 ? "voter" : "voters");
+    const char *comma = "";
+    for (size_t i = 0; i < peers->count; i++) {
+        if (peers->at[i].voter) {
+            (void)fprintf(out, "%s%llu%s", comma, (unsigned long long)peers->at[i].id,
+                          peers->at[i].connected ? "" : " not connected");
+            comma = ", ";
+        }
+    }
+    (void)fprintf(out, "), of which %" PRIu32 " must answer", voters->quorum);
+}
+
+static uint32_t spare(const struct kvapp_voters *voters)
+{
+    return voters->ready < voters->quorum ? 0 : voters->ready - voters->quorum;
+}
+
+static void print_spare(FILE *out, const struct kvapp_voters *voters)
+{
+    (void)fprintf(out, "; %" PRIu32 " %s ready, ", voters->ready,
+                  voters->ready == 1 ? "is" : "are");
+    if (voters->ready < voters->quorum) {
+        (void)fprintf(out, "%" PRIu32 " too few\n", voters->quorum - voters->ready);
+    } else {
+        (void)fprintf(out, "so %" PRIu32 " may fail\n", spare(voters));
+    }
+}
+
+static void print_meanwhile(FILE *out, const struct kvapp_plan *plan)
+{
+    if (!plan->joint) {
+        (void)fprintf(out, "Meanwhile:  as now, since the change is a single log entry\n");
+        return;
+    }
+    uint32_t before = spare(&plan->before);
+    uint32_t after = spare(&plan->after);
+    (void)fprintf(out, "Meanwhile:  both of these must have their quorum; ");
+    if (plan->before.ready < plan->before.quorum || plan->after.ready < plan->after.quorum) {
+        (void)fprintf(out, "one of them has too few\n");
+    } else {
+        (void)fprintf(out, "%" PRIu32 " may fail\n", before < after ? before : after);
+    }
+}
+
+/* Mentions learners that will become voters automatically. */
+static void print_later(FILE *out, const struct kvapp_plan *plan)
+{
+    uint32_t voters = plan->after.count;
+    for (size_t i = 0; i < plan->wanted.count; i++) {
+        const struct kvapp_peer *peer = &plan->wanted.at[i];
+        voters += !peer->voter && !peer->keep_learner;
+    }
+    if (voters > plan->after.count) {
+        (void)fprintf(out,
+                      "Later:      %" PRIu32 " voters, of which %" PRIu32
+                      " must answer, once the learners have "
+                      "caught up\n",
+                      voters, voters / 2 + 1);
+    }
+}
+
+void member_output_plan(struct output *output, const struct kvapp_change_result *result)
+{
+    const struct kvapp_plan *plan = &result->plan;
+    if (output->json) {
+        json_t *object = json_object();
+        output_set(object, "ok", json_true());
+        output_set(object, "joint", json_boolean(plan->joint));
+        output_set(object, "before", voters_object(&plan->before));
+        output_set(object, "after", voters_object(&plan->after));
+        output_set(object, "members", members_array(&plan->wanted));
+        output_json(output, object);
+        return;
+    }
+    print_voters(output->out, "Now:        ", &plan->before, &result->peers);
+    print_spare(output->out, &plan->before);
+    print_meanwhile(output->out, plan);
+    print_voters(output->out, "Afterwards: ", &plan->after, &plan->wanted);
+    print_spare(output->out, &plan->after);
+    print_later(output->out, plan);
+}
+
+void member_output_changed(struct output *output, const struct kvapp_peers *peers)
+{
+    if (output->json) {
+        output_json(output, peers_object(peers));
+        return;
+    }
+    struct kvapp_voters voters = {.count = 0};
+    for (size_t i = 0; i < peers->count; i++) {
+        voters.count += peers->at[i].voter;
+    }
+    voters.quorum = voters.count / 2 + 1;
+    print_voters(output->out, "OK, ", &voters, peers);
+    (void)fputc('\n', output->out);
+}
+
+void member_output_start(struct output *output, const struct listed_member *member,
+                         const char *known_member, bool known, bool uses_tls)
+{
+    const unsigned long long id = (unsigned long long)member->id;
+    (void)fprintf(output->out,
+                  "node %llu is not connected%s:\n"
+                  "    kvapp server --node-id %llu --bind %s --join %s --data-dir DIR%s\n"
+                  "As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n"
+                  "    node-id = %llu\n"
+                  "    bind = %s\n"
+                  "    join = %s\n%s",
+                  id,
+                  known ? "; start it with its own data directory"
+                        : " yet; start it with an empty directory",
+                  id, member->address, known_member,
+                  uses_tls ? " --tls-ca ca.pem --tls-cert FILE --tls-key FILE" : "", id,
+                  member->address, known_member,
+                  uses_tls ? "    tls-ca = /etc/kvapp/ca.pem\n"
+                             "    tls-cert = /etc/kvapp/FILE\n"
+                             "    tls-key = /etc/kvapp/FILE\n"
+                           : "");
+    if (uses_tls && !known) {
+        (void)fprintf(output->out, "`kvapp cert --cluster %s` makes the certificate and the key.\n",
+                      member->address);
+    }
+    if (known) {
+        (void)fprintf(output->out,
+                      "If it is running, it has another directory, so the cluster rejects it. "
+                      "If its own one is lost, add a server with a new id.\n");
+    }
+}

@@ -1,0 +1,33 @@
+/* Prints the members of a cluster, and the effect of changing them, as text or as JSON. */
+#ifndef TOOLS_SHELL_MEMBER_OUTPUT_H
+#define TOOLS_SHELL_MEMBER_OUTPUT_H
+
+#include "base/address_list.h"
+#include "tools/shell/output.h"
+
+/* Returns the member with this id, or NULL. */
+const struct kvapp_peer *member_output_find(const struct kvapp_peers *peers, uint64_t id);
+
+void member_output_members(struct output *output, const struct kvapp_peers *peers);
+
+/* Prints the feature level of the cluster, and the highest one that each member understands. */
+void member_output_levels(struct output *output, const struct kvapp_levels *levels);
+
+/* Prints the feature level that the cluster works at after an upgrade was finished. An older leader
+ * raises the level only as far as it knows, so this also names the servers to upgrade next. */
+void member_output_finished(struct output *output, const struct kvapp_levels *levels);
+
+/* Prints the plan of a dry run: the voters before, during and after the change, and how many of
+ * them may fail. */
+void member_output_plan(struct output *output, const struct kvapp_change_result *result);
+
+/* Reports a finished change; `peers` are the new members. */
+void member_output_changed(struct output *output, const struct kvapp_peers *peers);
+
+/* Prints how to start a member. A new one needs an empty directory. If the cluster knows the
+ * incarnation of the member's directory (`known`), it accepts no other one. `known_member` is the
+ * address of another member. */
+void member_output_start(struct output *output, const struct listed_member *member,
+                         const char *known_member, bool known, bool uses_tls);
+
+#endif

@@ -1,0 +1,119 @@
+/*
+ * Prints replies: as text for people, or as one JSON object each for programs.
+ *
+ *     {"ok":true,"key":"k","value":"v","revision":12}
+ *     {"ok":false,"error":"not_found","message":"Key not found","key":"k"}
+ *
+ * In JSON, a value that is not UTF-8 is encoded as base64, and "_base64" is appended to its name.
+ * Text is escaped (base/escape.h) unless `raw` is set.
+ */
+#ifndef TOOLS_SHELL_OUTPUT_H
+#define TOOLS_SHELL_OUTPUT_H
+
+#include "base/bytes.h"
+#include "kvapp/client.h"
+
+#include <jansson.h>
+#include <stdio.h>
+
+/* The exit status of a command. A shell that reads a pipe ends with the highest one. */
+enum exit_status {
+    EXIT_DONE = 0,
+    EXIT_NOT = 1, /* the key does not exist, has another revision, or is not a number */
+    EXIT_USAGE = 2,
+    EXIT_NO_ANSWER = 3, /* no reply, or the reply could not be printed */
+};
+
+/* Where and how to print. Set the two files and leave the other fields zero. Release the struct
+ * with output_done. */
+struct output {
+    FILE *out;
+    const char *program; /* goes before a command in messages: "kvapp client "; NULL in the shell */
+    FILE *complaints;    /* for text that is not a result, such as "Key not found" and errors */
+    bool json;
+    bool raw;
+    bool exact; /* print a value as its bytes and nothing else: unchanged, without a newline */
+    bool quiet; /* leave out what is no result, such as greetings and progress */
+    bool has_escaped; /* a byte was printed as an escape */
+    size_t line;      /* of the file of commands, for errors; 0: the commands come from elsewhere */
+    struct buf scratch;
+};
+
+void output_done(struct output *output);
+
+/* What a user types before a command: "kvapp client ", or "" in the shell. */
+static inline const char *output_program(const struct output *output)
+{
+    return output->program == NULL ? "" : output->program;
+}
+
+/* Returns the exit status for a reply's status (0 or KV_ERR_*). */
+enum exit_status output_exit_status(int status);
+
+/* Prints "OK"; in JSON, also the revision of the write. */
+void output_ok(struct output *output, struct slice key, const struct kvapp_reply *reply);
+void output_value(struct output *output, struct slice key, const struct kvapp_reply *reply);
+/* After a stale read, prints how old the value may be. JSON objects contain that already. */
+void output_age(struct output *output, const struct kvapp_reply *reply);
+/* Prints the new value of a number after `incr`. */
+void output_number(struct output *output, struct slice key, const struct kvapp_reply *reply);
+/* Prints the new size of a value after `append`. */
+void output_size(struct output *output, struct slice key, const struct kvapp_reply *reply);
+/* Prints when the key expires; in JSON, also its revisions and size. */
+void output_ttl(struct output *output, struct slice key, const struct kvapp_reply *reply,
+                const struct kvapp_stat *stat);
+void output_deleted(struct output *output, uint64_t count);
+/* Prints the result of kvapp_outcome or kvapp_cancel. Returns EXIT_DONE if the write was applied,
+ * and EXIT_NOT if it was not applied (so far), or if the cluster does not know any more. */
+enum exit_status output_outcome(struct output *output, const struct kvapp_reply *reply,
+                                const char *detail);
+/* Reports a finished backup of `size` bytes, which contains all entries up to `index`. */
+void output_backup(struct output *output, const char *file, uint64_t size, uint64_t index);
+
+/* Prints why a command failed: the key does not exist, a condition was not met, or an error, for
+ * which `detail` has more information (or is empty). reply->count says how many keys a failed
+ * delete-range has deleted. */
+void output_failure(struct output *output, struct slice key, const struct kvapp_reply *reply,
+                    const char *detail);
+
+/* Reports a wrong command with a sentence. Returns EXIT_USAGE. */
+__attribute__((format(printf, 2, 3))) enum exit_status output_usage(struct output *output,
+                                                                    const char *format, ...);
+
+/* A list of keys that arrives in pages. */
+struct output_list {
+    struct output *output;
+    bool values;
+    uint64_t count;
+    struct kvapp_reply oldest; /* the oldest stale page; only its age and applied index are set */
+};
+
+void output_list_begin(struct output_list *list, struct output *output, bool values);
+void output_list_item(struct output_list *list, const struct kvapp_item *item);
+/* Notes the age of a page. output_list_end reports the oldest page. */
+void output_list_age(struct output_list *list, const struct kvapp_reply *page);
+/* Ends a list. `status` is 0, or the error that ended the list early; `detail` explains it. */
+void output_list_end(struct output_list *list, int status, const char *detail);
+
+/* Prints bytes as the options say: escaped or not. */
+void output_bytes(struct output *output, struct slice bytes);
+
+/* Set a member of a JSON object, and add an element to an array. They take over the value. */
+void output_set(json_t *object, const char *name, json_t *value);
+void output_set_number(json_t *object, const char *name, uint64_t number);
+void output_add(json_t *array, json_t *value);
+
+/* After a stale read, sets "age_ms", null if it is not known, and "applied_index". */
+void output_set_age(json_t *object, const struct kvapp_reply *reply);
+
+/* Sets a member of a JSON object to bytes, as text or base64 (see above). */
+void output_set_bytes(struct output *output, json_t *object, const char *name, struct slice bytes);
+
+/* Returns a sentence as a JSON string. It may quote a user's bytes that are not UTF-8: these are
+ * escaped (base/escape.h). */
+json_t *output_json_text(const char *text);
+
+/* Prints a JSON object on its own line and releases it. */
+void output_json(struct output *output, json_t *object);
+
+#endif

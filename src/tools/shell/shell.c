@@ -1,0 +1,309 @@
+/*
+ *     shell_run ──► connect ──► terminal: editor_next ──────────┐
+ *                      └──────► file or pipe: line_input_next ──┴─► run_line ──► cli_command_run
+ *
+ * Ctrl-C ends a waiting command. On a terminal, the shell then shows its prompt again. Otherwise,
+ * it prints the outcome of the command and ends.
+ */
+#include "tools/shell/shell.h"
+
+#include "config/lookalike.h"
+#include "tools/common/advice.h"
+#include "tools/common/clock.h"
+#include "tools/common/interrupt.h"
+#include "tools/common/line_input.h"
+#include "tools/shell/completion.h"
+#include "tools/shell/editor.h"
+#include "tools/shell/keyspace/keyspace.h"
+#include "tools/shell/shell_words.h"
+#include "tools/shell/status/status.h"
+
+#include "base/limits.h"
+#include "base/utf8.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    CONNECT_PAUSE_MS = 100,
+    KEYS_WAIT_NS = 500 * 1000 * 1000, /* how long the tab key may take to find keys */
+};
+
+struct shell {
+    struct cli *cli;
+    bool connected; /* the shell has printed that it is connected */
+    struct shell_words words;
+};
+
+/* Prints a line for people. With --json and --quiet, standard output contains only replies. */
+static void say(const struct shell *shell, const char *line)
+{
+    if (!shell->cli->output.json && !shell->cli->output.quiet) {
+        (void)fprintf(shell->cli->output.out, "%s\n", line);
+        (void)fflush(shell->cli->output.out);
+    }
+}
+
+static void say_connected(struct shell *shell)
+{
+    shell->connected = true;
+    say(shell, "Connected to kvapp cluster");
+}
+
+/* Whether cli_get_status has just failed because the servers refused the login. */
+static bool is_refused(const struct shell *shell)
+{
+    return advice_unreachable_status(kvapp_client_error(shell->cli->client)) == KV_ERR_LOGIN;
+}
+
+/*
+ * Waits until a leader is known, but no longer than a request timeout. Servers that have just
+ * started need time to elect one. Returns whether any server replied. A refused login is not sent
+ * again.
+ */
+static bool connect_cluster(struct shell *shell, bool on_terminal)
+{
+    struct cli *cli = shell->cli;
+    uint64_t deadline_ns = clock_now_ns() + (uint64_t)cli->timeout_ms * 1000000U;
+    bool any = false;
+    for (bool first = true;; first = false) {
+        struct kvapp_member members[MEMBERS_MAX] = {0};
+        size_t count = 0;
+        any = cli_get_status(cli, members, &count);
+        if (any && status_leader(members, count) != 0) {
+            say_connected(shell);
+            return true;
+        }
+        bool interrupted = cli_is_interrupted(cli);
+        if (clock_now_ns() >= deadline_ns || interrupted || (!any && is_refused(shell))) {
+            return any;
+        }
+        if (first && on_terminal) {
+            say(shell, "Waiting for the cluster ...");
+        }
+        (void)usleep(CONNECT_PAUSE_MS * 1000);
+    }
+}
+
+static void report_unconnected(struct shell *shell, bool any)
+{
+    const struct kvapp_reply reply = {.status = KV_ERR_NO_LEADER};
+    if (any) {
+        output_failure(&shell->cli->output, slice_of(NULL, 0), &reply,
+                       kvapp_client_error(shell->cli->client));
+    } else {
+        cli_show_unreachable(shell->cli);
+    }
+    (void)fflush(shell->cli->output.complaints);
+}
+
+/* Files of commands may have comments, on lines of their own. */
+static bool is_comment(struct slice line)
+{
+    size_t at = 0;
+    while (at < line.size && (line.data[at] == ' ' || line.data[at] == '\t')) {
+        at++;
+    }
+    return at < line.size && line.data[at] == '#';
+}
+
+static enum exit_status run_line(struct shell *shell, struct slice line)
+{
+    if (is_comment(line)) {
+        return EXIT_DONE;
+    }
+    struct cli *cli = shell->cli;
+    char sentence[128];
+    const enum exit_status exit_status =
+        shell_words_split(&shell->words, line, sentence, sizeof sentence) != 0
+            ? output_usage(&cli->output, "Error: %s", sentence)
+            : cli_command_run(cli, shell->words.at, shell->words.count, NULL);
+    char clause[LOOKALIKE_SENTENCE_SIZE];
+    if (exit_status == EXIT_USAGE && !cli->output.json && lookalike_explain(line, clause)) {
+        (void)fprintf(cli->output.complaints, "In this command, %s\n", clause);
+    }
+    if (!shell->connected && kvapp_client_leader(cli->client) != 0) {
+        say_connected(shell);
+    }
+    (void)fflush(cli->output.out);
+    return exit_status;
+}
+
+/* Returns the path of the history file: $KVAPP_HISTORY, or a file in the home directory. NULL:
+ * there is none. The caller frees the path. */
+static char *history_path(void)
+{
+    const char *chosen = getenv("KVAPP_HISTORY");
+    if (chosen != NULL) {
+        return option_path(chosen);
+    }
+    const char *home = getenv("HOME");
+    char *path = NULL;
+    if (home == NULL || home[0] == '\0' || asprintf(&path, "%s/.kvapp_history", home) < 0) {
+        return NULL;
+    }
+    return path;
+}
+
+/* Whether the line ends within a quote, so that it continues on the next one. */
+static bool is_open(struct shell *shell, struct slice line)
+{
+    char sentence[128];
+    return !is_comment(line) &&
+           shell_words_split(&shell->words, line, sentence, sizeof sentence) == KV_ERR_INCOMPLETE;
+}
+
+static void run_terminal(struct shell *shell, struct editor *editor)
+{
+    struct cli *cli = shell->cli;
+    struct buf text = {0}; /* of a command, which may have several lines */
+    struct slice line;
+    while (!cli->quit) {
+        char prompt[32] = "kvapp> ";
+        char name[KEYSPACE_NAME_SIZE];
+        if (cli->keyspace != 0) {
+            (void)snprintf(prompt, sizeof prompt, "kvapp[%s]> ",
+                           keyspace_name(cli->keyspace, name));
+        }
+        switch (editor_next(editor, text.size == 0 ? prompt : "    \"> ", &line)) {
+        case EDITOR_LINE:
+            buf_append_slice(&text, line);
+            if (is_open(shell, buf_slice(&text))) {
+                buf_put_u8(&text, '\n');
+            } else {
+                (void)run_line(shell, buf_slice(&text));
+                buf_clear(&text);
+            }
+            break;
+        case EDITOR_CANCELLED:
+            buf_clear(&text);
+            break;
+        case EDITOR_END:
+            (void)fputc('\n', cli->output.out);
+            cli->quit = true;
+            say(shell, "Goodbye!");
+            break;
+        }
+    }
+    buf_done(&text);
+}
+
+/* Whether the shell reads the key back as it is shown. */
+static bool is_plain(const struct kvapp_item *item)
+{
+    const uint8_t *bytes = item->key;
+    for (size_t i = 0; i < item->key_size; i++) {
+        if (bytes[i] <= ' ' || bytes[i] == 0x7f || strchr("\"'\\", bytes[i]) != NULL) {
+            return false;
+        }
+    }
+    return item->key_size < COMPLETION_SIZE;
+}
+
+/* The tab key was pressed behind the beginning of a key. */
+static void offer_keys(void *context, struct slice prefix, struct completion *completion)
+{
+    struct cli *cli = context;
+    const struct kvapp_range range = {
+        .prefix = prefix.data, .prefix_size = prefix.size, .limit = COMPLETIONS_MAX};
+    struct kvapp_reply reply = {0};
+    struct kvapp_item item;
+    size_t cursor = 0;
+    cli->give_up_ns = clock_now_ns() + KEYS_WAIT_NS;
+    (void)keyspace_enter(cli, cli_command_find_own(slice_of_string("list")));
+    const int status = keyspace_list(cli, &range, &reply);
+    cli->give_up_ns = 0;
+    while (status == 0 && kvapp_reply_next(&reply, false, &cursor, &item)) {
+        char name[COMPLETION_SIZE];
+        if (is_plain(&item)) {
+            (void)snprintf(name, sizeof name, "%.*s", (int)item.key_size, (const char *)item.key);
+            completion_offer(completion, prefix, name);
+        }
+    }
+    /* With the keys that are not listed, all may have a shorter beginning in common. */
+    if (status == 0 && reply.more) {
+        completion->common_size = completion->word_size;
+        completion->whole = false;
+    }
+}
+
+/* Errors name the line if the commands are in a file. Programs that write into a pipe know what
+ * they have sent. */
+static bool reads_file(void)
+{
+    struct stat about;
+    return fstat(STDIN_FILENO, &about) == 0 && S_ISREG(about.st_mode);
+}
+
+/* Keys and values may be any bytes. But a file that Windows saved in an old encoding has other ones
+ * than its user sees. */
+static void say_bytes(const struct shell *shell, size_t line)
+{
+    if (!shell->cli->output.quiet) {
+        (void)fprintf(shell->cli->remarks,
+                      "Note: line %zu is not in UTF-8, and its bytes are used as they are\n", line);
+    }
+}
+
+static enum exit_status run_pipe(struct shell *shell)
+{
+    enum exit_status worst = EXIT_DONE;
+    struct output *output = &shell->cli->output;
+    struct line_input input = {.file = STDIN_FILENO};
+    struct slice line;
+    const bool has_numbers = reads_file();
+    bool is_utf8 = true;
+    while (!shell->cli->quit && !ferror(output->out)) {
+        interrupt_release();
+        const bool has_line = line_input_next(&input, &line);
+        interrupt_hold();
+        if (!has_line) {
+            break;
+        }
+        output->line = has_numbers ? input.number : 0;
+        if (has_numbers && is_utf8 && !utf8_is_valid(line)) {
+            is_utf8 = false;
+            say_bytes(shell, input.number);
+        }
+        const enum exit_status exit_status = run_line(shell, line);
+        worst = exit_status > worst ? exit_status : worst;
+    }
+    output->line = 0;
+    if (input.mistake != NULL) {
+        (void)output_usage(output, "Error: %s", input.mistake);
+        worst = input.encoding == TEXT_UNKNOWN ? EXIT_USAGE : EXIT_NO_ANSWER;
+    }
+    line_input_done(&input);
+    return worst;
+}
+
+enum exit_status shell_run(struct cli *cli)
+{
+    struct shell shell = {.cli = cli};
+    struct editor *editor = NULL;
+    if (isatty(STDIN_FILENO) && isatty(STDOUT_FILENO)) {
+        char *path = history_path();
+        editor = editor_new(path, offer_keys, cli);
+        free(path);
+    }
+    enum exit_status exit_status = EXIT_DONE;
+    bool any = connect_cluster(&shell, editor != NULL);
+    if (!shell.connected) {
+        report_unconnected(&shell, any);
+    }
+    if (!any && (editor == NULL || is_refused(&shell))) {
+        exit_status = EXIT_NO_ANSWER;
+    } else {
+        say(&shell, "Type 'help' for available commands, 'quit' to exit");
+        if (editor != NULL) {
+            run_terminal(&shell, editor);
+        } else {
+            exit_status = run_pipe(&shell);
+        }
+    }
+    shell_words_done(&shell.words);
+    editor_free(editor);
+    return exit_status;
+}

@@ -1,0 +1,177 @@
+/*
+ * Goes over the line once. All words are in one buffer, which may move while it grows; pointers to
+ * the words are therefore set at the end.
+ *
+ *                      ┌───────── space ◄────────┐
+ *                      ▼                         │
+ *     begin ──► between words ── other ──► bare ─┤
+ *                      ├───────── " ───► quoted ─┤ split_quoted
+ *                      └───────── ' ───► raw ────┘ split_raw
+ */
+#include "tools/shell/shell_words.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct splitter {
+    struct shell_words *words;
+    struct slice line;
+    size_t at;
+    char *error;
+    size_t error_size;
+};
+
+static bool is_space(uint8_t byte)
+{
+    return byte == ' ' || (byte >= '\t' && byte <= '\r');
+}
+
+static int hex_digit(uint8_t byte)
+{
+    if (byte >= '0' && byte <= '9') {
+        return byte - '0';
+    }
+    uint8_t lower = byte | 0x20;
+    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+}
+
+static int refuse(const struct splitter *splitter, const char *sentence)
+{
+    (void)snprintf(splitter->error, splitter->error_size, "%s", sentence);
+    return KV_ERR_INVALID;
+}
+
+/* Decodes an escape; the backslash has been read. */
+static int split_escape(struct splitter *splitter)
+{
+    struct slice line = splitter->line;
+    struct buf *bytes = &splitter->words->bytes;
+    uint8_t kind = splitter->at < line.size ? line.data[splitter->at] : 0;
+    splitter->at++;
+    switch (kind) {
+    case '\\':
+    case '"':
+        buf_put_u8(bytes, kind);
+        return 0;
+    case 'n':
+        buf_put_u8(bytes, '\n');
+        return 0;
+    case 'r':
+        buf_put_u8(bytes, '\r');
+        return 0;
+    case 't':
+        buf_put_u8(bytes, '\t');
+        return 0;
+    case 'x':
+        break;
+    default:
+        return refuse(splitter,
+                      "in double quotes, a backslash must be followed by \\ \" n r t or xNN");
+    }
+    int high = splitter->at < line.size ? hex_digit(line.data[splitter->at]) : -1;
+    int low = splitter->at + 1 < line.size ? hex_digit(line.data[splitter->at + 1]) : -1;
+    if (high < 0 || low < 0) {
+        return refuse(splitter, "\\x needs two hexadecimal digits, as in \\x0a");
+    }
+    buf_put_u8(bytes, (uint8_t)(high << 4 | low));
+    splitter->at += 2;
+    return 0;
+}
+
+/* Reads a quoted word; the opening quote has been read. */
+static int split_quoted(struct splitter *splitter, uint8_t quote)
+{
+    struct slice line = splitter->line;
+    while (splitter->at < line.size) {
+        uint8_t byte = line.data[splitter->at++];
+        if (byte == quote) {
+            if (splitter->at < line.size && !is_space(line.data[splitter->at])) {
+                return refuse(splitter, "a closing quote must be followed by a space");
+            }
+            return 0;
+        }
+        if (byte != '\\' || quote == '\'') {
+            buf_put_u8(&splitter->words->bytes, byte);
+            continue;
+        }
+        int err = split_escape(splitter);
+        if (err != 0) {
+            return err;
+        }
+    }
+    (void)refuse(splitter, "a quote is not closed");
+    return KV_ERR_INCOMPLETE;
+}
+
+static void split_bare(struct splitter *splitter)
+{
+    struct slice line = splitter->line;
+    size_t begin = splitter->at;
+    while (splitter->at < line.size && !is_space(line.data[splitter->at])) {
+        splitter->at++;
+    }
+    buf_append(&splitter->words->bytes, line.data + begin, splitter->at - begin);
+}
+
+static void add_word(struct shell_words *words, size_t begin)
+{
+    words->at = memory_make_room(words->at, words->count, &words->capacity, sizeof *words->at);
+    words->at[words->count++] = slice_of(NULL, words->bytes.size - begin);
+    buf_put_u8(&words->bytes, 0);
+}
+
+int shell_words_split(struct shell_words *words, struct slice line, char *error, size_t error_size)
+{
+    struct splitter splitter = {
+        .words = words, .line = line, .error = error, .error_size = error_size};
+    buf_clear(&words->bytes);
+    words->count = 0;
+    for (;;) {
+        while (splitter.at < line.size && is_space(line.data[splitter.at])) {
+            splitter.at++;
+        }
+        if (splitter.at == line.size) {
+            break;
+        }
+        size_t begin = words->bytes.size;
+        uint8_t first = line.data[splitter.at];
+        if (first == '"' || first == '\'') {
+            splitter.at++;
+            int err = split_quoted(&splitter, first);
+            if (err != 0) {
+                words->count = 0;
+                return err;
+            }
+        } else {
+            split_bare(&splitter);
+        }
+        add_word(words, begin);
+    }
+    size_t offset = 0;
+    for (size_t i = 0; i < words->count; i++) {
+        words->at[i].data = words->bytes.data + offset;
+        offset += words->at[i].size + 1;
+    }
+    CHECK(offset == words->bytes.size);
+    return 0;
+}
+
+void shell_words_done(struct shell_words *words)
+{
+    buf_done(&words->bytes);
+    free(words->at);
+    *words = (struct shell_words){0};
+}
+
+void shell_words_join(const struct slice *at, size_t first, size_t count, struct buf *out)
+{
+    for (size_t i = first; i < count; i++) {
+        if (i > first) {
+            buf_put_u8(out, ' ');
+        }
+        buf_append_slice(out, at[i]);
+    }
+}

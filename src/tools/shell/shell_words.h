@@ -1,0 +1,35 @@
+/*
+ * Splits a line of the shell into words.
+ *
+ *     line  := space* (word (space+ word)*)? space*
+ *     word  := bare | "quoted" | 'raw'
+ *     bare    any bytes but spaces; the first is not a quote, and later quotes have no meaning
+ *     quoted  with the escapes \\ \" \n \r \t \xNN (two hexadecimal digits)
+ *     raw     any bytes but '
+ *
+ * So it's is one word. A closing quote must be followed by a space or the end of the line.
+ */
+#ifndef TOOLS_SHELL_SHELL_WORDS_H
+#define TOOLS_SHELL_SHELL_WORDS_H
+
+#include "base/bytes.h"
+#include "kvapp/err.h"
+
+/* Initialize it with zeros. A zero byte follows each word. */
+struct shell_words {
+    struct buf bytes;
+    struct slice *at;
+    size_t count;
+    size_t capacity;
+};
+
+/* Replaces the words by those of the line. Returns 0, KV_ERR_INVALID, or KV_ERR_INCOMPLETE if a
+ * quote is not closed. An error has a message for the user in `error`, and no words. */
+int shell_words_split(struct shell_words *words, struct slice line, char *error, size_t error_size);
+
+void shell_words_done(struct shell_words *words);
+
+/* Appends the words [first, count) to `out`, with a space between them. */
+void shell_words_join(const struct slice *at, size_t first, size_t count, struct buf *out);
+
+#endif

@@ -1,0 +1,350 @@
+#include "tools/shell/status/commands_health.h"
+
+#include "tools/common/advice.h"
+#include "tools/common/cli.h"
+#include "tools/common/clock.h"
+#include "tools/common/interrupt.h"
+#include "tools/shell/status/overview.h"
+#include "tools/shell/status/status.h"
+
+#include "base/limits.h"
+#include "base/number.h"
+
+#include <stdio.h>
+
+#define OTHER_CLUSTER "other_cluster"
+
+/* ---- collecting ---- */
+
+void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp_member *members,
+                                 size_t *count)
+{
+    struct kvapp_peers peers;
+    const struct cli_connection *connection = cli->connection;
+    const bool has_list = connection == NULL || connection->options.cluster != connection->address;
+    if (has_list || kvapp_members(cli->client, &peers) != 0 || peers.count < 2) {
+        return;
+    }
+    struct buf list = {0};
+    bool has_own = false;
+    for (size_t i = 0; i < peers.count; i++) {
+        /* The address that has worked stays, since that for other machines may not work here. */
+        const bool is_own = peers.at[i].id == members[0].id;
+        has_own = has_own || is_own;
+        buf_print(&list, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
+                  is_own ? members[0].address : peers.at[i].address);
+    }
+    buf_put_u8(&list, 0);
+    struct kvapp_client_options options = connection->options;
+    struct kvapp_client *client = NULL;
+    options.cluster = (const char *)list.data;
+    if (has_own && kvapp_client_new(&options, &client) == 0) {
+        (void)kvapp_status(client, wait_ms, members, count);
+        kvapp_client_free(client);
+    }
+    buf_done(&list);
+}
+
+static struct kvapp_finding *find(struct cluster_health *health, uint64_t member,
+                                  const char *problem)
+{
+    for (size_t i = 0; i < health->count; i++) {
+        struct kvapp_finding *known = &health->findings[i];
+        if (known->member == member && strcmp(known->problem, problem) == 0) {
+            return known;
+        }
+    }
+    return NULL;
+}
+
+/* Only the leader knows that it refuses puts because a member lacks memory. The other servers only
+ * report that the member's memory is low. */
+static void add_finding(struct cluster_health *health, const struct kvapp_finding *finding)
+{
+    const bool is_full = strcmp(finding->problem, "memory_full") == 0;
+    const bool is_low = strcmp(finding->problem, "memory_low") == 0;
+    struct kvapp_finding *low = is_full ? find(health, finding->member, "memory_low") : NULL;
+    if (low != NULL) {
+        *low = *finding;
+        return;
+    }
+    const bool is_known = find(health, finding->member, finding->problem) != NULL ||
+                          (is_low && find(health, finding->member, "memory_full") != NULL);
+    if (!is_known && health->count < CLUSTER_FINDINGS_MAX) {
+        health->findings[health->count] = *finding;
+        health->count++;
+    }
+}
+
+/* Servers that were each started alone know nothing of each other. Only the client's list has them
+ * all. */
+static void compare_clusters(struct cluster_health *health, const struct kvapp_member *members,
+                             size_t count)
+{
+    const struct kvapp_member *first = NULL;
+    for (const struct kvapp_member *member = members; member < members + count; member++) {
+        if (!member->reachable || member->cluster_id == 0) {
+            continue;
+        }
+        first = first == NULL ? member : first;
+        if (member->cluster_id != first->cluster_id) {
+            struct kvapp_finding finding = {.member = member->id, .problem = OTHER_CLUSTER};
+            (void)snprintf(finding.sentence, sizeof finding.sentence,
+                           "node %llu at %.120s and node %llu at %.120s belong to different "
+                           "clusters, so they do not have the same keys. Take one of them out of "
+                           "--cluster, or make it a member of the other's cluster, with an empty "
+                           "data directory: `kvapp client member add` says how",
+                           (unsigned long long)first->id, first->address,
+                           (unsigned long long)member->id, member->address);
+            add_finding(health, &finding);
+        }
+    }
+}
+
+static bool has_other_cluster(const struct cluster_health *health)
+{
+    for (size_t i = 0; i < health->count; i++) {
+        if (strcmp(health->findings[i].problem, OTHER_CLUSTER) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
+                             struct cluster_health *ret_health)
+{
+    const uint64_t leader = status_leader(members, count);
+    *ret_health = (struct cluster_health){
+        /* True of a leader that cannot tell, until a read has failed. */
+        .serves_reads = leader != 0,
+        .serves_writes = leader != 0,
+    };
+    for (size_t i = 0; i < count; i++) {
+        struct kvapp_health server;
+        if (!members[i].reachable || kvapp_health(cli->client, members[i].address, &server) != 0) {
+            continue;
+        }
+        for (size_t finding = 0; finding < server.count; finding++) {
+            add_finding(ret_health, &server.at[finding]);
+        }
+        if (server.id == leader || ret_health->backup_by[0] == '\0') {
+            memcpy(ret_health->backup_by, server.backup_by, sizeof server.backup_by);
+            ret_health->backup_age_ms = server.backup_age_ms;
+        }
+        if (server.id == leader) {
+            ret_health->serves_reads = server.serves_reads;
+            ret_health->serves_writes = server.serves_writes;
+        }
+    }
+    if (!has_other_cluster(ret_health)) {
+        compare_clusters(ret_health, members, count);
+    }
+}
+
+/* ---- printing ---- */
+
+/* Whether the sentence says "node 3". Some speak of "this server", as its own log does. */
+static bool names_member(const struct kvapp_finding *finding)
+{
+    char name[32];
+    const size_t size =
+        (size_t)snprintf(name, sizeof name, "node %llu", (unsigned long long)finding->member);
+    const char *at = strstr(finding->sentence, name);
+    while (at != NULL && at[size] >= '0' && at[size] <= '9') {
+        at = strstr(at + size, name);
+    }
+    return at != NULL;
+}
+
+void commands_health_print(FILE *out, const struct cluster_health *health)
+{
+    for (size_t i = 0; i < health->count; i++) {
+        const struct kvapp_finding *finding = &health->findings[i];
+        (void)fprintf(out, "%s: ", finding->problem);
+        if (!names_member(finding)) {
+            (void)fprintf(out, "node %llu: ", (unsigned long long)finding->member);
+        }
+        (void)fprintf(out, "%s\n", finding->sentence);
+    }
+}
+
+json_t *commands_health_json(const struct cluster_health *health)
+{
+    json_t *array = json_array();
+    for (size_t i = 0; i < health->count; i++) {
+        const struct kvapp_finding *finding = &health->findings[i];
+        json_t *object = json_pack("{s:I, s:o, s:o}", "member", (json_int_t)finding->member,
+                                   "problem", output_json_text(finding->problem), "message",
+                                   output_json_text(finding->sentence));
+        output_add(array, object);
+    }
+    return array;
+}
+
+/* ---- the command ---- */
+
+/* A read proves that a majority answers the leader, even if it finds no key. A user without the
+ * right to read this key gets no proof, so only the reports of the servers count. */
+static bool reads_work(struct cli *cli)
+{
+    struct kvapp_reply reply = {0};
+    const int status = kvapp_get(cli->client, "health", strlen("health"), &reply);
+    return status == 0 || status == KV_ERR_NOT_FOUND || status == KV_ERR_FORBIDDEN;
+}
+
+/* A migration is no health problem, but the verdict must not promise that clients can write. It is
+ * not in a server's health report, because released clients reject a report with new fields. */
+static void ask_for_overview(struct cli *cli, const struct kvapp_member *members, size_t count,
+                             struct overview *overview)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (members[i].reachable) {
+            (void)overview_add(overview, cli, members[i].address);
+            return;
+        }
+    }
+}
+
+/* `failure` says why a read has failed, or is "". */
+static void print_verdict(FILE *out, const struct cluster_health *health, const char *failure,
+                          const struct overview *overview)
+{
+    if (advice_is_leader_out_of_reach(failure)) {
+        (void)fprintf(out, "The cluster has a leader, but does not serve this client (%s); %s\n",
+                      failure, advice_for(KV_ERR_TIMEOUT, failure, false));
+    } else if (health->serves_reads && health->serves_writes && has_other_cluster(health)) {
+        (void)fputs("The servers are not one cluster\n", out);
+    } else if (overview->numbers[OVERVIEW_LINKS] > 0) {
+        (void)fprintf(out,
+                      "OK, the cluster follows %s, so its %s keys are read-only until the "
+                      "cut-over\n",
+                      overview->source, strcmp(overview->followed, "etcd") == 0 ? "etcd" : "Redis");
+    } else if (health->serves_reads && health->serves_writes) {
+        (void)fputs("OK, the cluster serves reads and writes\n", out);
+    } else if (health->serves_reads) {
+        (void)fputs("The cluster serves reads, but refuses writes\n", out);
+    } else {
+        (void)fputs("The cluster serves neither reads nor writes\n", out);
+    }
+}
+
+static void print_backup(FILE *out, const struct cluster_health *health)
+{
+    char age[DURATION_TEXT_SIZE];
+    if (health->backup_by[0] != '\0') {
+        (void)fprintf(out, "The newest backup is %s old, and was taken by %s\n",
+                      number_describe_duration(health->backup_age_ms, age), health->backup_by);
+    }
+}
+
+static json_t *backup_json(const struct cluster_health *health)
+{
+    return health->backup_by[0] == '\0'
+               ? json_null()
+               : json_pack("{s:I, s:o}", "age_seconds", (json_int_t)(health->backup_age_ms / 1000),
+                           "by", output_json_text(health->backup_by));
+}
+
+static json_t *migration_json(const struct overview *overview)
+{
+    return overview->numbers[OVERVIEW_LINKS] == 0
+               ? json_null()
+               : json_pack("{s:o, s:o}", "keyspace", output_json_text(overview->followed), "source",
+                           output_json_text(overview->source));
+}
+
+enum exit_status commands_health_run(struct cli *cli, const struct cli_call *call)
+{
+    (void)call;
+    struct kvapp_member members[MEMBERS_MAX] = {0};
+    size_t count = 0;
+    if (!cli_get_status(cli, members, &count)) {
+        cli_show_unreachable(cli);
+        return EXIT_NO_ANSWER;
+    }
+    struct cluster_health health;
+    commands_health_collect(cli, members, count, &health);
+    const char *failure = "";
+    if (health.serves_reads && !reads_work(cli)) {
+        failure = kvapp_client_error(cli->client);
+        health.serves_reads = false;
+        health.serves_writes = false;
+    }
+    const bool is_well = health.serves_reads && health.serves_writes && !has_other_cluster(&health);
+    struct overview overview = {0};
+    if (is_well) {
+        ask_for_overview(cli, members, count, &overview);
+    }
+    if (cli->output.json) {
+        output_json(&cli->output,
+                    json_pack("{s:b, s:b, s:b, s:o, s:o, s:o}", "ok", is_well, "serves_reads",
+                              health.serves_reads, "serves_writes", health.serves_writes,
+                              "problems", commands_health_json(&health), "backup",
+                              backup_json(&health), "migration", migration_json(&overview)));
+    } else {
+        print_verdict(cli->output.out, &health, failure, &overview);
+        commands_health_print(cli->output.out, &health);
+        print_backup(cli->output.out, &health);
+    }
+    return is_well ? EXIT_DONE : EXIT_NOT;
+}
+
+/* ---- quarantine void ---- */
+
+enum { VOID_SECONDS = 30, VOID_RETRY_MS = 200 };
+
+/* Servers that wait for memory restart to give up the entry, so the request may break off. */
+static int void_patiently(struct cli *cli, const struct kvapp_void_request *request,
+                          struct kvapp_void_result *ret_result)
+{
+    const uint64_t until_ns = clock_now_ns() + VOID_SECONDS * UINT64_C(1000000000);
+    int status = 0;
+    do {
+        status = kvapp_void(cli->client, request, ret_result);
+    } while ((status == KV_ERR_STOPPED || status == KV_ERR_BUSY || status == KV_ERR_TIMEOUT ||
+              status == KV_ERR_CONNECTION || status == KV_ERR_NO_LEADER) &&
+             clock_now_ns() < until_ns &&
+             cli_wait_until(cli, clock_now_ns() + VOID_RETRY_MS * UINT64_C(1000000)));
+    return status;
+}
+
+static void print_void(struct cli *cli, int status, const struct kvapp_void_result *plan,
+                       const char *outcome, bool is_dry)
+{
+    if (cli->output.json) {
+        output_json(&cli->output,
+                    json_pack("{s:b, s:b, s:I, s:o, s:o}", "ok", status == 0, "dry_run", is_dry,
+                              "entry", (json_int_t)plan->index, "plan",
+                              output_json_text(plan->text), "outcome", output_json_text(outcome)));
+    } else {
+        (void)fprintf(status == 0 ? cli->output.out : cli->output.complaints, "%s\n%s\n",
+                      plan->text, outcome);
+    }
+}
+
+enum exit_status commands_health_quarantine(struct cli *cli, const struct cli_call *call)
+{
+    const bool is_dry = options_number(call->options, OPTION_DRY_RUN) != 0;
+    struct kvapp_void_request request = {
+        .dry_run = true, .force = options_number(call->options, OPTION_EVEN_IF_APPLIED) != 0};
+    int64_t index = 0;
+    if (!slice_equal(call->arguments[0], slice_of_string("void")) ||
+        (call->count == 2 && (!number_parse(call->arguments[1], &index) || index <= 0))) {
+        return cli_show_usage(cli, call->command);
+    }
+    request.index = (uint64_t)index;
+    struct kvapp_void_result plan;
+    struct kvapp_void_result done = {.text = "Nothing was changed."};
+    int status = kvapp_void(cli->client, &request, &plan);
+    if (status == 0 && !is_dry && plan.index != 0) {
+        request.index = request.index == 0 ? plan.index : request.index;
+        request.dry_run = false;
+        status = void_patiently(cli, &request, &done);
+    }
+    if (status != 0 && status != KV_ERR_NOT_FOUND && status != KV_ERR_REFUSED) {
+        return cli_show_error(cli, status);
+    }
+    print_void(cli, status, &plan, done.text, is_dry);
+    return output_exit_status(status);
+}

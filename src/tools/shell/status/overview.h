@@ -1,0 +1,59 @@
+/* A summary for `status` and `top`: the same facts as the web page's panels. */
+#ifndef TOOLS_SHELL_STATUS_OVERVIEW_H
+#define TOOLS_SHELL_STATUS_OVERVIEW_H
+
+#include "tools/shell/commands.h"
+
+enum overview_number {
+    /* the sum of all members */
+    OVERVIEW_HITS,
+    OVERVIEW_MISSES,
+    OVERVIEW_WATCHERS,
+    OVERVIEW_CLIENTS, /* without the connections of this process */
+    OVERVIEW_BLOCKED,
+    OVERVIEW_SLOW,
+    OVERVIEW_REPLICAS,
+    OVERVIEW_SUMS,
+    /* the largest value of any member */
+    OVERVIEW_LIMIT = OVERVIEW_SUMS,
+    OVERVIEW_EVICTED,
+    OVERVIEW_ETCD_KEYS,
+    OVERVIEW_REVISION,
+    OVERVIEW_COMPACTED,
+    OVERVIEW_LEASES,
+    OVERVIEW_MEMORY,
+    OVERVIEW_KEY_MEMORY,
+    OVERVIEW_HISTORY_MEMORY,
+    OVERVIEW_STREAM_MEMORY,
+    OVERVIEW_CLIENT_MEMORY,
+    OVERVIEW_LINKS,
+    OVERVIEW_BROKEN_LINKS,
+    OVERVIEW_LAG,
+    OVERVIEW_SILENCE_MS,
+    OVERVIEW_REPLICA_LAG,
+    OVERVIEW_NUMBERS,
+};
+
+enum { OVERVIEW_TEXT_SIZE = 256 };
+
+/* A zeroed struct is empty. */
+struct overview {
+    bool has_info; /* At least one member has replied. */
+    uint64_t numbers[OVERVIEW_NUMBERS];
+    char policy[OVERVIEW_TEXT_SIZE];
+    char followed[OVERVIEW_TEXT_SIZE]; /* the keyspace of a migration */
+    char source[OVERVIEW_TEXT_SIZE];
+    char phase[OVERVIEW_TEXT_SIZE];
+};
+
+/* Adds the INFO of a member, unless it refuses or is slow. Returns its number of etcd keys. */
+uint64_t overview_add(struct overview *overview, struct cli *cli, const char *member);
+
+/* Prints a line for each feature in use, and lines for memory and clients if there is such a line
+ * or if `always` is set. Returns the number of lines. */
+size_t overview_print(FILE *out, const struct overview *overview, bool always);
+
+/* Sets a member for each feature; null for what is unused or unknown. */
+void overview_set_json(json_t *object, const struct overview *overview);
+
+#endif

@@ -1,0 +1,215 @@
+#include "tools/shell/status/status.h"
+
+#include "tools/common/text_table.h"
+#include "tools/shell/redis/notes.h"
+#include "tools/shell/status/commands_health.h"
+#include "tools/shell/status/overview.h"
+
+#include "base/assert.h"
+#include "base/limits.h"
+
+#include <stdio.h>
+
+enum { COLUMN_COUNT = 12 };
+
+static const char *const titles[COLUMN_COUNT] = {
+    "ID",         "ADDRESS", "REACHABLE", "ROLE", "TERM", "LEADER",
+    "LAST INDEX", "COMMIT",  "APPLIED",   "KEYS", "IO",   "DIGEST",
+};
+
+static const bool is_number[COLUMN_COUNT] = {true, false, false, false, true,  true,
+                                             true, true,  true,  true,  false, false};
+
+uint64_t status_leader(const struct kvapp_member *members, size_t count)
+{
+    uint64_t leader = 0;
+    uint64_t term = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct kvapp_member *member = &members[i];
+        if (member->reachable && member->leader != 0 && member->term >= term) {
+            leader = member->leader;
+            term = member->term;
+        }
+    }
+    return leader;
+}
+
+static void add_row(struct text_table *table, const struct kvapp_member *member, uint64_t etcd_keys)
+{
+    text_table_add_number(table, member->id);
+    text_table_add(table, member->address);
+    text_table_add(table, member->reachable ? "yes" : "no");
+    if (!member->reachable) {
+        for (size_t column = 3; column < COLUMN_COUNT; column++) {
+            text_table_add(table, "-");
+        }
+        return;
+    }
+    text_table_add(table, member->role);
+    text_table_add_number(table, member->term);
+    if (member->leader == 0) {
+        text_table_add(table, "-");
+    } else {
+        text_table_add_number(table, member->leader);
+    }
+    text_table_add_number(table, member->last_index);
+    text_table_add_number(table, member->commit_index);
+    text_table_add_number(table, member->applied_index);
+    text_table_add_number(table, member->key_count + etcd_keys);
+    text_table_add(table, member->io_backend);
+    char digest[20];
+    (void)snprintf(digest, sizeof digest, "%016llx", (unsigned long long)member->digest);
+    text_table_add(table, digest);
+}
+
+static void print_table(FILE *out, const struct kvapp_member *members, size_t count,
+                        const uint64_t *etcd_keys)
+{
+    struct text_table table;
+    text_table_init(&table, titles, is_number, COLUMN_COUNT);
+    for (size_t i = 0; i < count; i++) {
+        add_row(&table, &members[i], etcd_keys[i]);
+    }
+    text_table_print(&table, out);
+}
+
+/* A value of NULL becomes null in JSON, for members that did not reply. */
+static void set(json_t *object, const char *name, json_t *value)
+{
+    output_set(object, name, value == NULL ? json_null() : value);
+}
+
+static json_t *number_of(const struct kvapp_member *member, uint64_t number)
+{
+    return member->reachable ? json_integer((json_int_t)number) : NULL;
+}
+
+static json_t *text_of(const struct kvapp_member *member, const char *text)
+{
+    return member->reachable ? json_string(text) : NULL;
+}
+
+/* 64-bit hashes are text, since JSON's readers keep 53 bits of a number. */
+static json_t *hash_of(const struct kvapp_member *member, uint64_t hash)
+{
+    char text[20];
+    (void)snprintf(text, sizeof text, "%016llx", (unsigned long long)hash);
+    return text_of(member, text);
+}
+
+static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_keys)
+{
+    json_t *object = json_object();
+    set(object, "id", json_integer((json_int_t)member->id));
+    set(object, "address", json_string(member->address));
+    set(object, "reachable", json_boolean(member->reachable));
+    set(object, "role", text_of(member, member->role));
+    set(object, "term", number_of(member, member->term));
+    set(object, "leader", member->leader == 0 ? NULL : number_of(member, member->leader));
+    set(object, "commit", number_of(member, member->commit_index));
+    set(object, "applied", number_of(member, member->applied_index));
+    set(object, "last_index", number_of(member, member->last_index));
+    set(object, "digest", hash_of(member, member->digest));
+    set(object, "keys", number_of(member, member->key_count));
+    set(object, "io", text_of(member, member->io_backend));
+    set(object, "version", text_of(member, member->version));
+    set(object, "cluster_id", hash_of(member, member->cluster_id));
+    set(object, "uptime_ms", number_of(member, member->uptime_ms));
+    set(object, "log_writes", number_of(member, member->log_writes));
+    set(object, "log_syncs", number_of(member, member->log_syncs));
+    set(object, "log_entries", number_of(member, member->log_entries));
+    set(object, "log_bytes", number_of(member, member->log_bytes));
+    set(object, "etcd_keys", number_of(member, etcd_keys));
+    return object;
+}
+
+static void print_json(struct output *output, const struct kvapp_member *members, size_t count,
+                       const uint64_t *etcd_keys, json_t *problems, const struct overview *overview)
+{
+    json_t *object = json_object();
+    uint64_t leader = status_leader(members, count);
+    set(object, "leader", leader == 0 ? NULL : json_integer((json_int_t)leader));
+    json_t *array = json_array();
+    for (size_t i = 0; i < count; i++) {
+        output_add(array, member_object(&members[i], etcd_keys[i]));
+    }
+    set(object, "members", array);
+    set(object, "problems", problems);
+    overview_set_json(object, overview);
+    output_json(output, object);
+}
+
+static bool has_address(const struct kvapp_peers *peers, const char *address)
+{
+    size_t i = 0;
+    while (i < peers->count && strcmp(peers->at[i].address, address) != 0) {
+        i++;
+    }
+    return i < peers->count;
+}
+
+/* Says that a server is asked in vain, since the list of servers is older than the members. Says
+ * nothing if the list has other names for the members than they have among themselves. */
+static void show_old_address(struct cli *cli, const struct kvapp_member *members, size_t count)
+{
+    struct kvapp_peers peers = {0};
+    const struct kvapp_member *old = NULL;
+    size_t unreachable = 0;
+    for (size_t i = 0; i < count; i++) {
+        unreachable += !members[i].reachable;
+    }
+    if (unreachable == 0 || kvapp_members(cli->client, &peers) != 0 || peers.leader == 0) {
+        return;
+    }
+    for (size_t i = 0; i < count; i++) {
+        const bool is_known = has_address(&peers, members[i].address);
+        if (members[i].reachable && !is_known) {
+            return;
+        }
+        old = is_known ? old : &members[i];
+    }
+    if (old == NULL) {
+        return;
+    }
+    FILE *out = cli->output.complaints;
+    (void)fprintf(out, "No member is at %s any more. Name these in --cluster: ", old->address);
+    for (size_t i = 0; i < peers.count; i++) {
+        (void)fprintf(out, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
+                      peers.at[i].address);
+    }
+    (void)fputc('\n', out);
+}
+
+enum exit_status status_run(struct cli *cli, const struct cli_call *call)
+{
+    (void)call;
+    struct kvapp_member members[MEMBERS_MAX] = {0};
+    size_t count = 0;
+    const bool any = cli_get_status(cli, members, &count);
+    struct cluster_health health;
+    commands_health_collect(cli, members, count, &health);
+    struct overview overview = {0};
+    uint64_t etcd_keys[MEMBERS_MAX] = {0};
+    for (size_t i = 0; i < count; i++) {
+        etcd_keys[i] = members[i].reachable ? overview_add(&overview, cli, members[i].address) : 0;
+    }
+    if (cli->output.json) {
+        print_json(&cli->output, members, count, etcd_keys, commands_health_json(&health),
+                   &overview);
+        return any ? EXIT_DONE : EXIT_NO_ANSWER;
+    }
+    /* Programs read the table from standard output, so the rest goes elsewhere. */
+    print_table(cli->output.out, members, count, etcd_keys);
+    (void)fflush(cli->output.out);
+    if (!cli->output.quiet) {
+        (void)overview_print(cli->remarks, &overview, notes_are_watched(cli));
+    }
+    commands_health_print(cli->output.complaints, &health);
+    if (status_leader(members, count) != 0) {
+        show_old_address(cli, members, count);
+    }
+    if (!any) {
+        cli_show_unreachable(cli);
+    }
+    return any ? EXIT_DONE : EXIT_NO_ANSWER;
+}

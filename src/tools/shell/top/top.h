@@ -1,0 +1,9 @@
+/* The command `top`: shows what the clients of all servers do, while somebody looks. */
+#ifndef TOOLS_SHELL_TOP_TOP_H
+#define TOOLS_SHELL_TOP_TOP_H
+
+#include "tools/shell/commands.h"
+
+enum exit_status top_run(struct cli *cli, const struct cli_call *call);
+
+#endif

@@ -1,0 +1,234 @@
+#include "tools/shell/top/top_output.h"
+
+#include "base/escape.h"
+#include "tools/common/text_table.h"
+
+enum {
+    COLUMNS_MAX = 4,
+    ROWS_MAX = 10,     /* of each table */
+    TABLE_LINES = 2,   /* an empty line and the titles */
+    SUMMARY_LINES = 1, /* at the top */
+};
+
+static const char *const titles[TOP_KINDS][COLUMNS_MAX] = {
+    [TOP_KEYS] = {"READS/S", "WRITES/S", "KEY"},
+    [TOP_PREFIXES] = {"READS/S", "WRITES/S", "KEYS WITH PREFIX"},
+    [TOP_CLIENTS] = {"READS/S", "WRITES/S", "CLIENT"},
+    [TOP_LARGE_KEYS] = {"BYTES", "TYPE", "LARGEST KEYS"},
+    [TOP_COMMANDS] = {"CALLS/S", "MS EACH", "TIME", "COMMAND"},
+};
+
+static const char *type_name(const struct top_row *row)
+{
+    static const char *const names[] = {"string", "hash", "set", "zset", "list", "stream"};
+    const size_t type = (size_t)row->numbers[1];
+    return type < sizeof names / sizeof names[0] ? names[type] : "unknown";
+}
+
+static double ms_each(const struct top_row *row)
+{
+    return row->numbers[1] * 1000 / row->numbers[0];
+}
+
+/* ---- text ---- */
+
+static void add_number(struct text_table *text, double number, const char *unit)
+{
+    char digits[40];
+    (void)snprintf(digits, sizeof digits, "%.*f%s", number > 0 && number < 10 ? 1 : 0, number,
+                   unit);
+    text_table_add(text, digits);
+}
+
+static double sum_of_times(const struct top_table *table)
+{
+    double sum = 0;
+    for (size_t i = 0; i < table->count; i++) {
+        sum += table->rows[i].numbers[1];
+    }
+    return sum;
+}
+
+static void add_name(struct text_table *text, const struct top_row *row)
+{
+    struct buf name = {0};
+    escape_text(buf_slice(&row->name), &name);
+    if (row->database != 0) {
+        buf_print(&name, "  (database %u)", row->database);
+    }
+    if (row->is_native) {
+        buf_print(&name, "  (native)");
+    }
+    buf_put_u8(&name, 0);
+    text_table_add(text, (const char *)name.data);
+    buf_done(&name);
+}
+
+static void add_row(struct text_table *text, enum top_kind kind, const struct top_row *row,
+                    double time_sum)
+{
+    if (kind == TOP_LARGE_KEYS) {
+        text_table_add_number(text, (uint64_t)row->numbers[0]);
+        text_table_add(text, type_name(row));
+    } else if (kind == TOP_COMMANDS) {
+        char ms[40];
+        (void)snprintf(ms, sizeof ms, "%.3f", ms_each(row));
+        add_number(text, row->numbers[0], "");
+        text_table_add(text, ms);
+        add_number(text, time_sum > 0 ? 100 * row->numbers[1] / time_sum : 0, "%");
+    } else {
+        add_number(text, row->numbers[0], "");
+        add_number(text, row->numbers[1], "");
+    }
+    add_name(text, row);
+}
+
+static void print_table(FILE *out, enum top_kind kind, const struct top_table *table, size_t rows)
+{
+    static const bool is_number[COLUMNS_MAX] = {true, true, true, false};
+    const size_t columns = titles[kind][COLUMNS_MAX - 1] == NULL ? COLUMNS_MAX - 1 : COLUMNS_MAX;
+    /* The last column has the names. */
+    const bool *aligned = is_number + COLUMNS_MAX - columns;
+    const double time_sum = kind == TOP_COMMANDS ? sum_of_times(table) : 0;
+    struct text_table text;
+    text_table_init(&text, titles[kind], aligned, columns);
+    for (size_t i = 0; i < rows; i++) {
+        add_row(&text, kind, &table->rows[i], time_sum);
+    }
+    (void)fputc('\n', out);
+    text_table_print(&text, out);
+}
+
+/* Gives each table a row in turn, until all have what they need or the lines are used up. */
+static void share_lines(const struct top_report *report, size_t lines, size_t ret_rows[TOP_KINDS])
+{
+    size_t used = SUMMARY_LINES;
+    for (size_t i = 0; i < TOP_KINDS; i++) {
+        const size_t count = report->tables[i].count;
+        ret_rows[i] = count > 0 ? 1 : 0;
+        used += count > 0 ? TABLE_LINES + 1 : 0;
+    }
+    for (bool has_grown = true; has_grown && used < lines;) {
+        has_grown = false;
+        for (size_t i = 0; i < TOP_KINDS && used < lines; i++) {
+            if (ret_rows[i] < report->tables[i].count && ret_rows[i] < ROWS_MAX) {
+                ret_rows[i]++;
+                used++;
+                has_grown = true;
+            }
+        }
+    }
+}
+
+static void print_summary(FILE *out, const struct top_report *report)
+{
+    (void)fprintf(out, "%zu of %zu servers, %.0f reads/s, %.0f writes/s, %llu keys",
+                  report->counted, report->server_count, report->reads, report->writes,
+                  (unsigned long long)report->keys + report->overview.numbers[OVERVIEW_ETCD_KEYS]);
+    if (report->visited < report->keys) {
+        (void)fprintf(out, " (%llu looked at for the largest)",
+                      (unsigned long long)report->visited);
+    }
+    (void)fputc('\n', out);
+}
+
+void top_output_text(FILE *out, const struct top_report *report, size_t lines)
+{
+    size_t rows[TOP_KINDS];
+    share_lines(report, lines, rows);
+    print_summary(out, report);
+    for (size_t i = 0; i < TOP_KINDS; i++) {
+        if (rows[i] > 0) {
+            print_table(out, (enum top_kind)i, &report->tables[i], rows[i]);
+        }
+    }
+}
+
+/* ---- JSON ---- */
+
+/* The words of a client's name, which contain no blanks. */
+static void set_client(json_t *object, struct slice name)
+{
+    static const char *const names[] = {"address", "user", "name"};
+    for (size_t i = 0; i < 3; i++) {
+        const uint8_t *blank = name.size == 0 ? NULL : memchr(name.data, ' ', name.size);
+        const size_t size = blank == NULL || i == 2 ? name.size : (size_t)(blank - name.data);
+        struct buf word = {0};
+        buf_append(&word, name.data, size);
+        buf_put_u8(&word, 0);
+        output_set(object, names[i],
+                   size == 0 ? json_null() : output_json_text((const char *)word.data));
+        buf_done(&word);
+        const size_t used = size < name.size ? size + 1 : size;
+        name = slice_of(name.data + used, name.size - used);
+    }
+}
+
+/* Calls of etcd's clients come as Redis commands with a prefix, which older programs show, too. */
+static const char *protocol_of(const struct top_row *row)
+{
+    if (slice_has_prefix(buf_slice(&row->name), slice_of_string("etcd."))) {
+        return "etcd";
+    }
+    return row->is_native ? "native" : "redis";
+}
+
+static json_t *row_json(struct output *output, enum top_kind kind, const struct top_row *row)
+{
+    json_t *object = json_object();
+    const struct slice name = buf_slice(&row->name);
+    switch (kind) {
+    case TOP_CLIENTS:
+        set_client(object, name);
+        break;
+    case TOP_COMMANDS:
+        output_set_bytes(output, object, "command", name);
+        output_set(object, "protocol", json_string(protocol_of(row)));
+        output_set(object, "calls_per_second", json_real(row->numbers[0]));
+        output_set(object, "ms_each", json_real(ms_each(row)));
+        return object;
+    default:
+        output_set_bytes(output, object, kind == TOP_PREFIXES ? "prefix" : "key", name);
+        output_set_number(object, "database", row->database);
+        break;
+    }
+    if (kind == TOP_LARGE_KEYS) {
+        output_set(object, "type", json_string(type_name(row)));
+        output_set_number(object, "bytes", (uint64_t)row->numbers[0]);
+    } else {
+        output_set(object, "reads_per_second", json_real(row->numbers[0]));
+        output_set(object, "writes_per_second", json_real(row->numbers[1]));
+    }
+    return object;
+}
+
+json_t *top_output_json(struct output *output, const struct top_report *report)
+{
+    static const char *const names[TOP_KINDS] = {
+        [TOP_KEYS] = "keys",         [TOP_PREFIXES] = "prefixes",
+        [TOP_CLIENTS] = "clients",   [TOP_LARGE_KEYS] = "largest_keys",
+        [TOP_COMMANDS] = "commands",
+    };
+    json_t *object = json_pack("{s:b}", "ok", 1);
+    json_t *servers = json_array();
+    for (size_t i = 0; i < report->server_count; i++) {
+        const struct top_server *server = &report->servers[i];
+        output_add(servers,
+                   json_pack("{s:s, s:o}", "address", server->address, "error",
+                             server->status == 0 ? json_null() : output_json_text(server->error)));
+    }
+    output_set(object, "servers", servers);
+    output_set(object, "reads_per_second", json_real(report->reads));
+    output_set(object, "writes_per_second", json_real(report->writes));
+    output_set_number(object, "key_count", report->keys);
+    output_set_number(object, "keys_looked_at", report->visited);
+    for (size_t i = 0; i < TOP_KINDS; i++) {
+        json_t *rows = json_array();
+        for (size_t j = 0; j < report->tables[i].count; j++) {
+            output_add(rows, row_json(output, (enum top_kind)i, &report->tables[i].rows[j]));
+        }
+        output_set(object, names[i], rows);
+    }
+    overview_set_json(object, &report->overview);
+    return object;
+}

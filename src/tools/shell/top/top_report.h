@@ -1,0 +1,77 @@
+/*
+ * What the clients of all servers did in the last second or so: the answers of the servers, merged
+ * into one table for each kind of entry.
+ */
+#ifndef TOOLS_SHELL_TOP_TOP_REPORT_H
+#define TOOLS_SHELL_TOP_TOP_REPORT_H
+
+#include "base/bytes.h"
+#include "base/limits.h"
+#include "kvapp/client.h"
+#include "tools/shell/status/overview.h"
+
+enum top_kind {
+    TOP_KEYS,
+    TOP_PREFIXES,
+    TOP_CLIENTS,
+    TOP_LARGE_KEYS,
+    TOP_COMMANDS,
+    TOP_KINDS,
+};
+
+struct top_row {
+    struct buf name;
+    unsigned database;
+    bool is_native; /* a command of the native protocol */
+    /* Keys, prefixes and clients: reads and writes each second. Commands: requests each second, and
+     * how many seconds these took together. Large keys: bytes and type. */
+    double numbers[2];
+};
+
+struct top_table {
+    struct top_row *rows;
+    size_t count;
+    size_t capacity;
+};
+
+struct top_server {
+    char address[ADDRESS_SIZE_MAX];
+    int status; /* 0: it has answered */
+    char error[512];
+};
+
+/* The requests of a command so far, as a server has told them. */
+struct top_total {
+    uint64_t server;
+    enum kvapp_activity_kind kind;
+    struct buf name;
+    uint64_t numbers[2];
+};
+
+/* A zeroed struct is empty. */
+struct top_report {
+    struct top_table tables[TOP_KINDS];
+    struct top_server servers[MEMBERS_MAX];
+    size_t server_count;
+    size_t counted; /* servers that have counted requests */
+    double reads;   /* each second */
+    double writes;
+    uint64_t keys;
+    uint64_t visited; /* keys that the server which has seen most has looked at */
+
+    /* These stay from one report to the next. */
+    struct overview overview;
+    struct top_total *totals;
+    size_t total_count;
+    size_t total_capacity;
+};
+
+void top_report_done(struct top_report *report);
+/* Begins the next report. */
+void top_report_clear(struct top_report *report);
+/* Adds the answer of one server. */
+void top_report_add(struct top_report *report, const struct kvapp_activity *activity);
+/* Sorts the tables when all answers are there. */
+void top_report_sort(struct top_report *report);
+
+#endif

@@ -1,0 +1,313 @@
+/*
+ * `kvapp export FILE`: writes all keys of a cluster into an RDB file, by default for Redis 7.0.
+ *
+ * The keys come from a backup, which has the state of one moment. The state is loaded into memory
+ * and compared with its digest before the first byte is written.
+ *
+ *     cluster ──► backup in a temporary file ──► state ──► RDB file
+ *     --backup FILE ─────────────────────────────► ▲
+ *
+ * Ctrl-C ends each step, and an existing file stays as it was. SIGINT is blocked only while there
+ * is something to clean up. Otherwise it ends the process at once, even if that waits for a disk or
+ * a pipe.
+ */
+#include "tools/transfer/transfer.h"
+
+#include "io/io.h"
+#include "state/etcd/keyspace.h"
+#include "state/machine/kv.h"
+#include "state/rdb/format.h"
+#include "tools/backup/backup_file.h"
+#include "tools/common/cli.h"
+#include "tools/common/destination.h"
+#include "tools/common/interrupt.h"
+#include "tools/common/storage_blocking.h"
+#include "tools/transfer/export_file.h"
+#include "tools/transfer/progress.h"
+
+#include "base/memory.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct export
+{
+    const struct options *options;
+    struct destination destination;
+    struct kv *kv;
+    struct progress progress;
+    char sentence[SENTENCE_SIZE];
+};
+
+static int refuse(const char *sentence, int exit_status)
+{
+    (void)fprintf(stderr, "kvapp export: %s\n", sentence);
+    return exit_status;
+}
+
+/* ---- the state ---- */
+
+struct loading {
+    struct blocking_snapshot reading;
+    void (*on_ready)(struct snapshot_walk *walk); /* that of `reading` */
+    struct progress *progress;
+};
+
+/* Shows the progress before each part of the file. */
+static void on_ready(struct snapshot_walk *walk)
+{
+    struct loading *loading = CONTAINER_OF(walk, struct loading, reading.walk);
+    if (walk->size > 0 && progress_is_due(loading->progress)) {
+        (void)fprintf(stderr, "%" PRIu64 " %% of the backup loaded",
+                      walk->offset * 100 / walk->size);
+    }
+    loading->on_ready(walk);
+}
+
+/* Loads the state of a backup. Returns false with a sentence. */
+static bool load(struct export *export, const char *path)
+{
+    struct io *io = NULL;
+    struct loading loading = {.progress = &export->progress};
+    struct blocking_snapshot *reading = &loading.reading;
+    struct blocking_storage store = {.path = path};
+    if (io_new(IO_BACKEND_PORTABLE, export->sentence, SENTENCE_SIZE, &io) != 0) {
+        return false;
+    }
+    blocking_snapshot_init(reading, io, path, 0);
+    loading.on_ready = reading->walk.on_ready;
+    reading->walk.on_ready = on_ready;
+    const bool is_loaded = blocking_storage_load(&store, reading, &export->kv) == 0;
+    progress_end(&export->progress);
+    if (!is_loaded) {
+        (void)snprintf(export->sentence, SENTENCE_SIZE, "%s", store.sentence);
+    }
+    snapshot_walk_done(&reading->walk);
+    io_free(io);
+    return is_loaded;
+}
+
+/* A backup that the cluster sends. */
+struct fetching {
+    struct kvapp_backup backup;
+    int file;
+    int error; /* errno, or 0 */
+    uint64_t received;
+    struct progress *progress;
+};
+
+static bool begin_backup(struct kvapp_backup *backup)
+{
+    struct fetching *fetching = CONTAINER_OF(backup, struct fetching, backup);
+    const bool is_empty =
+        ftruncate(fetching->file, 0) == 0 && lseek(fetching->file, 0, SEEK_SET) == 0;
+    fetching->error = is_empty ? 0 : errno;
+    fetching->received = 0;
+    return is_empty;
+}
+
+static bool write_piece(struct kvapp_backup *backup, const void *bytes, size_t size)
+{
+    struct fetching *fetching = CONTAINER_OF(backup, struct fetching, backup);
+    const bool is_written = destination_write(fetching->file, slice_of(bytes, size));
+    fetching->error = is_written ? 0 : errno;
+    fetching->received += size;
+    if (progress_is_due(fetching->progress)) {
+        (void)fprintf(stderr, "%" PRIu64 " of %" PRIu64 " MiB received", fetching->received >> 20,
+                      backup->size >> 20);
+    }
+    return is_written;
+}
+
+static bool is_interrupted(void *context)
+{
+    (void)context;
+    return interrupt_pending();
+}
+
+/* Fetches a backup into the file, which has no name. Returns the exit status. */
+static int fetch(struct export *export, int file)
+{
+    struct cli_connection connection;
+    struct kvapp_client *client;
+    if (!cli_connection_init(&connection, export->options)) {
+        return refuse(connection.reason, TRANSFER_USAGE);
+    }
+    if (kvapp_client_new(&connection.options, &client) != 0) {
+        return refuse(connection.reason, TRANSFER_NO_ANSWER);
+    }
+    kvapp_client_interrupt_when(client, is_interrupted, NULL);
+    struct fetching fetching = {
+        .backup = {.begin = begin_backup, .piece = write_piece},
+        .file = file,
+        .progress = &export->progress,
+    };
+    const int status = kvapp_backup(client, &fetching.backup);
+    progress_end(&export->progress);
+    if (status != 0) {
+        const char *reason =
+            fetching.error != 0 ? strerror(fetching.error) : kvapp_client_error(client);
+        (void)snprintf(export->sentence, SENTENCE_SIZE, "%s: %s", kvapp_err_sentence(status),
+                       interrupt_pending() ? "interrupted" : reason);
+        (void)refuse(export->sentence, 0);
+    }
+    kvapp_client_free(client);
+    return status == 0 ? TRANSFER_DONE : TRANSFER_NO_ANSWER;
+}
+
+static int load_from_cluster(struct export *export)
+{
+    struct spool spool;
+    interrupt_hold();
+    const bool is_open = spool_open(&spool, export->sentence, SENTENCE_SIZE);
+    int exit_status =
+        is_open ? fetch(export, spool.file) : refuse(export->sentence, TRANSFER_NOT_ALL);
+    interrupt_release();
+    if (exit_status == TRANSFER_DONE && !load(export, spool.path)) {
+        exit_status = refuse(export->sentence, TRANSFER_NOT_ALL);
+    }
+    if (is_open) {
+        spool_close(&spool);
+    }
+    return exit_status;
+}
+
+static int load_from_file(struct export *export, const char *word)
+{
+    struct backup_file file;
+    char *path = option_path(word);
+    int exit_status = TRANSFER_DONE;
+    if (!backup_file_open(&file, path, export->sentence, SENTENCE_SIZE)) {
+        exit_status = refuse(export->sentence, TRANSFER_USAGE);
+    } else {
+        if (!load(export, file.path)) {
+            backup_file_name_it(&file, export->sentence, SENTENCE_SIZE);
+            exit_status = refuse(export->sentence, TRANSFER_USAGE);
+        }
+        backup_file_close(&file);
+    }
+    free(path);
+    return exit_status;
+}
+
+/* ---- the RDB file ---- */
+
+static bool goes_on(void *context, const struct export_counts *counts)
+{
+    struct export *export = context;
+    if (counts->keys_max > 0 && progress_is_due(&export->progress)) {
+        (void)fprintf(stderr, "%" PRIu64 " of %" PRIu64 " keys written", counts->keys,
+                      counts->keys_max);
+    }
+    return !interrupt_pending();
+}
+
+static bool write_keys(struct export *export, int file, const char *name,
+                       struct export_counts *ret_counts)
+{
+    /* in the order of the choices of --target */
+    static const unsigned versions[] = {RDB_VERSION_USUAL, RDB_VERSION_FIELDS, RDB_VERSION_VALKEY};
+    const unsigned version = versions[options_number(export->options, OPTION_TARGET)];
+    const bool is_written = export_write(export->kv, version, file, goes_on, export, ret_counts);
+    const int number = errno;
+    progress_end(&export->progress);
+    if (!is_written) {
+        (void)snprintf(export->sentence, SENTENCE_SIZE, "%s: %s", name,
+                       interrupt_pending() ? "interrupted" : strerror(number));
+    }
+    return is_written;
+}
+
+/* Writes a regular file, which gets its name when it is complete. */
+static bool write_file(struct export *export, struct export_counts *ret_counts)
+{
+    struct unfinished_file unfinished;
+    char *error = export->sentence;
+    if (!unfinished_file_create(&unfinished, &export->destination, error, SENTENCE_SIZE)) {
+        return false;
+    }
+    unfinished.interrupted = interrupt_pending;
+    const bool is_finished = write_keys(export, unfinished.file, unfinished.path, ret_counts) &&
+                             unfinished_file_finish(&unfinished, NULL, error, SENTENCE_SIZE);
+    unfinished_file_done(&unfinished);
+    return is_finished;
+}
+
+static void report(const struct export *export, const struct export_counts *counts,
+                   uint64_t etcd_keys)
+{
+    /* Standard output may be the file. */
+    FILE *out = export->destination.stream == STDOUT_FILENO ? stderr : stdout;
+    if (options_number(export->options, OPTION_QUIET) != 0) {
+        return;
+    }
+    (void)fprintf(out, "Exported: %" PRIu64 " keys, %" PRIu64 " bytes\n", counts->keys,
+                  counts->bytes);
+    if (counts->expiring_hashes > 0) {
+        (void)fprintf(
+            out,
+            "  %" PRIu64 " hashes have fields that expire. In the file they do not, since "
+            "Redis 7.0 knows no such fields. --target redis-7.4 or valkey-9.0 keeps their TTLs\n",
+            counts->expiring_hashes);
+    }
+    if (etcd_keys > 0) {
+        (void)fprintf(out,
+                      "  %" PRIu64 " keys of etcd's keyspace are left out, since Redis has no "
+                      "place for them. A backup has them, and `etcdctl make-mirror` copies them\n",
+                      etcd_keys);
+    }
+}
+
+static int run(struct export *export)
+{
+    const char *backup = options_string(export->options, OPTION_BACKUP);
+    const int exit_status =
+        backup == NULL ? load_from_cluster(export) : load_from_file(export, backup);
+    if (exit_status != TRANSFER_DONE) {
+        return exit_status;
+    }
+    struct export_counts counts = {0};
+    const int stream = export->destination.stream;
+    bool is_written;
+    if (stream < 0) {
+        interrupt_hold(); /* until export_main ends */
+        is_written = write_file(export, &counts);
+    } else {
+        is_written = write_keys(export, stream, "the output", &counts);
+    }
+    const uint64_t etcd_keys = etcd_sizes(kv_map(export->kv)).keys;
+    kv_free(export->kv);
+    if (!is_written) {
+        return refuse(export->sentence, TRANSFER_NOT_ALL);
+    }
+    report(export, &counts, etcd_keys);
+    return TRANSFER_DONE;
+}
+
+int export_main(const struct options *options)
+{
+    struct export export = {
+        .options = options,
+        .progress = progress_of(options_number(options, OPTION_QUIET) != 0),
+    };
+    if (options->argument_count != 1) {
+        return refuse("name the new RDB file, or - for standard output", TRANSFER_USAGE);
+    }
+    char *name = option_path((const char *)options->arguments[0].data);
+    const struct destination_options how = {
+        .force = options_number(options, OPTION_FORCE) != 0,
+    };
+    int exit_status = TRANSFER_USAGE;
+    if (destination_find(&export.destination, name, &how, export.sentence, SENTENCE_SIZE)) {
+        exit_status = run(&export);
+        destination_done(&export.destination);
+    } else {
+        (void)refuse(export.sentence, 0);
+    }
+    free(name);
+    interrupt_release();
+    return exit_status;
+}

@@ -1,0 +1,518 @@
+/*
+ * `kvapp import FILE`: writes the keys of an RDB file into a running cluster.
+ *
+ *     file ──► rdb_read_file ──► on_key ──► import_key ──► the cluster
+ *                                  └──────► import_leave_out: expired, too large, of a module ...
+ */
+#include "tools/transfer/import_keys.h"
+#include "tools/transfer/import_lz4.h"
+#include "tools/transfer/progress.h"
+#include "tools/transfer/transfer.h"
+
+#include "base/escape.h"
+#include "base/memory.h"
+#include "io/io.h"
+#include "state/commands/functions.h"
+#include "state/rdb/foreign.h"
+#include "state/scripts/library.h"
+#include "storage/snapshot_format.h"
+#include "tools/common/cli.h"
+#include "tools/common/interrupt.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    PIECE_SIZE = 1024 * 1024,
+    PACKED_SIZE_MAX = 512 * 1024 * 1024, /* the largest string that Redis allows */
+    NAMED_MAX = 10,                      /* keys that are named for each reason to leave one out */
+    TIMEOUT_MS = 60 * 1000,              /* of each request, unless the user says something else */
+    INPUT_WAIT_MS = 100, /* how often to look after the cluster while a pipe is silent */
+    SILENCE_S = 3,       /* after this time without an answer, the user is told */
+};
+
+struct import {
+    struct import_keys keys;
+    struct rdb_input input;
+    struct rdb_visitor visitor;
+    const char *name; /* of the file, for messages */
+    int file;
+    uint64_t file_size; /* 0: not known */
+    uint8_t *piece;
+    bool is_lz4;
+    struct lz4_file lz4;
+    bool skips_modules;
+    bool is_quiet;
+    bool has_later_writes; /* The file is a part of an append-only file. */
+    struct progress progress;
+    uint64_t answers;     /* of the cluster, when this was last looked at, */
+    uint64_t answered_ns; /* and since when there are so many */
+    bool tells_silence;
+    unsigned named[IMPORT_RESULTS];
+    uint64_t libraries[IMPORT_RESULTS]; /* what became of the libraries of functions */
+    struct lua_interpreter interpreter;
+    int read_error; /* errno, or 0 */
+};
+
+static int refuse(const char *sentence, int exit_status)
+{
+    (void)fprintf(stderr, "kvapp import: %s\n", sentence);
+    return exit_status;
+}
+
+/* ---- the file ---- */
+
+static void show_progress(struct import *import)
+{
+    if (!progress_is_due(&import->progress)) {
+        return;
+    }
+    (void)fprintf(stderr, "%" PRIu64 " keys", import->keys.counts[IMPORT_DONE]);
+    if (import->file_size > 0) {
+        (void)fprintf(stderr, ", %" PRIu64 " %% of the file",
+                      rdb_position(&import->input) * 100 / import->file_size);
+    }
+}
+
+/* Shows the progress. Tells the user when the cluster has stopped answering. */
+static void on_waiting(struct import_keys *keys)
+{
+    struct import *import = CONTAINER_OF(keys, struct import, keys);
+    const uint64_t now_ns = clock_now_ns();
+    if (keys->answers != import->answers || keys->in_flight == 0 || import->answered_ns == 0) {
+        import->answers = keys->answers;
+        import->answered_ns = now_ns;
+        import->tells_silence = !import->is_quiet;
+    } else if (import->tells_silence && now_ns - import->answered_ns >= SILENCE_S * 1000000000ULL) {
+        import->tells_silence = false;
+        progress_end(&import->progress);
+        (void)fprintf(stderr, "Waiting for the cluster, which has not answered for %d seconds\n",
+                      SILENCE_S);
+    }
+    show_progress(import);
+}
+
+static struct slice read_piece(struct rdb_input *input)
+{
+    struct import *import = CONTAINER_OF(input, struct import, input);
+    struct import_keys *keys = &import->keys;
+    struct pollfd file = {.fd = import->file, .events = POLLIN};
+    ssize_t size = -1;
+    import_renew(keys);
+    bool is_interrupted = interrupt_pending();
+    while (!is_interrupted && poll(&file, 1, INPUT_WAIT_MS) == 0) {
+        import_renew(keys);
+        (void)kvapp_client_run(keys->client, 0);
+        is_interrupted = import_is_interrupted(keys);
+    }
+    if (is_interrupted) {
+        (void)import_fail(keys, "interrupted");
+        return slice_of(import->piece, 0);
+    }
+    do {
+        size = read(import->file, import->piece, PIECE_SIZE);
+    } while (size < 0 && errno == EINTR && !interrupt_pending());
+    if (size < 0) {
+        import->read_error = errno;
+    }
+    return slice_of(import->piece, size < 0 ? 0 : (size_t)size);
+}
+
+static struct slice read_lz4(struct rdb_input *input)
+{
+    return lz4_file_read(&CONTAINER_OF(input, struct import, input)->lz4, input);
+}
+
+/* Opens the file that the user names. Returns false after a message. */
+static bool open_file(struct import *import, const char *word)
+{
+    const bool is_input = strcmp(word, "-") == 0;
+    struct stat about;
+    char sentence[1024];
+    char owner[512] = "";
+    import->name = is_input ? "standard input" : word;
+    import->file = is_input ? STDIN_FILENO : open(word, O_RDONLY | O_CLOEXEC);
+    if (import->file < 0 || fstat(import->file, &about) != 0) {
+        const int number = errno;
+        io_explain_refusal(-number, word, word, owner, sizeof owner);
+        (void)snprintf(sentence, sizeof sentence, "%s: %s%s", import->name, strerror(number),
+                       owner);
+    } else if (S_ISDIR(about.st_mode)) {
+        (void)snprintf(sentence, sizeof sentence,
+                       "%s: is a directory; the file in it is mostly called dump.rdb", word);
+    } else if (isatty(import->file) == 1) {
+        (void)snprintf(sentence, sizeof sentence,
+                       "%s: is a terminal; name a file, or read it from a pipe", import->name);
+    } else {
+        import->file_size = S_ISREG(about.st_mode) ? (uint64_t)about.st_size : 0;
+        return true;
+    }
+    (void)refuse(sentence, 0);
+    return false;
+}
+
+/* ---- what the file has ---- */
+
+static void print_key(const struct rdb_key *key)
+{
+    struct buf name = {0};
+    const struct slice begin =
+        slice_of(key->name.data, key->name.size < 200 ? key->name.size : 200);
+    escape_text(begin, &name);
+    (void)fprintf(stderr, "\"%.*s\"%s", (int)name.size, (const char *)name.data,
+                  begin.size < key->name.size ? "..." : "");
+    if (key->database != 0) {
+        (void)fprintf(stderr, " of database %u", key->database);
+    }
+    buf_done(&name);
+}
+
+/* Why something is left out: for one key with the detail of left_out, and for their number. */
+static const struct {
+    const char *one;
+    const char *all;
+} reasons[IMPORT_RESULTS] = {
+    [IMPORT_EXPIRED] = {NULL, "had expired"},
+    [IMPORT_EXISTS] = {"exists", "exist already; --replace overwrites them"},
+    [IMPORT_VALUE_TOO_LARGE] =
+        {"has an element of %s bytes",
+         "have a member or field name above 32 MiB, or a value above 512 MiB; split it at the old "
+         "server"},
+    [IMPORT_KEY_TOO_LARGE] = {"has a name of %s bytes",
+                              "have a name above 64 KiB; rename them at the old server"},
+    [IMPORT_MODULE] = {"belongs to a module of Redis", "belong to modules of Redis"},
+    [IMPORT_FOREIGN] = {"is %s", "have a type that kvapp does not have; copy their elements into "
+                                 "hashes or plain sets at the old server"},
+    [IMPORT_REFUSED] = {"is refused: %s", "were refused; correct them at the old server"},
+    [IMPORT_DATABASE] = {"is in a database that kvapp does not have",
+                         "are in databases above 15; MOVE them at the old server"},
+    [IMPORT_NO_ELEMENTS] = {"has no elements", "have no elements"},
+};
+
+static void print_reason(enum import_result result, const char *detail)
+{
+    struct buf shown = {0};
+    escape_text(slice_of_string(detail), &shown);
+    buf_put_u8(&shown, 0);
+    (void)fputc(' ', stderr);
+    (void)fprintf(stderr, reasons[result].one, (const char *)shown.data);
+    (void)fputc('\n', stderr);
+    buf_done(&shown);
+}
+
+static void on_left_out(struct import_keys *keys, enum import_result result,
+                        const struct rdb_key *key, const char *detail)
+{
+    struct import *import = CONTAINER_OF(keys, struct import, keys);
+    if (result == IMPORT_EXPIRED || import->is_quiet || import->named[result] > NAMED_MAX) {
+        return;
+    }
+    progress_end(&import->progress);
+    if (import->named[result]++ == NAMED_MAX) {
+        (void)fputs("Left out: more such keys, which are counted below\n", stderr);
+        return;
+    }
+    (void)fputs("Left out: ", stderr);
+    print_key(key);
+    print_reason(result, detail);
+}
+
+static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const struct rdb_key *key)
+{
+    struct import *import = CONTAINER_OF(visitor, struct import, visitor);
+    struct import_keys *keys = &import->keys;
+    const uint64_t name_size = input->skipped > 0 ? input->skipped : key->name.size;
+    show_progress(import);
+    const enum import_result result = key->expires_ms != 0 && key->expires_ms <= keys->now_ms
+                                          ? IMPORT_EXPIRED
+                                      : key->kind == RDB_KIND_MODULE  ? IMPORT_MODULE
+                                      : key->kind == RDB_KIND_FOREIGN ? IMPORT_FOREIGN
+                                      : name_size > KEY_SIZE_MAX      ? IMPORT_KEY_TOO_LARGE
+                                      : key->database >= DATABASES    ? IMPORT_DATABASE
+                                                                      : IMPORT_DONE;
+    if (result == IMPORT_DONE) {
+        return import_key(keys, input, key);
+    }
+    char size[24];
+    (void)snprintf(size, sizeof size, "%" PRIu64, name_size);
+    return import_leave_out(keys, input, key, result,
+                            result == IMPORT_FOREIGN ? rdb_foreign_of(input, key->type)->name
+                                                     : size);
+}
+
+/* Checks a library and sends it. After IMPORT_REFUSED, keys.refusal says why. */
+static enum import_result load_library(struct import *import, struct slice text)
+{
+    struct import_keys *keys = &import->keys;
+    struct buf library = {0};
+    struct buf error = {0};
+    const struct resp_writer writer = {.out = &error, .version = 2};
+    enum import_result result = IMPORT_REFUSED;
+    if (import->input.skipped > 0) {
+        (void)snprintf(keys->refusal, sizeof keys->refusal,
+                       "ERR a library can have at most %d bytes", LIBRARY_TEXT_MAX);
+    } else if (library_load(&import->interpreter, text, &library, &writer)) {
+        result = import_function(keys, buf_slice(&library));
+    } else { /* The error stands between a dash and the end of a line. */
+        (void)snprintf(keys->refusal, sizeof keys->refusal, "%.*s", (int)error.size - 3,
+                       (const char *)error.data + 1);
+    }
+    buf_done(&library);
+    buf_done(&error);
+    return result;
+}
+
+static bool on_function(struct rdb_visitor *visitor, struct slice text)
+{
+    struct import *import = CONTAINER_OF(visitor, struct import, visitor);
+    const enum import_result result = load_library(import, text);
+    if (result == IMPORT_FAILED) {
+        return false;
+    }
+    import->libraries[result]++;
+    if (result != IMPORT_DONE && !import->is_quiet) {
+        /* The first line has the name, even if the rest is wrong. */
+        const uint8_t *end = text.size == 0 ? NULL : memchr(text.data, '\n', text.size);
+        const size_t size = end == NULL ? text.size : (size_t)(end - text.data);
+        progress_end(&import->progress);
+        (void)fputs(size == 0 ? "Left out: a library" : "Left out: the library ", stderr);
+        if (size > 0) {
+            print_key(&(struct rdb_key){.name = slice_of(text.data, size)});
+        }
+        print_reason(result, import->keys.refusal);
+    }
+    return true;
+}
+
+/* An append-only file may begin with an RDB file, or consist of one and of later writes. The note
+ * appears with --quiet, too, because the later writes are not imported. */
+static void on_fact(struct rdb_visitor *visitor, struct slice name, struct slice value)
+{
+    struct import *import = CONTAINER_OF(visitor, struct import, visitor);
+    const bool is_begin = slice_equal(name, slice_of_string("aof-base")) ||
+                          slice_equal(name, slice_of_string("aof-preamble"));
+    if (is_begin && slice_equal(value, slice_of_string("1"))) {
+        import->has_later_writes = true;
+        (void)fputs(
+            "Note: this is the beginning of an append-only file. What was written after it is "
+            "not imported; BGSAVE writes a file with everything\n",
+            stderr);
+    }
+}
+
+static void on_module_data(struct rdb_visitor *visitor, const char *module)
+{
+    const struct import *import = CONTAINER_OF(visitor, struct import, visitor);
+    if (!import->is_quiet) {
+        (void)fprintf(stderr, "Note: settings of the module %s are left out\n", module);
+    }
+}
+
+/* ---- the report ---- */
+
+/* Returns how many keys or libraries were left out. */
+static uint64_t count_left_out(const uint64_t counts[IMPORT_RESULTS])
+{
+    uint64_t all = 0;
+    for (size_t i = IMPORT_DONE + 1; i < IMPORT_RESULTS; i++) {
+        all += counts[i];
+    }
+    return all;
+}
+
+static void report_left_out(const uint64_t counts[IMPORT_RESULTS], const char *what)
+{
+    if (count_left_out(counts) > 0) {
+        (void)printf("Left out: %" PRIu64 "%s\n", count_left_out(counts), what);
+    }
+    for (size_t i = IMPORT_DONE + 1; i < IMPORT_RESULTS; i++) {
+        if (counts[i] > 0) {
+            (void)printf("  %" PRIu64 " %s\n", counts[i], reasons[i].all);
+        }
+    }
+}
+
+static void report(const struct import *import)
+{
+    const struct import_keys *keys = &import->keys;
+    (void)printf("Imported: %s%" PRIu64 " keys\n", keys->answers_missing ? "at least " : "",
+                 keys->counts[IMPORT_DONE]);
+    for (enum rdb_kind kind = 0; kind < RDB_KINDS; kind++) {
+        if (keys->kinds[kind] > 0) {
+            (void)printf("  %" PRIu64 " %s%s\n", keys->kinds[kind], rdb_kind_name(kind),
+                         kind == RDB_KIND_HASH_EXPIRING ? " with fields that expire" : "");
+        }
+    }
+    if (import->libraries[IMPORT_DONE] > 0) {
+        (void)printf("  %" PRIu64 " libraries of functions\n", import->libraries[IMPORT_DONE]);
+    }
+    report_left_out(keys->counts, "");
+    report_left_out(import->libraries, " libraries of functions");
+    (void)fflush(stdout);
+    if (keys->left_behind.size > 0) {
+        (void)fputs("Note: a part of a value may be left in the key ", stderr);
+        print_key(
+            &(struct rdb_key){.name = buf_slice(&keys->left_behind), .database = keys->left_in});
+        (void)fputs(". The next run replaces it, or else it soon expires\n", stderr);
+    }
+}
+
+/* What to do after an import that has ended early. */
+static const char *advice(const struct import_keys *keys)
+{
+    if (keys->counts[IMPORT_DONE] == 0 && !keys->answers_missing) {
+        return "";
+    }
+    return keys->replaces ? "; run it again with --replace to import everything"
+                          : "; a second run imports the rest, and leaves out the keys that exist "
+                            "already";
+}
+
+/* Says why the file cannot be read. The same file would fail again, and damage may have changed
+ * values that were imported before it was noticed. */
+static int refuse_file(const struct import *import)
+{
+    char sentence[2048];
+    const struct rdb_input *input = &import->input;
+    if (import->read_error != 0) {
+        (void)snprintf(sentence, sizeof sentence, "%s: %s%s", import->name,
+                       strerror(import->read_error), advice(&import->keys));
+    } else if (input->cure != NULL) {
+        (void)snprintf(sentence, sizeof sentence, "%s: %s; %s", import->name, input->error,
+                       input->cure);
+    } else {
+        (void)snprintf(sentence, sizeof sentence,
+                       "%s: %s; copy the file again, or let the old server write a new one, and "
+                       "import that%s",
+                       import->name, input->error,
+                       import->keys.counts[IMPORT_DONE] > 0 ? " with --replace" : "");
+    }
+    return refuse(sentence, TRANSFER_USAGE);
+}
+
+/* Returns the exit status, after a message about what went wrong. */
+static int judge(const struct import *import, bool is_read)
+{
+    const struct import_keys *keys = &import->keys;
+    if (keys->has_failed) {
+        char sentence[2048];
+        (void)snprintf(sentence, sizeof sentence, "%s%s", keys->error, advice(keys));
+        return refuse(sentence, TRANSFER_NO_ANSWER);
+    }
+    if (!is_read) {
+        return refuse_file(import);
+    }
+    if (keys->counts[IMPORT_MODULE] > 0 && !import->skips_modules) {
+        return refuse("the keys of Redis's modules are missing, since kvapp has no modules; if "
+                      "that is expected, --skip-modules makes it no failure",
+                      TRANSFER_NO_ANSWER);
+    }
+    const uint64_t missing = count_left_out(keys->counts) - keys->counts[IMPORT_EXPIRED] +
+                             count_left_out(import->libraries);
+    return missing > 0 || import->has_later_writes ? TRANSFER_NOT_ALL : TRANSFER_DONE;
+}
+
+/* ---- all ---- */
+
+/* Recognises compressed files and backups by their first bytes, and returns what to do with them.
+ * NULL: it is neither. */
+static const char *explain_other_format(struct slice begin)
+{
+    if (slice_has_prefix(begin, slice_of_string("\x1f\x8b"))) {
+        return "is compressed by gzip; unpack it: gunzip -c FILE.gz | kvapp import -";
+    }
+    if (slice_has_prefix(begin, slice_of_string("\x28\xb5\x2f\xfd"))) {
+        return "is compressed by zstd; unpack it: zstd -dc FILE.zst | kvapp import -";
+    }
+    if (slice_has_prefix(begin, slice_of_string("VCS"))) {
+        return "is compressed by Valkey in an unknown format; let it write a plain file: CONFIG "
+               "SET "
+               "rdbcompression yes, then BGSAVE";
+    }
+    if (snapshot_header_is_one(begin)) {
+        return "is a backup of kvapp; to import its keys: kvapp export --backup FILE - | kvapp "
+               "import -; to begin a new cluster with it, use kvapp restore";
+    }
+    return NULL;
+}
+
+static int import_all(struct import *import, struct slice begin)
+{
+    import->keys.now_ms = import_wall_ms();
+    import->visitor = (struct rdb_visitor){
+        .key = on_key, .function = on_function, .fact = on_fact, .module_data = on_module_data};
+    rdb_input_begin(&import->input, import->is_lz4 ? slice_of(begin.data, 0) : begin,
+                    import->is_lz4 ? read_lz4 : read_piece);
+    import->input.string_max = VALUE_SIZE_MAX;
+    import->input.packed_max = PACKED_SIZE_MAX;
+    const bool is_read = rdb_read_file(&import->input, &import->visitor) &&
+                         (!import->is_lz4 || lz4_file_finish(&import->lz4, &import->input));
+    (void)import_finish(&import->keys);
+    progress_end(&import->progress);
+    report(import);
+    lua_interpreter_done(&import->interpreter);
+    return judge(import, is_read);
+}
+
+static int run(struct import *import)
+{
+    import->piece = memory_new(1, PIECE_SIZE);
+    const struct slice begin = read_piece(&import->input);
+    import->is_lz4 = lz4_file_init(&import->lz4, begin, read_piece);
+    import->file_size = import->is_lz4 ? 0 : import->file_size; /* Positions are decompressed. */
+    const char *explanation = import->is_lz4 ? NULL : explain_other_format(begin);
+    int exit_status = TRANSFER_USAGE;
+    if (explanation == NULL) {
+        exit_status = import_all(import, begin);
+    } else {
+        (void)fprintf(stderr, "kvapp import: %s %s\n", import->name, explanation);
+    }
+    lz4_file_done(&import->lz4);
+    free(import->piece);
+    return exit_status;
+}
+
+int import_main(const struct options *options)
+{
+    if (options->argument_count != 1) {
+        return refuse("name one RDB file, or - for standard input", TRANSFER_USAGE);
+    }
+    struct import import = {
+        .keys = {.replaces = options_number(options, OPTION_REPLACE_KEYS) != 0,
+                 .left_out = on_left_out,
+                 .waiting = on_waiting},
+        .skips_modules = options_number(options, OPTION_SKIP_MODULES) != 0,
+        .is_quiet = options_number(options, OPTION_QUIET) != 0,
+    };
+    struct cli_connection connection;
+    if (!cli_connection_init(&connection, options)) {
+        return refuse(connection.reason, TRANSFER_USAGE);
+    }
+    char *path = option_path((const char *)options->arguments[0].data);
+    int exit_status = TRANSFER_USAGE;
+    if (open_file(&import, path)) {
+        import.progress = progress_of(import.is_quiet);
+        if (!options_given(options, OPTION_TIMEOUT)) {
+            connection.options.timeout_ms = TIMEOUT_MS;
+        }
+        import.keys.timeout_ms = connection.options.timeout_ms;
+        if (kvapp_client_new(&connection.options, &import.keys.client) == 0) {
+            interrupt_hold_all();
+            kvapp_client_interrupt_when(import.keys.client, import_gives_up, &import.keys);
+            exit_status = run(&import);
+            kvapp_client_free(import.keys.client);
+        } else {
+            exit_status = refuse(connection.reason, TRANSFER_NO_ANSWER);
+        }
+        import_keys_done(&import.keys);
+    }
+    free(path);
+    interrupt_release();
+    return exit_status;
+}

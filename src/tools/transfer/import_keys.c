@@ -1,0 +1,537 @@
+#include "tools/transfer/import_keys.h"
+
+#include "base/memory.h"
+#include "base/number.h"
+#include "state/commands/functions.h"
+#include "tools/common/clock.h"
+#include "tools/common/interrupt.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    IN_FLIGHT_KEYS_MAX = 2000,
+    IN_FLIGHT_BYTES_MAX = 16 * 1024 * 1024,
+    KEPT_SIZE_MAX = 64 * 1024, /* bytes that the buffer of an idle slot may keep */
+    WAIT_MS = 100,
+};
+
+/* How long to wait for the last answers after an error or Ctrl-C. */
+static const uint64_t LAST_ANSWERS_NS = 1000 * 1000 * 1000;
+
+/* How long to wait for a part of a large value then, and again for its removal. That is enough for
+ * an election. */
+static const uint64_t GRACE_NS = 3ULL * 1000 * 1000 * 1000;
+
+/* A large value is assembled in a temporary key with this suffix. The key expires unless it is
+ * renewed: it outlasts one request that takes its whole timeout, and a margin. */
+static const char unfinished[] = ":kvapp-import";
+enum { UNFINISHED_MARGIN_MS = 5000 };
+enum { UPLOADED_BYTES_PER_MS = 1024 }; /* at least; the key is not renewed during an upload */
+static const uint64_t RENEW_NS = 1000ULL * 1000 * 1000;
+
+/* A request in flight. */
+struct import_slot {
+    struct import_slot *next;
+    struct import_keys *keys;
+    struct buf arguments;
+    enum rdb_kind kind;
+    unsigned database;
+};
+
+/* A value that is being read. */
+struct importing {
+    struct load_arguments load;
+    struct import_keys *keys;
+    const struct rdb_input *input;
+    const struct rdb_key *key;
+    struct buf unfinished; /* the other key of a large value; empty: one call is enough so far */
+    bool has_parts;        /* The cluster may have that key. */
+    uint64_t renewed_ns;   /* when its expiry was set */
+    enum import_result result; /* With any other than IMPORT_DONE, the rest is only read. */
+};
+
+uint64_t import_wall_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+}
+
+bool import_fail(struct import_keys *keys, const char *format, ...)
+{
+    va_list arguments;
+    if (!keys->has_failed) {
+        va_start(arguments, format);
+        /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
+        (void)vsnprintf(keys->error, sizeof keys->error, format, arguments);
+        va_end(arguments);
+    }
+    keys->has_failed = true;
+    return false;
+}
+
+static bool fail_request(struct import_keys *keys, int status)
+{
+    keys->answers_missing =
+        keys->answers_missing || status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_RESULT_GONE;
+    if (interrupt_pending()) {
+        return import_fail(keys, "interrupted");
+    }
+    const char *detail = kvapp_client_error(keys->client);
+    return import_fail(keys, "%s%s%s", kvapp_err_sentence(status), detail[0] == '\0' ? "" : ": ",
+                       detail);
+}
+
+/* ---- answers ---- */
+
+/* Returns what a call has answered. Notes an error. */
+static enum import_result result_of(struct import_keys *keys, const struct kvapp_reply *reply)
+{
+    struct reader reader = reader_of(slice_of(reply->data, reply->size));
+    struct reply_value value;
+    if (reply->status != 0) {
+        (void)fail_request(keys, reply->status);
+    } else if (!reply_value_next(&reader, &value)) {
+        (void)import_fail(keys, "a reply cannot be read");
+    } else if (value.kind != VALUE_ERROR) {
+        return IMPORT_DONE;
+    } else if (slice_equal(value.bytes, slice_of_string(load_busy_error))) {
+        return IMPORT_EXISTS;
+    } else {
+        (void)snprintf(keys->refusal, sizeof keys->refusal, "%.*s", (int)value.bytes.size,
+                       (const char *)value.bytes.data);
+        return IMPORT_REFUSED;
+    }
+    return IMPORT_FAILED;
+}
+
+static void count(struct import_keys *keys, enum import_result result, enum rdb_kind kind)
+{
+    if (result != IMPORT_FAILED) {
+        keys->counts[result]++;
+        keys->kinds[kind] += result == IMPORT_DONE;
+    }
+}
+
+static void on_reply(void *context, const struct kvapp_reply *reply)
+{
+    struct import_slot *slot = context;
+    struct import_keys *keys = slot->keys;
+    const enum import_result result = result_of(keys, reply);
+    count(keys, result, slot->kind);
+    if (result == IMPORT_EXISTS || result == IMPORT_REFUSED) {
+        struct reader reader = reader_of(buf_slice(&slot->arguments));
+        const struct rdb_key key = {.database = slot->database, .name = reader_sized(&reader)};
+        keys->left_out(keys, result, &key, keys->refusal);
+    }
+    keys->answers++;
+    keys->in_flight--;
+    keys->bytes_in_flight -= slot->arguments.size;
+    buf_clear(&slot->arguments);
+    buf_shrink(&slot->arguments, KEPT_SIZE_MAX);
+    slot->next = keys->free;
+    keys->free = slot;
+}
+
+/* ---- requests ---- */
+
+bool import_is_interrupted(struct import_keys *keys)
+{
+    keys->waiting(keys);
+    return interrupt_pending();
+}
+
+/* A part that is given up at once could still arrive after its key was deleted. */
+bool import_gives_up(void *context)
+{
+    struct import_keys *keys = context;
+    if (!import_is_interrupted(keys) && !keys->has_failed) {
+        return false;
+    }
+    keys->give_up_ns = keys->give_up_ns == 0 ? clock_now_ns() + GRACE_NS : keys->give_up_ns;
+    return clock_now_ns() >= keys->give_up_ns;
+}
+
+/* Runs the client until at most so many requests and bytes are in flight, or one has failed. */
+static bool wait_for(struct import_keys *keys, size_t count_max, size_t bytes_max)
+{
+    while (!keys->has_failed &&
+           (keys->in_flight > count_max || keys->bytes_in_flight > bytes_max)) {
+        (void)kvapp_client_run(keys->client, WAIT_MS);
+        if (import_is_interrupted(keys)) {
+            return import_fail(keys, "interrupted");
+        }
+    }
+    return !keys->has_failed;
+}
+
+static struct command call_of(struct slice arguments, unsigned database)
+{
+    return (struct command){
+        .operation = OPERATION_CALL,
+        .number = LOAD_NUMBER,
+        .database = (uint8_t)database,
+        .arguments = arguments,
+    };
+}
+
+/* Sends a call without waiting for its answer. Takes the arguments out of `load`. */
+static bool submit(struct import_keys *keys, struct load_arguments *load, unsigned database)
+{
+    if (!wait_for(keys, IN_FLIGHT_KEYS_MAX - 1, IN_FLIGHT_BYTES_MAX)) {
+        return false;
+    }
+    struct import_slot *slot = keys->free;
+    if (slot == NULL) {
+        slot = memory_new(1, sizeof *slot);
+        slot->keys = keys;
+    } else {
+        keys->free = slot->next;
+    }
+    const struct buf empty = slot->arguments;
+    slot->arguments = load->arguments;
+    load->arguments = empty;
+    slot->kind = load->kind;
+    slot->database = database;
+    const struct command call = call_of(buf_slice(&slot->arguments), database);
+    keys->in_flight++;
+    keys->bytes_in_flight += slot->arguments.size;
+    (void)client_submit_read(keys->client, &call, KVAPP_READS_DEFAULT, on_reply, slot);
+    return true;
+}
+
+/* Sends a command and waits for its answer. */
+static int call(struct import_keys *keys, const struct command *command,
+                struct kvapp_reply *ret_reply)
+{
+    if (interrupt_pending()) {
+        *ret_reply = (struct kvapp_reply){.status = KV_ERR_STOPPED};
+        (void)import_fail(keys, "interrupted");
+        return KV_ERR_STOPPED;
+    }
+    keys->in_flight++;
+    const int status = client_call(keys->client, command, NULL, ret_reply);
+    keys->in_flight--;
+    keys->answers++;
+    return status;
+}
+
+/* ---- large values ---- */
+
+static int64_t unfinished_ms(const struct import_keys *keys)
+{
+    return (int64_t)keys->timeout_ms + UNFINISHED_MARGIN_MS;
+}
+
+/* Chooses the other key, unless the right one exists and must stay. */
+static bool begin_large(struct importing *importing)
+{
+    struct import_keys *keys = importing->keys;
+    const struct rdb_key *key = importing->key;
+    const struct command stat = {
+        .operation = OPERATION_STAT, .key = key->name, .database = (uint8_t)key->database};
+    struct kvapp_reply reply;
+    if (!keys->replaces) {
+        const int status = call(keys, &stat, &reply);
+        importing->result = status == 0 ? IMPORT_EXISTS : IMPORT_DONE;
+        if (status != 0 && status != KV_ERR_NOT_FOUND) {
+            return fail_request(keys, status);
+        }
+    }
+    const size_t room = SHORT_KEY_SIZE_MAX - (sizeof unfinished - 1);
+    buf_append(&importing->unfinished, key->name.data,
+               key->name.size < room ? key->name.size : room);
+    buf_append_slice(&importing->unfinished, slice_of_string(unfinished));
+    return true;
+}
+
+/* Replaces the first words of a call by those for the other key. */
+static void rename_first_part(struct importing *importing)
+{
+    struct buf renamed = {0};
+    struct reader reader = reader_of(buf_slice(&importing->load.arguments));
+    (void)reader_sized(&reader);
+    (void)reader_sized(&reader);
+    const struct slice type = reader_sized(&reader);
+    (void)reader_sized(&reader);
+    buf_put_sized(&renamed, buf_slice(&importing->unfinished));
+    buf_put_sized(&renamed, slice_of_string("REPLACE"));
+    buf_put_sized(&renamed, type);
+    char expiry[1 + INTEGER_TEXT_SIZE_MAX];
+    (void)snprintf(expiry, sizeof expiry, "+%" PRId64, unfinished_ms(importing->keys));
+    buf_put_sized(&renamed, slice_of_string(expiry));
+    buf_append(&renamed, reader.at, reader.left);
+    buf_done(&importing->load.arguments);
+    importing->load.arguments = renamed;
+    importing->load.words.key = buf_slice(&importing->unfinished);
+}
+
+/* Returns a command for the other key. */
+static struct command about_unfinished(const struct importing *importing, enum operation operation)
+{
+    return (struct command){.operation = operation,
+                            .database = (uint8_t)importing->key->database,
+                            .key = buf_slice(&importing->unfinished)};
+}
+
+/* A failure is ignored: the next part fails, too, if the cluster is still away or the key is gone.
+ */
+static void renew(struct importing *importing, int64_t extra_ms)
+{
+    struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
+    struct kvapp_reply reply;
+    expire.expiry = (struct expiry){EXPIRY_AFTER, unfinished_ms(importing->keys) + extra_ms};
+    importing->renewed_ns = clock_now_ns();
+    (void)call(importing->keys, &expire, &reply);
+}
+
+void import_renew(struct import_keys *keys)
+{
+    struct importing *importing = keys->importing;
+    if (importing != NULL && importing->has_parts &&
+        clock_now_ns() - importing->renewed_ns >= RENEW_NS) {
+        renew(importing, 0);
+    }
+}
+
+/* Sends the present call, waits for its reply, and sets importing->result. */
+static void send_call(struct importing *importing)
+{
+    const struct command load =
+        call_of(buf_slice(&importing->load.arguments), importing->key->database);
+    struct kvapp_reply reply;
+    (void)call(importing->keys, &load, &reply);
+    importing->result = result_of(importing->keys, &reply);
+}
+
+/* Sends the elements so far of a large value. */
+static bool send_part(struct load_arguments *load)
+{
+    struct importing *importing = CONTAINER_OF(load, struct importing, load);
+    struct import_keys *keys = importing->keys;
+    if (importing->unfinished.size == 0) {
+        if (!begin_large(importing)) {
+            return false;
+        }
+        rename_first_part(importing);
+        importing->renewed_ns = clock_now_ns();
+    }
+    if (importing->result != IMPORT_DONE || importing->input->skipped > 0) {
+        return true;
+    }
+    if (importing->has_parts && load->arguments.size > COMMAND_SIZE_MAX) {
+        renew(importing, (int64_t)(load->arguments.size / UPLOADED_BYTES_PER_MS));
+    }
+    importing->has_parts = true;
+    send_call(importing);
+    if (!keys->has_failed) {
+        import_renew(keys);
+    }
+    return !keys->has_failed;
+}
+
+/* Gives the value its right key and expiry. Sets importing->result if somebody has created the key
+ * meanwhile. */
+static bool end_large(struct importing *importing)
+{
+    struct import_keys *keys = importing->keys;
+    const struct rdb_key *key = importing->key;
+    struct command rename = about_unfinished(importing, OPERATION_RENAME);
+    rename.target = key->name;
+    rename.options = keys->replaces ? 0 : OPTION_ABSENT;
+    struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
+    expire.expiry =
+        (struct expiry){key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms};
+    struct buf commands = {0};
+    struct kvapp_reply reply;
+    command_encode_into_batch(&expire, &commands);
+    command_encode_into_batch(&rename, &commands);
+    const struct command both = {.operation = OPERATION_BATCH, .commands = buf_slice(&commands)};
+    const int status = call(keys, &both, &reply);
+    buf_done(&commands);
+    if (status != 0) {
+        return fail_request(keys, status);
+    }
+    importing->has_parts = reply.count != 2;
+    if (importing->has_parts) {
+        const bool has_expired = key->expires_ms != 0 && key->expires_ms <= import_wall_ms();
+        importing->result = has_expired ? IMPORT_EXPIRED : IMPORT_EXISTS;
+    }
+    return true;
+}
+
+/* Deletes the parts of a value that stays incomplete, also after Ctrl-C or an error. */
+static void discard_parts(struct importing *importing)
+{
+    struct import_keys *keys = importing->keys;
+    const struct command remove = about_unfinished(importing, OPERATION_DELETE);
+    struct kvapp_reply reply;
+    keys->give_up_ns = 0;
+    const int status = client_call(keys->client, &remove, NULL, &reply);
+    if (status != 0 && status != KV_ERR_NOT_FOUND) {
+        buf_append_slice(&keys->left_behind, remove.key);
+        keys->left_in = remove.database;
+        (void)fail_request(keys, status);
+    }
+}
+
+/* Stores a string that the client library sends in parts. Returns false if the import fails. */
+static bool put_large_string(struct importing *importing, struct slice value)
+{
+    struct import_keys *keys = importing->keys;
+    const struct rdb_key *key = importing->key;
+    const struct command put = {
+        .operation = OPERATION_PUT,
+        .database = (uint8_t)key->database,
+        .key = key->name,
+        .value = value,
+        .options = keys->replaces ? 0 : OPTION_ABSENT,
+        .expiry = {key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms},
+    };
+    struct kvapp_reply reply;
+    const int status = call(keys, &put, &reply);
+    importing->result = status == KV_ERR_CONDITION ? IMPORT_EXISTS : IMPORT_DONE;
+    return status == 0 || status == KV_ERR_CONDITION || fail_request(keys, status);
+}
+
+/* Returns the value of a string that was read, and nothing for another type. */
+static struct slice string_of(const struct load_arguments *load)
+{
+    struct slice last = {0};
+    for (struct reader reader = reader_of(buf_slice(&load->arguments));
+         load->kind == RDB_KIND_STRING && reader.left > 0;) {
+        last = reader_sized(&reader);
+    }
+    return last;
+}
+
+/* ---- all ---- */
+
+static bool take_nothing(struct rdb_sink *sink, const struct slice *strings, size_t count)
+{
+    (void)sink;
+    (void)strings;
+    (void)count;
+    return true;
+}
+
+bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const struct rdb_key *key,
+                      enum import_result result, const char *detail)
+{
+    struct rdb_sink nothing = {.take = take_nothing};
+    keys->counts[result]++;
+    keys->left_out(keys, result, key, detail);
+    return rdb_read_value(input, key->type, &nothing);
+}
+
+/* Sends what is left of a value that was read completely. */
+static bool end_value(struct importing *importing)
+{
+    struct import_keys *keys = importing->keys;
+    struct load_arguments *load = &importing->load;
+    const uint64_t too_large = load->too_large > 0 ? load->too_large : importing->input->skipped;
+    char size[24];
+    (void)snprintf(size, sizeof size, "%" PRIu64, too_large);
+    if (too_large > 0) {
+        importing->result = IMPORT_VALUE_TOO_LARGE;
+    } else if (load->count == 0) {
+        /* Of a hash with expiring fields, all have expired. */
+        importing->result =
+            load->kind == RDB_KIND_HASH_EXPIRING ? IMPORT_EXPIRED : IMPORT_NO_ELEMENTS;
+    } else if (string_of(load).size > VALUE_SIZE_MAX) {
+        if (!put_large_string(importing, string_of(load))) {
+            return false;
+        }
+    } else if (importing->unfinished.size == 0 && load->arguments.size > VALUE_SIZE_MAX) {
+        send_call(importing); /* It may need an upload. */
+        if (keys->has_failed) {
+            return false;
+        }
+    } else if (importing->unfinished.size == 0) {
+        return submit(keys, load, importing->key->database);
+    } else if (!send_part(load) || (importing->result == IMPORT_DONE && !end_large(importing))) {
+        return false;
+    }
+    count(keys, importing->result, load->kind);
+    if (importing->result != IMPORT_DONE) {
+        keys->left_out(keys, importing->result, importing->key,
+                       too_large > 0 ? size : keys->refusal);
+    }
+    return true;
+}
+
+bool import_key(struct import_keys *keys, struct rdb_input *input, const struct rdb_key *key)
+{
+    char expiry[INTEGER_TEXT_SIZE_MAX];
+    char *begin = number_write_before(expiry + sizeof expiry, (int64_t)key->expires_ms);
+    struct importing importing = {
+        .load = {.words = {.key = key->name,
+                           .mode = slice_of_string(keys->replaces ? "REPLACE" : "NEW"),
+                           .expiry = slice_of(begin, (size_t)(expiry + sizeof expiry - begin))},
+                 .kind = key->kind,
+                 .now_ms = keys->now_ms,
+                 .part = send_part},
+        .keys = keys,
+        .input = input,
+        .key = key,
+    };
+    load_arguments_begin(&importing.load);
+    const bool may_be_large = key->kind == RDB_KIND_STRING || load_has_large_elements(key->kind);
+    input->string_max = may_be_large ? STRING_SIZE_MAX : MEMBER_SIZE_MAX;
+    keys->importing = &importing;
+    const bool is_read = rdb_read_value(input, key->type, &importing.load.sink);
+    keys->importing = NULL;
+    input->string_max = VALUE_SIZE_MAX;
+    const bool goes_on = is_read && end_value(&importing);
+    if (importing.has_parts) {
+        discard_parts(&importing);
+    }
+    load_arguments_done(&importing.load);
+    buf_done(&importing.unfinished);
+    return goes_on && keys->left_behind.size == 0;
+}
+
+enum import_result import_function(struct import_keys *keys, struct slice library)
+{
+    const struct command_row *row = command_row_named(slice_of_string("function|load"));
+    struct buf arguments = {0};
+    struct kvapp_reply reply;
+    buf_put_sized(&arguments, slice_of_string("LOAD"));
+    if (keys->replaces) {
+        buf_put_sized(&arguments, slice_of_string("REPLACE"));
+    }
+    buf_put_sized(&arguments, library);
+    const struct command load = {
+        .operation = OPERATION_CALL, .number = row->number, .arguments = buf_slice(&arguments)};
+    (void)call(keys, &load, &reply);
+    buf_done(&arguments);
+    const enum import_result result = result_of(keys, &reply);
+    const bool exists = result == IMPORT_REFUSED && strstr(keys->refusal, "ERR Library '") != NULL;
+    return exists ? IMPORT_EXISTS : result;
+}
+
+bool import_finish(struct import_keys *keys)
+{
+    if (wait_for(keys, 0, 0)) {
+        return true;
+    }
+    const uint64_t until_ns = clock_now_ns() + LAST_ANSWERS_NS;
+    while (keys->in_flight > 0 && clock_now_ns() < until_ns) {
+        (void)kvapp_client_run(keys->client, WAIT_MS);
+    }
+    keys->answers_missing = keys->answers_missing || keys->in_flight > 0;
+    return false;
+}
+
+void import_keys_done(struct import_keys *keys)
+{
+    buf_done(&keys->left_behind);
+    while (keys->free != NULL) {
+        struct import_slot *slot = keys->free;
+        keys->free = slot->next;
+        buf_done(&slot->arguments);
+        free(slot);
+    }
+}

@@ -1,0 +1,47 @@
+/* The line on a terminal that shows how far an import or export is. */
+#ifndef TOOLS_TRANSFER_PROGRESS_H
+#define TOOLS_TRANSFER_PROGRESS_H
+
+#include "tools/common/clock.h"
+
+#include <stdbool.h>
+#include <stdio.h>
+#include <unistd.h>
+
+struct progress {
+    bool is_wanted;
+    uint64_t shown_ns; /* when the line was written; 0: there is none */
+};
+
+static inline struct progress progress_of(bool is_quiet)
+{
+    return (struct progress){.is_wanted = !is_quiet && isatty(STDERR_FILENO) == 1};
+}
+
+/* Clears the line. */
+static inline void progress_end(struct progress *progress)
+{
+    if (progress->shown_ns != 0) {
+        (void)fputs("\r\033[K", stderr);
+        progress->shown_ns = 0;
+    }
+}
+
+/* Whether it is time for another line, a few times a second. Then the caller writes it to standard
+ * error, where the old one is cleared. */
+static inline bool progress_is_due(struct progress *progress)
+{
+    enum { PAUSE_NS = 200 * 1000 * 1000 };
+    if (!progress->is_wanted) {
+        return false;
+    }
+    const uint64_t now_ns = clock_now_ns();
+    if (now_ns - progress->shown_ns < PAUSE_NS) {
+        return false;
+    }
+    progress_end(progress);
+    progress->shown_ns = now_ns;
+    return true;
+}
+
+#endif

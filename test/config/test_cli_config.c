@@ -1,0 +1,395 @@
+/* Configuration files: every form in which people write them, and every mistake in one reading. */
+#include "base/prng.h"
+#include "config/config_example.h"
+#include "config/config_file.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+struct mistakes {
+    char text[4096];
+};
+
+static void add_mistake(void *context, size_t line, const char *sentence)
+{
+    struct mistakes *mistakes = context;
+    const size_t used = strlen(mistakes->text);
+    (void)snprintf(mistakes->text + used, sizeof mistakes->text - used, "%zu: %s\n", line,
+                   sentence);
+}
+
+/* Returns the file, or NULL if it has mistakes. */
+static struct config_file *parse(struct slice text, struct mistakes *mistakes)
+{
+    struct config_file *file = NULL;
+    mistakes->text[0] = '\0';
+    if (config_file_parse("test.conf", text, add_mistake, mistakes, &file) > 0) {
+        config_file_free(file);
+        return NULL;
+    }
+    assert_non_null(file);
+    return file;
+}
+
+static void expect_text(const char *text, enum option_id id, const char *value)
+{
+    struct mistakes mistakes;
+    print_message("%.200s\n", text);
+    struct config_file *file = parse(slice_of_string(text), &mistakes);
+    assert_string_equal(mistakes.text, "");
+    assert_non_null(file);
+    assert_string_equal((const char *)file->settings[id].text.data, value);
+    config_file_free(file);
+}
+
+static void a_value_may_be_written_in_many_forms(void **state)
+{
+    (void)state;
+    static const char *const lines[] = {
+        "data-dir = /srv/a",
+        "data-dir=/srv/a\n",
+        "  data-dir\t=\t/srv/a  \r\n",
+        "\357\273\277data-dir = /srv/a",
+        "DATA_DIR = \"/srv/a\"",
+        "KVAPP_DATA_DIR='/srv/a'",
+        "Data-Dir = /srv/a # a comment",
+        "data-dir = /srv/a\t; a comment",
+        "data-dir = \"/srv/a\"# a comment",
+        "# data-dir = /srv/b\n;data-dir = /srv/c\n\n   \ndata-dir = /srv/a",
+        "\r\rdata-dir = /srv/a\rverbose = yes",
+        "# a comment\rdata-dir = /srv/a\r# another\r",
+        "--data-dir = /srv/a",
+        "# The file of a key starts with -----BEGIN PRIVATE KEY-----\ndata-dir = /srv/a",
+        "# tls-key = -----BEGIN KEY-----\nMIGH\nAQ==\n-----END KEY-----\ndata-dir = /srv/a",
+        "export KVAPP_DATA_DIR='/srv/a'",
+        "data\u2013dir\u00a0=\u00a0/srv/a\u200b",
+        "\u00a0data-dir =\u00a0\"/srv/a\"\u202f# a comment",
+        "data-dir = /srv/a\u00a0# a comment",
+        "data-dir =\xa0/srv/a",
+    };
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        expect_text(lines[i], OPTION_DATA_DIR, "/srv/a");
+    }
+}
+
+static void a_value_may_be_spelled_in_many_ways(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *line;
+        enum option_id id;
+        uint64_t number;
+    } cases[] = {
+        {"log-level = INFO", OPTION_LOG_LEVEL, 2},
+        {"verbose = YES", OPTION_VERBOSE, 1},
+        {"verbose = Off", OPTION_VERBOSE, 0},
+        {"tls = Require", OPTION_TLS, OPTION_TLS_REQUIRE},
+        {"memory-max = 2 GB", OPTION_MEMORY_MAX, 2ULL << 30},
+        {"memory-max = 1.5GiB # half", OPTION_MEMORY_MAX, 3ULL << 29},
+        {"heartbeat-interval = 2 seconds", OPTION_HEARTBEAT_INTERVAL, 2000},
+        {"node-id = \u00a07\ufeff", OPTION_NODE_ID, 7},
+        {"node-id = 1\u200b2", OPTION_NODE_ID, 12},
+        {"node-id = \uff11\uff12", OPTION_NODE_ID, 12},
+        {"slowlog-log-slower-than = \u22121", OPTION_SLOWLOG_LOG_SLOWER_THAN, UINT64_MAX},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct mistakes mistakes;
+        print_message("%s\n", cases[i].line);
+        struct config_file *file = parse(slice_of_string(cases[i].line), &mistakes);
+        assert_string_equal(mistakes.text, "");
+        assert_int_equal(file->settings[cases[i].id].number, cases[i].number);
+        config_file_free(file);
+    }
+    expect_text("timing-mode = DEMO", OPTION_TIMING_MODE, "demo");
+    expect_text("cluster = 1=a:1,\u00a02=b:2,\t3=c:3", OPTION_CLUSTER, "1=a:1, 2=b:2, 3=c:3");
+}
+
+static void signs_that_nobody_sees_are_named(void **state)
+{
+    (void)state;
+    struct mistakes mistakes;
+    assert_null(parse(slice_of_string("bind = 10.0.0.1\u20118080\nio = \u201cauto\u201d\n"
+                                      "memory-max = 1,5G\nlisten = \u2212"),
+                      &mistakes));
+    assert_string_equal(
+        mistakes.text,
+        "1: bind: \"10.0.0.1-8080\" is not an address: host:port with a port in 1..65535 is "
+        "needed; there is a typographic dash behind \"10.0.0.1\"; type it again\n"
+        "2: io: the value begins with a typographic quote: write \" or ' instead, or no quotes\n"
+        "3: memory-max: \"1,5G\" is not a size in 0, 1M..1048576G; write it in bytes or as 512M, "
+        "without a comma\n"
+        "4: listen: \"-\" is not an address: host:port with a port in 1..65535 is needed; it "
+        "begins with a typographic dash; type it again\n");
+}
+
+/* Windows once saved texts so. The path is another one than its user sees. */
+static void a_new_path_that_is_not_in_utf8_gets_a_warning(void **state)
+{
+    (void)state;
+    struct mistakes mistakes;
+    struct config_file *file = parse(slice_of_string("\ndata-dir = /srv/d\xe4ta"), &mistakes);
+    assert_string_equal((const char *)file->settings[OPTION_DATA_DIR].text.data, "/srv/d\xe4ta");
+    assert_non_null(file->texts.warnings);
+    assert_non_null(strstr(file->texts.warnings->text, "test.conf:2: data-dir: the path"));
+    config_file_free(file);
+}
+
+/* The text as Windows and PowerShell save it. */
+static void utf16_is_read(void **state)
+{
+    (void)state;
+    static const char text[] = "# \u00e4\r\nnode-id = 7\r\n";
+    for (int is_big = 0; is_big < 2; is_big++) {
+        struct buf bytes = {0};
+        const uint16_t units[] = {0xfeff, '#', ' ', 0xe4, '\r', '\n'};
+        for (size_t i = 0; i < sizeof units / sizeof units[0]; i++) {
+            buf_put_u8(&bytes, (uint8_t)(is_big ? units[i] >> 8 : units[i]));
+            buf_put_u8(&bytes, (uint8_t)(is_big ? units[i] : units[i] >> 8));
+        }
+        for (const char *at = strchr(text, 'n'); *at != '\0'; at++) {
+            buf_put_u8(&bytes, is_big ? 0 : (uint8_t)*at);
+            buf_put_u8(&bytes, is_big ? (uint8_t)*at : 0);
+        }
+        struct mistakes mistakes;
+        struct config_file *file = parse(buf_slice(&bytes), &mistakes);
+        assert_string_equal(mistakes.text, "");
+        assert_int_equal(file->settings[OPTION_NODE_ID].number, 7);
+        assert_true(slice_equal(buf_slice(&file->text), slice_of_string(text)));
+        config_file_free(file);
+        assert_null(parse(slice_of(bytes.data, bytes.size - 1), &mistakes));
+        assert_non_null(strstr(mistakes.text, "in the middle of a character"));
+        buf_done(&bytes);
+    }
+}
+
+static void quotes_and_words_keep_signs_that_would_begin_a_comment(void **state)
+{
+    (void)state;
+    expect_text("data-dir = /srv/a#b;c", OPTION_DATA_DIR, "/srv/a#b;c");
+    expect_text("data-dir = \"/srv/a # b\" # c", OPTION_DATA_DIR, "/srv/a # b");
+    expect_text("data-dir = '/srv/\"a\" ; b' ; c", OPTION_DATA_DIR, "/srv/\"a\" ; b");
+    expect_text("data-dir = /srv/it's", OPTION_DATA_DIR, "/srv/it's");
+    expect_text("data-dir = a = b", OPTION_DATA_DIR, "a = b");
+}
+
+static void a_long_line_is_not_cut(void **state)
+{
+    (void)state;
+    char text[5000] = "data-dir = /";
+    const size_t size = strlen(text);
+    memset(text + size, 'a', sizeof text - size - 1);
+    text[sizeof text - 1] = '\0';
+    expect_text(text, OPTION_DATA_DIR, text + size - 1);
+}
+
+static void every_mistake_is_reported_with_its_line_and_cure(void **state)
+{
+    (void)state;
+    struct mistakes mistakes;
+    assert_null(parse(slice_of_string("bind = a:1\n[server]\ndata-dri = x\nverbose\nverbose = "
+                                      "maybe\nBIND = b:1\ndebug-mode = yes\nheartbeat-interval =\n"
+                                      "data-dir = \"x\ndata-dir = \xe2\x80\x9cx\xe2\x80\x9d\n"
+                                      "colour = red\ntimeout = 5\n= 3\ndata-dir = 'a' b"),
+                      &mistakes));
+    assert_string_equal(
+        mistakes.text,
+        "2: there are no sections: delete this line\n"
+        "3: data-dri: there is no such option; did you mean data-dir?\n"
+        "4: there is no \"=\": write \"name = value\", such as \"verbose = yes\"\n"
+        "5: verbose: \"maybe\" is not one of yes, no\n"
+        "6: bind: line 1 sets this, too; delete one of the two lines\n"
+        "7: debug-mode: is only for the command line; write \"timing-mode = debug\"\n"
+        "8: heartbeat-interval: there is no value: write one, or delete the line to use the "
+        "default\n"
+        "9: data-dir: the quote at the beginning of the value is not closed\n"
+        "10: data-dir: the value begins with a typographic quote: write \" or ' instead, or no "
+        "quotes\n"
+        "11: colour: there is no such option; `kvapp server --help` lists them\n"
+        "12: timeout: is not an option of the server; delete this line\n"
+        "13: there is no name before the \"=\": write \"name = value\"\n"
+        "14: data-dir: text follows the closing quote: put the whole value into quotes, and # "
+        "before a comment\n");
+}
+
+static void files_that_are_not_text_are_explained(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *bytes;
+        size_t size;
+        const char *mistake;
+    } cases[] = {
+        {"a\0=\0b\0", 6, "0: this looks like UTF-16 or UTF-32 text; save the file as UTF-8\n"},
+        {"\xff\xfe\0\0a\0\0\0", 8,
+         "0: this looks like UTF-16 or UTF-32 text; save the file as UTF-8\n"},
+        {"verbose = yes\0", 14,
+         "0: this is not a text file, as it contains zero bytes; save the options as text in "
+         "UTF-8\n"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        struct mistakes mistakes;
+        assert_null(parse(slice_of(cases[i].bytes, cases[i].size), &mistakes));
+        assert_string_equal(mistakes.text, cases[i].mistake);
+    }
+}
+
+static void an_edit_leaves_the_rest_of_the_file(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *before;
+        const char *after;
+    } cases[] = {
+        {"# mine\r\n  MEMORY_MAX=\"1M\"   # small\r\nverbose = no\r\n",
+         "# mine\r\n  MEMORY_MAX=512M   # small\r\nverbose = no\r\n"},
+        {"verbose = no", "verbose = no\nmemory-max = 512M\n"},
+        {"", "memory-max = 512M\n"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        const struct config_change change = {&option_table[OPTION_MEMORY_MAX],
+                                             slice_of_string("512M")};
+        struct buf out = {0};
+        config_edit(slice_of_string(cases[i].before), &change, 1, &out);
+        buf_put_u8(&out, 0);
+        assert_string_equal((const char *)out.data, cases[i].after);
+        buf_done(&out);
+    }
+}
+
+/* ---- random files ---- */
+
+static uint64_t below(struct prng *prng, uint64_t end)
+{
+    return prng_between(prng, 0, end - 1);
+}
+
+static void put_blanks(struct prng *prng, struct buf *out)
+{
+    for (uint64_t i = below(prng, 3); i > 0; i--) {
+        buf_put_u8(out, below(prng, 2) == 0 ? ' ' : '\t');
+    }
+}
+
+static void put_name(struct prng *prng, const char *name, struct buf *out)
+{
+    const bool is_upper = below(prng, 2) == 0;
+    if (below(prng, 3) == 0) {
+        buf_print(out, is_upper ? "KVAPP_" : "kvapp-");
+    }
+    for (; *name != '\0'; name++) {
+        const bool is_letter = *name >= 'a' && *name <= 'z';
+        buf_put_u8(out, (uint8_t)(is_letter && is_upper                 ? *name - 'a' + 'A'
+                                  : *name == '-' && below(prng, 2) == 0 ? '_'
+                                                                        : *name));
+    }
+}
+
+/* A path of any printable characters that the quotes around it allow. */
+static void make_path(struct prng *prng, char quote, char ret_path[32])
+{
+    size_t size = 1 + below(prng, 30);
+    for (size_t i = 0; i < size; i++) {
+        char letter;
+        do {
+            letter = (char)(' ' + below(prng, '~' - ' ' + 1));
+        } while (letter == quote || (quote == 0 && strchr(" #;\"'", letter) != NULL));
+        ret_path[i] = letter;
+    }
+    ret_path[size] = '\0';
+}
+
+static void random_spellings_of_a_file_mean_the_same(void **state)
+{
+    (void)state;
+    static const char *const ends[] = {"\n", "\r\n", "\r"};
+    const uint64_t seed = 1977;
+    print_message("seed %llu\n", (unsigned long long)seed);
+    struct prng prng;
+    prng_init(&prng, seed);
+    for (int round = 0; round < 3000; round++) {
+        const char quote = "\0\"'"[below(&prng, 3)];
+        const char *end = ends[below(&prng, 3)];
+        char path[32];
+        char cache[16];
+        make_path(&prng, quote, path);
+        (void)snprintf(cache, sizeof cache, "%uM", (unsigned)below(&prng, 900) + 1);
+        const char *const names[] = {"data-dir", "cache-size"};
+        const char *const values[] = {path, cache};
+        struct buf text = {0};
+        const size_t first = below(&prng, 2);
+        for (size_t i = 0; i < 2; i++) {
+            const size_t which = (first + i) % 2;
+            if (below(&prng, 3) == 0) {
+                buf_print(&text, "# data-dir = no%s", end);
+            }
+            put_blanks(&prng, &text);
+            put_name(&prng, names[which], &text);
+            put_blanks(&prng, &text);
+            buf_put_u8(&text, '=');
+            put_blanks(&prng, &text);
+            buf_print(&text, "%.*s%s%.*s", quote != 0, &quote, values[which], quote != 0, &quote);
+            put_blanks(&prng, &text);
+            buf_print(&text, "%s%s", below(&prng, 2) == 0 ? " # b = c" : "", end);
+        }
+        struct mistakes mistakes;
+        struct config_file *file = parse(buf_slice(&text), &mistakes);
+        assert_string_equal(mistakes.text, "");
+        assert_string_equal((const char *)file->settings[OPTION_DATA_DIR].text.data, path);
+        assert_string_equal((const char *)file->settings[OPTION_CACHE_SIZE].text.data, cache);
+        config_file_free(file);
+        buf_done(&text);
+    }
+}
+
+/* Without the # in front of them, the defaults of the example are valid. */
+static void the_example_has_every_option_with_its_default(void **state)
+{
+    (void)state;
+    char *text = NULL;
+    size_t size = 0;
+    FILE *out = open_memstream(&text, &size);
+    config_example_print(out);
+    assert_int_equal(fclose(out), 0);
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        const struct option *option = &option_table[i];
+        if (!config_file_has(option)) {
+            continue;
+        }
+        char line[128];
+        (void)snprintf(line, sizeof line, "\n#%s = ", option->name);
+        char *found = strstr(text, line);
+        assert_non_null(found);
+        if (option->initial != NULL) {
+            found[1] = ' ';
+        }
+    }
+    struct mistakes mistakes;
+    struct config_file *file = parse(slice_of_string(text), &mistakes);
+    assert_string_equal(mistakes.text, "");
+    assert_int_not_equal(file->settings[OPTION_CACHE_SIZE].line, 0);
+    config_file_free(file);
+    free(text);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_value_may_be_written_in_many_forms),
+        cmocka_unit_test(a_value_may_be_spelled_in_many_ways),
+        cmocka_unit_test(signs_that_nobody_sees_are_named),
+        cmocka_unit_test(a_new_path_that_is_not_in_utf8_gets_a_warning),
+        cmocka_unit_test(utf16_is_read),
+        cmocka_unit_test(quotes_and_words_keep_signs_that_would_begin_a_comment),
+        cmocka_unit_test(a_long_line_is_not_cut),
+        cmocka_unit_test(every_mistake_is_reported_with_its_line_and_cure),
+        cmocka_unit_test(files_that_are_not_text_are_explained),
+        cmocka_unit_test(an_edit_leaves_the_rest_of_the_file),
+        cmocka_unit_test(the_example_has_every_option_with_its_default),
+        cmocka_unit_test(random_spellings_of_a_file_mean_the_same),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,543 @@
+"""Requests that crash servers. The servers run kvapp_planted (planted_bugs.c), and are restarted as
+debian/kvapp.service does it: a second after a signal has ended them."""
+
+import contextlib
+import functools
+import http.client
+import os
+import re
+import resource
+import signal
+import sys
+import threading
+import time
+import urllib.request
+from typing import Any, Callable, Iterator, Optional, Sequence
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+
+# pylint: disable=wrong-import-position
+import resp
+from certificates import Authority
+from cluster import Cluster, Environment, Server, check_all_there
+from container import make_group
+from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
+
+MIB = 1024 * 1024
+RESTART_S = 1.0
+RESUME_S = 15.0  # after a crash
+WATCHDOG = ("--watchdog", "1500ms")
+ENDLESS_S = 60.0  # The watchdog counts CPU time, of which a busy test machine has little to spare.
+ENDLESS = ("loop", "pausing", "sleep")
+
+
+def planted(env: Environment) -> str:
+    return os.path.join(os.path.dirname(env.binary), "test/node/quarantine/kvapp_planted")
+
+
+def use_release(env: Environment) -> None:
+    """For cases about memory: a sanitizer has a heap of its own, and needs unlimited addresses."""
+    env.binary = release_of(env)
+    if not os.path.exists(planted(env)):
+        raise Skip("the release build has no kvapp_planted")
+
+
+def limit_allocations(server: Server) -> None:
+    """Allocations beyond this limit fail, so that an entry waits for memory."""
+    resource.prlimit(server.process.pid, resource.RLIMIT_DATA, (300 * MIB, resource.RLIM_INFINITY))
+
+
+class Supervisor:
+    """Restarts servers that crash, and counts their deaths."""
+
+    def __init__(self, cluster: Cluster, prepare: Callable[[Server], None]) -> None:
+        self.cluster, self.prepare = cluster, prepare
+        self.deaths = {server.id: 0 for server in cluster.servers}
+        self.stopping = threading.Event()
+        self.threads = [threading.Thread(target=self.supervise, args=(server,), daemon=True)
+                        for server in cluster.servers]
+
+    def supervise(self, server: Server) -> None:
+        while not self.stopping.wait(0.02):
+            # A sanitizer turns a segmentation fault into an exit status.
+            if not server.running and not server.expected_end and (
+                    server.process.returncode < 0 or "AddressSanitizer" in server.log()):
+                self.deaths[server.id] += 1
+                time.sleep(RESTART_S)
+                server.start()
+                self.prepare(server)
+
+    def expect_no_more_deaths(self, deaths: dict[int, int]) -> None:
+        time.sleep(0.3)
+        expect_equal(self.deaths, deaths, "deaths")
+
+
+@contextlib.contextmanager
+def supervised(cluster: Cluster,
+               prepare: Callable[[Server], None] = lambda _: None) -> Iterator[Supervisor]:
+    supervisor = Supervisor(cluster, prepare)
+    for server in cluster.servers:
+        prepare(server)
+    for thread in supervisor.threads:
+        thread.start()
+    try:
+        yield supervisor
+        cluster.stop()  # before the threads end, whose children die with them
+        expect_equal([server.process.returncode for server in cluster.servers
+                      if server.process.returncode not in (0, -signal.SIGKILL)], [], "exit status")
+    finally:
+        supervisor.stopping.set()
+        for thread in supervisor.threads:
+            thread.join()
+    for server in cluster.servers:
+        forget_planted_reports(server)
+
+
+def forget_planted_reports(server: Server) -> None:
+    """Any other report of a bug still fails the case."""
+    log = re.sub(r"kvapp: bug: \S*planted_bugs\.c.*|.*AddressSanitizer:? ?(SEGV|DEADLY|can not).*"
+                 r"|.*planted_bugs\.c.*runtime error.*", "(planted)", server.log())
+    with open(server.log_path, "w", encoding="utf-8") as file:
+        file.write(log)
+
+
+def start(env: Environment, size: int = 3, arguments: Sequence[str] = ()) -> Cluster:
+    return env.cluster(size, binary=planted(env), arguments=arguments)
+
+
+def attempt(server: Server, *requests: Sequence[Any], timeout: float = 5) -> Optional[list[Any]]:
+    """Returns the replies, or None if the connection breaks or stays silent."""
+    try:
+        with resp.Connection(server.client_address, timeout=timeout) as redis:
+            return redis.pipeline(requests)
+    except (OSError, resp.Closed, resp.NoAnswer):
+        return None
+
+
+def is_refusal(reply: Any) -> bool:
+    return isinstance(reply, resp.Error) and b"quarantined" in reply
+
+
+def wait_for_writes(servers: Sequence[Server], timeout: float = RESUME_S) -> None:
+    wait_until(lambda: all(attempt(server, ("SET", "probe", "1"), timeout=1) == [b"OK"]
+                           for server in servers), timeout, "writes resume")
+
+
+def health(env: Environment, cluster: Cluster) -> str:
+    return env.client(cluster, "health").stdout.decode()
+
+
+def metric(server: Server, name: str) -> int:
+    with urllib.request.urlopen("http://%s/metrics" % server.http_address, timeout=10) as page:
+        return int(re.search(r"^%s (\d+)" % re.escape(name), page.read().decode(), re.M).group(1))
+
+
+def is_held(server: Server) -> bool:
+    try:
+        return metric(server, "kvapp_quarantine_held_index") != 0
+    except OSError:
+        return False
+
+
+def poison(kind: str) -> tuple[str, ...]:
+    return ("HSET", "victim", "field", "execute:" + kind)
+
+
+def preparation(env: Environment, kind: str) -> Callable[[Server], None]:
+    if kind != "allocate":
+        return lambda _: None
+    use_release(env)
+    return limit_allocations
+
+
+def expect_refused_everywhere(supervisor: Supervisor, request: Sequence[Any]) -> None:
+    deaths = dict(supervisor.deaths)
+    for server in supervisor.cluster.running:
+        replies = attempt(server, ("SET", "a", "1"), request, ("GET", "a"))
+        expect(replies is not None and is_refusal(replies[1]), "the retry is refused", replies)
+        expect_equal([replies[0], replies[2]], [b"OK", b"1"], "the rest of the pipeline")
+    supervisor.expect_no_more_deaths(deaths)
+
+
+# ---- writes ----
+
+def survive_write(env: Environment, size: int, kind: str,
+                  prepare: Optional[Callable[[Server], None]] = None) -> None:
+    prepare = prepare or preparation(env, kind)
+    cluster = start(env, size, WATCHDOG if kind in ENDLESS else ())
+    with supervised(cluster, prepare) as supervisor:
+        load = env.writers(cluster, 2, rate=200)
+        wait_until(lambda: load.count > 20, 10, "the load runs")
+        began = time.monotonic()
+        attempt(cluster.servers[0], poison(kind), timeout=0.5)
+        wait_until(lambda: any("is void" in server.log() for server in cluster.servers),
+                   ENDLESS_S if kind in ENDLESS else RESUME_S, "the entry is voided")
+        wait_for_writes(cluster.servers)
+        print("# %s, %d servers: writes resumed after %.1f s, deaths %s"
+              % (kind, size, time.monotonic() - began, supervisor.deaths))
+        expect_refused_everywhere(supervisor, poison(kind))
+        expect('hset on key "victim"' in health(env, cluster), "health names the request")
+        load.stop_quietly()
+        load.errors.clear()  # A writer may have given up while no server answered.
+        check_all_there(cluster, load.stop())
+        cluster.wait_equal()
+        expect_equal(attempt(cluster.servers[-1], ("EXISTS", "victim")), [0], "the voided key")
+
+
+def expect_held_on_the_web_page(server: Server) -> None:
+    """The HTTP port names the command, but not its key."""
+    for path, part in (("/cluster", '"quarantine":{"held_index":'), ("/health/ready", "(hset")):
+        with contextlib.closing(http.client.HTTPConnection(server.http_address, timeout=10)) as web:
+            web.request("GET", path)
+            page = web.getresponse().read().decode()
+        expect(part in page and "victim" not in page, path, page)
+
+
+def operator_voids(env: Environment, kind: str) -> None:
+    prepare = preparation(env, kind)
+    cluster = start(env, 3, WATCHDOG if kind in ENDLESS else ())
+    down = cluster.followers()[0]
+    rest = [server for server in cluster.servers if server is not down]
+    with supervised(cluster, prepare) as supervisor:
+        expect_equal(attempt(rest[0], ("SET", "kept", "1")), [b"OK"], "a write")
+        down.kill()
+        attempt(rest[0], poison(kind), timeout=0.5)
+        wait_until(lambda: all(map(is_held, rest)), ENDLESS_S, "both are held")
+        cluster.wait_leader()
+        told = health(env, cluster)
+        expect(re.search(r'held: .* entry \d+ \(hset.* on key "victim", logged at 2.*node %d does '
+                         r"not report" % down.id, told), "health explains it", told)
+        expect_held_on_the_web_page(rest[0])
+        dry = env.client(cluster, "quarantine", "void", "--dry-run")
+        expect(dry.returncode == 0 and b"risk: node %d" % down.id in dry.stdout, "a dry run", dry)
+        expect(all(map(is_held, rest)), "nothing is voided without the operator")
+        done = env.client(cluster, "quarantine", "void", timeout=60)
+        expect(done.returncode == 0 and b"is void" in done.stdout, "the command", done)
+        wait_for_writes(rest)
+        expect_refused_everywhere(supervisor, poison(kind))
+        down.start()
+        cluster.wait_equal()
+        expect_equal(supervisor.deaths[down.id], 0, "deaths of the late follower")
+        expect_equal(attempt(down, ("GET", "kept"), ("EXISTS", "victim")), [b"1", 0], "its data")
+
+
+def add_case(name: str, function: Callable[..., None], **arguments: Any) -> None:
+    bound = functools.partial(function, **arguments)
+    bound.__name__ = name
+    case(timeout=120)(bound)
+
+
+for each in ("check", "segfault", "loop", "pausing", "allocate"):
+    add_case("three_servers_void_a_write_with_the_bug_" + each, survive_write, size=3, kind=each)
+for each in ("check", "segfault", "loop", "sleep", "allocate"):
+    add_case("one_server_voids_a_write_with_the_bug_" + each, survive_write, size=1, kind=each)
+for each in ("check", "segfault", "loop", "allocate"):
+    add_case("with_a_member_down_the_operator_voids_the_bug_" + each, operator_voids, kind=each)
+
+
+@contextlib.contextmanager
+def small_containers(env: Environment) -> Iterator[Callable[[Server], None]]:
+    """Yields a function that moves one of three servers into a control group of 128 MiB."""
+    use_release(env)
+    groups = [make_group("kvapp-quarantine-%d-%d" % (os.getpid(), number), 128 * MIB)
+              for number in range(3)]
+
+    def enter_group(server: Server) -> None:
+        with open(os.path.join(groups[server.id - 1], "cgroup.procs"), "w",
+                  encoding="ascii") as file:
+            file.write(str(server.process.pid))
+
+    try:
+        if None in groups:
+            raise Skip("no control group can be made")
+        yield enter_group
+    finally:
+        for group in filter(None, groups):
+            with contextlib.suppress(OSError):
+                os.rmdir(group)
+
+
+@case(timeout=90)
+def a_write_that_the_oom_killer_ends_is_voided(env: Environment) -> None:
+    with small_containers(env) as enter_group:
+        survive_write(env, 3, "allocate", enter_group)
+
+
+@case(timeout=60)
+def different_requests_that_hit_one_bug_are_voided_together(env: Environment) -> None:
+    cluster = start(env)
+    leader = cluster.wait_leader()
+    with supervised(cluster) as supervisor, contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(resp.Connection(leader.client_address)) for _ in range(5)]
+        for client in clients:
+            client.ask("PING")
+        leader.pause()
+        for number, client in enumerate(clients):
+            client.send(resp.encode("HSET", number, "field", "execute:check"))
+        leader.resume()
+        wait_until(lambda: "is void" in leader.log(), RESUME_S, "the entries are voided")
+        wait_for_writes(cluster.servers)
+        expect(max(supervisor.deaths.values()) == 2, "deaths", supervisor.deaths)
+
+
+@case(timeout=60)
+def only_the_guilty_command_of_a_transaction_is_refused(env: Environment) -> None:
+    cluster = start(env, 1)
+    server = cluster.servers[0]
+    innocent = ("HSET", "other", "field", "1")
+    with supervised(cluster) as supervisor:
+        attempt(server, ("MULTI",), innocent, poison("check"), ("EXEC",))
+        wait_for_writes([server])
+        expect_equal(attempt(server, ("EXISTS", "other"), innocent), [0, 1], "the other command")
+        replies = attempt(server, ("MULTI",), poison("check"), ("EXEC",))
+        expect(b"EXECABORT" in replies[2] and is_refusal(replies[2]), "the transaction", replies)
+        expect_refused_everywhere(supervisor, poison("check"))
+        done = env.client(cluster, "hset", *poison("check")[1:])
+        expect(b"quarantined" in done.stderr, "the native protocol", done)
+
+
+@case(timeout=60)
+def a_transaction_that_is_logged_in_parts_is_voided_and_refused(env: Environment) -> None:
+    cluster = start(env, 1)
+    server = cluster.servers[0]
+    large = [("HSET", "h%d" % number, "field", "x" * 500000) for number in range(8)]
+    transaction = [("MULTI",), *large, poison("check"), ("EXEC",)]
+    with supervised(cluster) as supervisor:
+        attempt(server, *transaction)
+        wait_for_writes([server])
+        expect(is_refusal(attempt(server, *transaction)[-1]), "the retry is refused")
+        expect_equal(attempt(server, ("EXISTS", "h0")), [0], "its first key")
+        supervisor.expect_no_more_deaths({1: 2})
+
+
+@case(timeout=60)
+def a_server_with_a_fault_of_its_own_gets_a_snapshot(env: Environment) -> None:
+    cluster = env.cluster()
+    faulty = cluster.followers()[0]
+    faulty.terminate()
+    faulty.binary = planted(env)
+    faulty.start()
+    leader = cluster.wait_settled()
+    with supervised(cluster) as supervisor:
+        expect_equal(attempt(leader, poison("check")), [1], "the write is acknowledged")
+        wait_until(lambda: "keys loaded from the snapshot" in faulty.log(), 30, "a snapshot")
+        cluster.wait_equal()
+        expect_equal(attempt(faulty, ("HLEN", "victim")), [1], "the write at the faulty server")
+        expect_equal(supervisor.deaths[faulty.id], 2, "its deaths")
+
+
+@case(timeout=60)
+def an_acknowledged_write_is_not_voided_when_its_replay_crashes(env: Environment) -> None:
+    cluster = env.cluster(1)
+    server = cluster.servers[0]
+    expect_equal(attempt(server, poison("check")), [1], "the write is acknowledged")
+    server.kill()
+    server.binary = planted(env)
+    server.start()
+    with supervised(cluster):
+        wait_until(lambda: is_held(server), RESUME_S, "the server is held")
+        refused = env.client(cluster, "quarantine", "void")
+        expect(refused.returncode == 1 and b"clients may have seen it" in refused.stderr,
+               "the operator is refused", refused)
+        server.terminate()
+        server.binary = env.binary
+        server.start()
+        wait_for_writes([server])
+        expect_equal(attempt(server, ("HLEN", "victim")), [1], "the write, after a rollback")
+
+
+@case(timeout=60)
+def after_a_lost_crash_record_only_the_operator_voids(env: Environment) -> None:
+    cluster = start(env, 1)
+    server = cluster.servers[0]
+    attempt(server, poison("check"))
+    server.wait()
+    os.remove(os.path.join(server.data, "CRASHES"))
+    server.start()
+    with supervised(cluster):
+        wait_until(lambda: is_held(server), RESUME_S, "the server is held")
+        expect("has lost its crash record" in health(env, cluster), "health explains it")
+        expect_equal(env.client(cluster, "quarantine", "void").returncode, 0, "the command")
+        wait_for_writes([server])
+
+
+@case(timeout=60)
+def a_held_server_asks_the_operator_for_a_password(env: Environment) -> None:
+    cluster = start(env, 1)
+    server = cluster.servers[0]
+    attempt(server, ("ACL", "SETUSER", "default", "resetpass", ">secret"))
+    attempt(server, ("AUTH", "secret"), poison("check"))
+    server.wait()
+    os.remove(os.path.join(server.data, "CRASHES"))
+    server.start()
+    with supervised(cluster):
+        wait_until(lambda: "is held" in server.log(), RESUME_S, "the server is held")
+        refused = env.client(cluster, "quarantine", "void")
+        expect(refused.returncode != 0 and b"password" in refused.stderr, "no password", refused)
+        done = env.run("client", "--cluster", cluster.text, "quarantine", "void",
+                       environment={"KVAPP_PASSWORD": "secret"})
+        expect(done.returncode == 0 and b"is void" in done.stdout, "with the password", done)
+
+
+@case(timeout=90)
+def a_member_that_has_applied_a_voided_entry_is_rebuilt(env: Environment) -> None:
+    cluster = start(env)
+    sound = cluster.wait_leader()
+    rest = [server for server in cluster.servers if server is not sound]
+    sound.terminate()
+    sound.binary = env.binary
+    sound.start()
+    cluster.wait_settled()
+    expect_equal(env.client(cluster, "leader", "transfer", str(sound.id)).returncode, 0, "transfer")
+    cluster.wait_settled()
+    with supervised(cluster):
+        expect_equal(attempt(sound, poison("check"), ("SAVE",)), [1, b"OK"], "write and snapshot")
+        sound.kill()
+        wait_until(lambda: all(map(is_held, rest)), RESUME_S, "the others are held")
+        expect_equal(env.client(cluster, "quarantine", "void", timeout=60).returncode, 0, "void")
+        sound.start()
+        expect_equal(sound.wait(20), 1, "the exit status of the member")
+        expect("which the cluster has voided" in sound.log(), "it says why")
+        sound.start()
+        cluster.wait_equal(30)
+        expect_equal(attempt(sound, ("EXISTS", "victim")), [0], "the voided key")
+
+
+@case(timeout=60)
+def kills_and_stops_under_load_blame_nothing(env: Environment) -> None:
+    cluster = start(env, 1, ("--watchdog", "18s"))
+    server = cluster.servers[0]
+    busy = [("SADD", "set", *range(first, first + 500)) for first in range(0, 20000, 500)]
+    busy += [("SUNIONSTORE", "copy", "set")] * 20
+    for number in range(4):
+        sender = threading.Thread(target=attempt, args=(server, *busy))
+        sender.start()
+        time.sleep(0.1)
+        if number == 0:
+            server.pause()
+            time.sleep(3.5)  # longer than a command may block the server
+            server.resume()
+            time.sleep(0.02)
+        server.kill()
+        sender.join()
+        server.start()
+        wait_for_writes([server])
+    expect("quarantine" not in server.log() and "watchdog" not in server.log(), "the log")
+    expect(not any(map(is_refusal, attempt(server, *busy, timeout=30))), "nothing is refused")
+
+
+# ---- requests that are not logged ----
+
+def crash_once(cluster: Cluster, request: Sequence[Any],
+               prepare: Callable[[Server], None] = lambda _: None) -> None:
+    """The client retries at the next server as soon as its connection breaks."""
+    leader = cluster.wait_leader()
+    with supervised(cluster, prepare) as supervisor:
+        time.sleep(1.5)  # until the servers have read their memory limits
+        expect_equal(attempt(leader, request, timeout=30), None, "the first reply")
+        for server in cluster.servers:
+            if server is not leader:
+                wait_until(lambda server=server: is_refusal((attempt(server, request) or [0])[0]),
+                           5, "the immediate retry is refused")
+        wait_for_writes(cluster.servers)
+        expect_refused_everywhere(supervisor, request)
+        expect_equal(sum(supervisor.deaths.values()), 1, "deaths")
+
+
+@case(timeout=60)
+def a_read_crashes_only_one_server(env: Environment) -> None:
+    crash_once(start(env), ("HRANDFIELD", "execute:segfault"))
+
+
+@case(timeout=60)
+def a_read_crashes_only_one_server_if_members_use_tls(env: Environment) -> None:
+    authority = Authority(env.folder)
+    options = ["--tls=allow", "--tls-ca", authority.path, "--tls-cert", authority.sign("node")]
+    crash_once(start(env, arguments=options), ("HGET", "key", "execute:check"))
+
+
+@case(timeout=60)
+def an_endless_read_crashes_only_one_server(env: Environment) -> None:
+    crash_once(start(env, 3, WATCHDOG), ("HGET", "key", "execute:loop"))
+
+
+@case(timeout=60)
+def a_read_that_the_oom_killer_ends_crashes_only_one_server(env: Environment) -> None:
+    with small_containers(env) as enter_group:
+        crash_once(start(env), ("HGET", "key", "execute:allocate"), enter_group)
+
+
+@case(timeout=60)
+def a_read_that_waits_for_memory_crashes_only_one_server(env: Environment) -> None:
+    prepare = preparation(env, "allocate")
+    crash_once(start(env), ("HGET", "key", "execute:allocate"), prepare)
+
+
+@case(timeout=60)
+def a_blocking_command_crashes_only_one_server(env: Environment) -> None:
+    crash_once(start(env), ("BLPOP", "execute:check", 1))
+
+
+@case(timeout=60)
+def a_script_crashes_only_one_server(env: Environment) -> None:
+    script = "return redis.call('HSET', KEYS[1], math.random(), ARGV[1])"
+    crash_once(start(env), ("EVAL", script, 1, "victim", "execute:check"))
+
+
+@case(timeout=60)
+def a_bug_in_the_translation_crashes_only_one_server(env: Environment) -> None:
+    crash_once(start(env), ("SET", "key", "translate:segfault"))
+
+
+@case(timeout=60)
+def a_bug_in_the_reply_crashes_only_one_server(env: Environment) -> None:
+    cluster = start(env)
+    expect_equal(attempt(cluster.servers[0], ("SET", "key", "render:check")), [b"OK"], "the value")
+    crash_once(cluster, ("GET", "key"))
+
+
+# ---- without a running server ----
+
+@case(timeout=60)
+def verify_finds_the_entry_and_recover_skips_it(env: Environment) -> None:
+    cluster = env.cluster(1)
+    server = cluster.servers[0]
+    for request in (("SET", "before", "1"), poison("segfault"), ("SET", "after", "1")):
+        attempt(server, request)
+    server.terminate()
+    env.binary = planted(env)
+    expect_equal(env.run("verify", server.data).returncode, 0, "verify without --apply")
+    for words in (("verify", "--apply"), ("recover", "--yes")):
+        done = env.run(*words, server.data)
+        found = re.search(rb'entry (\d+) \(hset on key "victim", .* cannot be applied', done.stdout)
+        expect(done.returncode == 1 and found, "the entry is named", done)
+    index = found.group(1).decode()
+    expect_equal(env.run("verify", "--apply", "--skip", index, server.data).returncode, 0, "verify")
+    expect_equal(env.run("recover", "--yes", "--skip", "99", server.data).returncode, 1, "too high")
+    expect_equal(env.run("recover", "--yes", "--skip", index, server.data).returncode, 0, "recover")
+    server.start()
+    wait_for_writes([server])
+    found = attempt(server, ("EXISTS", "before", "after"), ("EXISTS", "victim"))
+    expect_equal(found, [2, 0], "the other keys, and the skipped one")
+
+
+@case(timeout=60)
+def replay_verify_and_recover_obey_a_void(env: Environment) -> None:
+    cluster = start(env, 1)
+    server = cluster.servers[0]
+    with supervised(cluster) as supervisor:
+        attempt(server, poison("check"))
+        wait_for_writes([server])
+        server.kill()
+        os.remove(os.path.join(server.data, "CRASHES"))
+        server.start()
+        wait_for_writes([server])
+        supervisor.expect_no_more_deaths({1: 2})
+    env.binary = planted(env)
+    expect(b"quarantine: void" in env.run("inspect", "--from", "1", server.data).stdout, "inspect")
+    expect_equal(env.run("verify", "--apply", server.data).returncode, 0, "verify")
+    expect_equal(env.run("recover", "--yes", server.data).returncode, 0, "recover")
+
+
+if __name__ == "__main__":
+    run()

@@ -1,0 +1,177 @@
+/* How servers learn for the web page how the others are: peers/reports.c,
+ * front/web/http_cluster.c.
+ */
+#include "front/web/history.h"
+#include "front/web/http_cluster.h"
+#include "node/health.h"
+#include "peers/peers.h"
+#include "server_cluster.h"
+
+static bool all_are_connected(struct cluster *cluster)
+{
+    for (size_t i = 0; i < SERVERS; i++) {
+        for (uint64_t id = 1; id <= SERVERS; id++) {
+            if (id != i + 1 && !health_takes_part(&cluster->nodes[i]->shared, id)) {
+                return false;
+            }
+        }
+    }
+    return has_leader(cluster);
+}
+
+static bool has_reports(struct cluster *cluster)
+{
+    return cluster->nodes[0]->peers->reports.state == REPORTS_READY;
+}
+
+static bool has_forgotten(struct cluster *cluster)
+{
+    return cluster->nodes[0]->peers->reports.state == REPORTS_IDLE;
+}
+
+/* Lets the first server ask the others. Returns how long that took. */
+static uint64_t collect(struct cluster *cluster)
+{
+    const uint64_t begun_us = sim_world_now(cluster->world);
+    assert_false(reports_collect(&cluster->nodes[0]->peers->reports));
+    sim_host_wake(cluster->hosts[0]);
+    run_until(cluster, has_reports);
+    return sim_world_now(cluster->world) - begun_us;
+}
+
+/* Whether the first server's page has this text. */
+static bool page_has(struct cluster *cluster, const char *text)
+{
+    struct buf page = {0};
+    http_cluster_write(front_of(cluster->nodes[0]), &page);
+    const bool has = memmem(page.data, page.size, text, strlen(text)) != NULL;
+    buf_done(&page);
+    return has;
+}
+
+static void every_member_reports_and_is_forgotten_again(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    cluster_init(&cluster);
+    run_until(&cluster, all_are_connected);
+    assert_true(collect(&cluster) < SECOND_US);
+    assert_true(page_has(&cluster, ",\"members\":[{\"id\":1,"));
+    assert_true(page_has(&cluster, "},{\"id\":2,\"address\":\"10.0.0.2:7000\",\"reachable\":true,"
+                                   "\"role\":"));
+    assert_true(page_has(&cluster, "},{\"id\":3,\"address\":\"10.0.0.3:7000\",\"reachable\":true,"
+                                   "\"role\":"));
+    run_until(&cluster, has_forgotten);
+    assert_int_equal(reports_of(&cluster.nodes[0]->peers->reports, 2).size, 0);
+    cluster_done(&cluster);
+}
+
+static void a_member_that_does_not_answer_for_a_second_is_away(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    cluster_init(&cluster);
+    run_until(&cluster, all_are_connected);
+    set_isolated(&cluster, 2, true);
+    const uint64_t took_us = collect(&cluster);
+    /* The server's clock may stand still during its turn. */
+    assert_in_range(took_us, SECOND_US * 9 / 10, SECOND_US * 11 / 10);
+    assert_true(page_has(&cluster, "},{\"id\":2,\"address\":\"10.0.0.2:7000\",\"reachable\":true,"
+                                   "\"role\":"));
+    assert_true(page_has(&cluster, "},{\"id\":3,\"address\":\"10.0.0.3:7000\",\"reachable\":false,"
+                                   "\"voter\":true}]"));
+    cluster_done(&cluster);
+}
+
+/* It would take the question for a malformed message, and close the connection. */
+static void a_member_of_an_older_version_is_not_asked(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    cluster_init(&cluster);
+    cluster.nodes[1]->level.understood = LEVEL_REPORTS - 1;
+    run_until(&cluster, all_are_connected);
+    assert_true(collect(&cluster) < SECOND_US);
+    assert_true(page_has(&cluster, "},{\"id\":2,\"address\":\"10.0.0.2:7000\",\"reachable\":true,"
+                                   "\"voter\":true},{\"id\":3,"));
+    cluster_done(&cluster);
+}
+
+/* ---- the history ---- */
+
+static bool has_histories(struct cluster *cluster)
+{
+    return cluster->nodes[0]->peers->histories.state == REPORTS_READY;
+}
+
+static bool has_run_for_25_seconds(struct cluster *cluster)
+{
+    return view_of(cluster->nodes[0]).uptime_ms >= 25 * 1000;
+}
+
+/* Reads the first column of a server's samples, and returns their number. */
+static size_t read_uptimes(struct front *front, uint64_t uptimes_ms[HISTORY_SAMPLES_MAX + 1])
+{
+    struct buf page = {0};
+    size_t count = 0;
+    history_write_own(front, &page);
+    buf_put_u8(&page, 0);
+    const char *at = strstr((const char *)page.data, "[[");
+    while ((at = strchr(at + 1, '[')) != NULL) {
+        assert_in_range(count, 0, HISTORY_SAMPLES_MAX);
+        uptimes_ms[count++] = strtoull(at + 1, NULL, 10);
+    }
+    buf_done(&page);
+    return count;
+}
+
+static void the_history_samples_regularly_and_drops_the_oldest(void **state)
+{
+    struct cluster cluster;
+    uint64_t uptimes_ms[HISTORY_SAMPLES_MAX + 1] = {0};
+    (void)state;
+    cluster_init(&cluster);
+    run_until(&cluster, has_run_for_25_seconds);
+    struct front *front = front_of(cluster.nodes[0]);
+    assert_int_equal(read_uptimes(front, uptimes_ms), 4);
+    const uint64_t third_ms = uptimes_ms[2];
+    assert_in_range(third_ms - uptimes_ms[1], HISTORY_PERIOD_MS, HISTORY_PERIOD_MS + 500);
+    for (size_t i = 1; i < HISTORY_SAMPLES_MAX; i++) {
+        history_add_sample(front);
+    }
+    assert_int_equal(read_uptimes(front, uptimes_ms), HISTORY_SAMPLES_MAX + 1);
+    assert_int_equal(uptimes_ms[0], third_ms);
+    assert_true(uptimes_ms[1] > third_ms);
+    cluster_done(&cluster);
+}
+
+/* An older version would reply with its status. */
+static void only_members_that_keep_a_history_are_asked_for_it(void **state)
+{
+    struct cluster cluster;
+    (void)state;
+    cluster_init(&cluster);
+    cluster.nodes[1]->level.understood = 7;
+    run_until(&cluster, all_are_connected);
+    struct reports *histories = &cluster.nodes[0]->peers->histories;
+    assert_false(reports_collect(histories));
+    (void)collect(&cluster);
+    run_until(&cluster, has_histories);
+    assert_int_equal(reports_of(histories, 2).size, 0);
+    assert_true(
+        slice_has_prefix(reports_of(histories, 3), slice_of_string("{\"id\":3,\"columns\"")));
+    assert_true(page_has(&cluster, "},{\"id\":3,\"address\""));
+    cluster_done(&cluster);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(every_member_reports_and_is_forgotten_again),
+        cmocka_unit_test(a_member_that_does_not_answer_for_a_second_is_away),
+        cmocka_unit_test(a_member_of_an_older_version_is_not_asked),
+        cmocka_unit_test(the_history_samples_regularly_and_drops_the_oldest),
+        cmocka_unit_test(only_members_that_keep_a_history_are_asked_for_it),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
