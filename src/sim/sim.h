@@ -124,6 +124,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(SERIES, "entries that were applied as one")                                                  \
     X(UPLOADED, "a value that was written in parts")                                               \
     X(JOINED_PARTS, "a transaction that was logged in parts")                                      \
+    X(STOPPED_BY_LIMIT, "a transaction that met a limit and had no effect (tiny limits only)")     \
     X(PARTS_DROPPED, "parts that were removed, since their client had left")                       \
     X(PARTS_EXPIRED, "parts that were removed after a minute")                                     \
     X(PARTS_IN_SNAPSHOT, "a snapshot with parts of an unfinished write")                           \

@@ -322,6 +322,35 @@ static bool happens_in_time(struct simulation *simulation, bool (*done)(struct s
            advance_until(simulation, done, limit_us);
 }
 
+static bool answered_or_needs_transfer(struct simulation *simulation)
+{
+    return all_answered(simulation) || !quorum_needs_no_transfer(simulation);
+}
+
+/* Waits until the quorum has received its snapshots, then lets each client send a request. */
+static void probe_after_transfers(struct simulation *simulation)
+{
+    (void)advance_until(simulation, quorum_needs_no_transfer,
+                        liveness_transfers_us(simulation->cluster));
+    simulation->workload->mark = simulation->workload->order;
+    workload_probe(simulation->workload);
+}
+
+/* A new leader may find only later that its quorum needs a snapshot. The time limit then starts
+ * again after that transfer, but only once. */
+static bool clients_get_replies(struct simulation *simulation, uint64_t limit_us)
+{
+    probe_after_transfers(simulation);
+    if (!happens_in_time(simulation, answered_or_needs_transfer, limit_us)) {
+        return false;
+    }
+    if (simulation_failed(simulation) || all_answered(simulation)) {
+        return true;
+    }
+    probe_after_transfers(simulation);
+    return happens_in_time(simulation, all_answered, limit_us);
+}
+
 void liveness_check(struct simulation *simulation)
 {
     struct cluster *cluster = simulation->cluster;
@@ -341,12 +370,9 @@ void liveness_check(struct simulation *simulation)
                         LEADER_ELECTIONS);
         return;
     }
-    (void)advance_until(simulation, quorum_needs_no_transfer, liveness_transfers_us(cluster));
-    workload->mark = workload->order;
-    workload_probe(workload);
     /* A client gives up a dead connection after two request timeouts. */
     uint64_t answer_us = ANSWER_ELECTIONS * election_us + 3 * workload_timeout_us(workload);
-    if (!happens_in_time(simulation, all_answered, answer_us)) {
+    if (!clients_get_replies(simulation, answer_us)) {
         simulation_fail(simulation, "liveness",
                         "a client has had no reply for %" PRIu64 " ms since the last fault",
                         answer_us / 1000);

@@ -1,9 +1,9 @@
 /*
  * Checks that the cluster recovers once all faults have ended and a majority of the disks is
  * intact. The cluster must have a leader within 10 election timeouts, and all clients must have
- * replies within 20 election timeouts and three client timeouts. Then all followers catch up, all
- * queues are empty and all digests equal. Only a few new terms may begin. Runs the simulation for
- * as long as this takes.
+ * replies within 20 election timeouts and three client timeouts, not counting the time for
+ * snapshots that the quorum needs. Then all followers catch up, all queues are empty and all
+ * digests equal. Only a few new terms may begin. Runs the simulation for as long as this takes.
  */
 #ifndef SIM_CHECKS_LIVENESS_H
 #define SIM_CHECKS_LIVENESS_H

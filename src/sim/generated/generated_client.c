@@ -209,41 +209,55 @@ static void check_counters(const struct generated_client *client)
     }
 }
 
-static void take_last_reply(struct generated_client *client, const struct redis_reply *reply)
+static bool is_limit(const struct redis_reply *reply)
 {
-    if (client->round == ROUND_SELECT) {
-        client->has_selected = reply->kind == '+';
-    } else if (client->round == ROUND_TRANSACTION) {
-        client->count_min += reply->kind == '*';
-        client->count_max -= reply->kind == '-' && !redis_reply_starts_with(reply, "UNKNOWN");
-        check_counters(client);
-    }
-    end_round(client);
+    return reply->kind == '-' &&
+           (slice_has_prefix(reply->text, slice_of_string("ERR the reply would be too large")) ||
+            slice_has_prefix(reply->text, slice_of_string("ERR too much work")));
 }
 
-/* A transaction that was executed has lost no reply to a limit. Its first reply is that to INCR. */
+/* A transaction that was executed has lost no reply to a limit. */
 static void check_nothing_lost(const struct generated_client *client, struct slice bytes)
 {
-    static const char *const limits[] = {"ERR the reply would be too large", "ERR too much work"};
     struct reader rest = reader_of(bytes);
     struct redis_reply reply;
-    for (size_t i = 0, size = 0; rest.left > 0; i++, (void)reader_bytes(&rest, size)) {
-        if (redis_reply_decode(slice_of(rest.at, rest.left), &reply, &size) != 0 ||
-            (i == 0 && reply.kind != '*') || (i == 1 && reply.kind != ':')) {
-            return;
+    size_t size = 0;
+    while (rest.left > 0 && redis_reply_decode(slice_of(rest.at, rest.left), &reply, &size) == 0) {
+        if (is_limit(&reply)) {
+            simulation_fail(client->link.simulation, "redis",
+                            "a transaction took effect although a command got: %.*s",
+                            (int)reply.text.size, (const char *)reply.text.data);
         }
-        for (size_t j = 0; reply.kind == '-' && j < sizeof limits / sizeof limits[0]; j++) {
-            if (slice_has_prefix(reply.text, slice_of_string(limits[j]))) {
-                simulation_fail(client->link.simulation, "redis",
-                                "a transaction took effect although a command got: %s", limits[j]);
-            }
-        }
+        (void)reader_bytes(&rest, size);
     }
 }
 
-static size_t on_received(struct redis_link *link, struct slice bytes)
+/* The reply to EXEC is an error, or an array that starts with the reply to the first INCR. */
+static void check_transaction(struct generated_client *client, struct slice bytes)
 {
-    struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
+    struct redis_reply replies[2] = {0};
+    (void)redis_replies_decode(bytes, replies, 2);
+    const bool is_array = replies[0].kind == '*';
+    const struct redis_reply *verdict = &replies[is_array ? 1 : 0];
+    if (verdict->kind == ':') {
+        client->count_min++;
+        if (client->is_all_or_nothing) {
+            check_nothing_lost(client, bytes);
+        }
+    } else if (verdict->kind == '-' && !redis_reply_starts_with(verdict, "UNKNOWN") &&
+               (!is_array || client->is_all_or_nothing)) {
+        client->count_max--;
+        if (is_limit(verdict)) {
+            simulation_reached(client->link.simulation, REACHED_STOPPED_BY_LIMIT);
+        }
+    }
+    check_counters(client);
+}
+
+/* Returns the size of the first reply, or 0 if it is incomplete. */
+static size_t take_reply(struct generated_client *client, struct slice bytes)
+{
+    struct redis_link *link = &client->link;
     struct redis_reply reply = {0};
     size_t size = 0;
     if (redis_reply_decode_whole(bytes, &reply, &size) == KV_ERR_MALFORMED) {
@@ -259,12 +273,24 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     if (client->replies_left == 0) {
         simulation_fail(link->simulation, "redis", "generated requests got too many replies");
     } else if (--client->replies_left == 0) {
-        if (client->round == ROUND_TRANSACTION && client->is_all_or_nothing) {
-            check_nothing_lost(client, slice_of(bytes.data, size));
+        if (client->round == ROUND_SELECT) {
+            client->has_selected = reply.kind == '+';
+        } else if (client->round == ROUND_TRANSACTION) {
+            check_transaction(client, slice_of(bytes.data, size));
         }
-        take_last_reply(client, &reply);
+        end_round(client);
     }
     return size;
+}
+
+static size_t on_received(struct redis_link *link, struct slice bytes)
+{
+    struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
+    size_t used = 0;
+    for (size_t size = 1; size > 0 && used < bytes.size; used += size) {
+        size = take_reply(client, slice_of(bytes.data + used, bytes.size - used));
+    }
+    return used;
 }
 
 bool generated_client_wrote(const struct generated_client *client, const struct command *command)

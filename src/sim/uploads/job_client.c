@@ -221,7 +221,7 @@ struct job_client *job_client_new(struct simulation *simulation)
         return NULL;
     }
     struct job_client *client = memory_new(1, sizeof *client);
-    redis_link_init(&client->link, simulation->workload, 22, 0);
+    redis_link_init(&client->link, simulation->workload, 23, 0);
     client->link.on_received = on_received;
     client->link.on_lost = on_lost;
     client->link.next.run = next;
