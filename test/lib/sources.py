@@ -22,7 +22,9 @@ from cluster import HOST, Cluster, Environment, die_with_parent
 from migrating import PATIENCE_S, Redis, as_dict, info
 from tap import Skip, expect, expect_equal, wait_until
 
-ETCD = os.environ.get("KVAPP_TEST_ETCD", "etcd")
+# ./dev unpacks Debian's etcd-server here, because installing it would start a service.
+UNPACKED_ETCD = os.path.join(os.path.dirname(__file__), "../../build-unpacked/usr/bin/etcd")
+ETCD = os.environ.get("KVAPP_TEST_ETCD") or shutil.which("etcd") or UNPACKED_ETCD
 CLIENT_PORT_OFFSET = 1000
 GONE = (OSError, resp.Closed, resp.NoAnswer)
 LIBRARY = "#!lua name=shop\nredis.register_function('seven', function() return 7 end)"
@@ -82,7 +84,7 @@ class Etcd:
 
     def __init__(self, env: Environment, *arguments: str, scheme: str = "http") -> None:
         if shutil.which(ETCD) is None:
-            raise Skip("there is no etcd; Debian's package is etcd-server")
+            raise Skip("there is no etcd; ./dev test provides one")
         self.client_address = f"{HOST}:{env.ports.take()}"
         self.url = "etcd://" + self.client_address
         self.data = tempfile.mkdtemp(dir=env.folder)

@@ -14,7 +14,7 @@ from suite import ROOT
 BUILD = os.path.join(ROOT, "build")
 # At idle priority, a job may have to wait for the end of the tests.
 TIMEOUT_S = 2 * 3600
-SHELL_SCRIPTS = ["dev", ".ci/run", "deploy/static.sh", "debian/kvapp.p*",
+SHELL_SCRIPTS = ["dev", ".ci/run", "deploy/*.sh", "debian/kvapp.p*",
                  "src/front/web/pages/embed.sh", "debian/folders/kvapp-folders"]
 # A change to one of these can produce findings in any file.
 CONFIGURATION = re.compile(r"\.clang-.*|test/tidy/.*\.(cfg|json|txt)|test/runner/checks\.py")

@@ -10,26 +10,12 @@ test(
     env: tap,
 )
 
-test(
-    'http-browse',
-    python,
-    args: [files('test_browse.py'), binaries],
-    protocol: 'tap',
-    suite: 'cases',
-)
-
-test(
-    'http-names',
-    python,
-    args: [files('test_names.py'), binaries],
-    protocol: 'tap',
-    suite: 'cases',
-)
-
-test(
-    'http-panels',
-    python,
-    args: [files('test_panels.py'), binaries],
-    protocol: 'tap',
-    suite: 'cases',
-)
+foreach file : ['test_browse.py', 'test_browser.py', 'test_names.py', 'test_panels.py']
+    test(
+        'http-' + fs.stem(file).substring(5),
+        python,
+        args: [files(file), binaries],
+        protocol: 'tap',
+        suite: 'cases',
+    )
+endforeach

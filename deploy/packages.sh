@@ -1,0 +1,179 @@
+# shellcheck shell=bash
+# The part of ./dev that provides the packages which a command needs. It first checks that the
+# system has all of them in a usable version, and only then installs any.
+
+# For each development package: its name for pkg-config, and the oldest version that works.
+declare -A libraries=(
+    [liburing-dev]='liburing 2.3' [libssl-dev]='openssl 3.0' [libxxhash-dev]='libxxhash 0.8'
+    [libuv1-dev]=libuv [libzstd-dev]=libzstd [libedit-dev]=libedit [libjansson-dev]=jansson
+    [libcmocka-dev]=cmocka [liblua5.1-0-dev]=lua5.1 [lua-bitop-dev]=lua5.1-bitop
+    [lua-cjson-dev]=lua5.1-cjson [libmd-dev]=libmd [libnghttp2-dev]=libnghttp2 [zlib1g-dev]=zlib
+    [liblz4-dev]=liblz4 [libhiredis-dev]=hiredis
+)
+# The same for programs whose name differs from their package's, or whose version matters.
+declare -A tools=(
+    [meson]='meson 1.0' [python3]='python3 3.10' [libc6-dev]=cc [ninja-build]=ninja [iproute2]=ip
+    [redis-tools]=redis-cli [nftables]=nft [nodejs]=node [etcd-client]=etcdctl [etcd-server]=etcd
+    [chromium-driver]=chromedriver [libclang-rt-14-dev]=clang-14 [golang-go]=go
+)
+# Installing one of these would start a service, so they are only unpacked, into $unpacked.
+service_packages=(etcd-server redis-server)
+unpacked=$PWD/build-unpacked
+export PATH="$PATH:$unpacked/usr/bin"
+
+# Follows the names of packages that cannot be installed.
+advice=
+static_advice='To run kvapp without building it here, use the static binary, which works on any'
+static_advice+=' Linux: see "Static binary" in docs/DEPLOYING.md.'
+
+# need PACKAGE...: returns when all are there, and exits if that is impossible.
+need() {
+    [ "$(uname -s)" = Linux ] || fail "kvapp needs Linux, and this is $(uname -s)"
+    if command -v apt-get >/dev/null && command -v dpkg-query >/dev/null; then
+        need_with_apt "$@"
+    else
+        need_without_apt "$@"
+    fi
+}
+
+# Sets $name and $oldest. The latter is empty if any version works.
+look_up() {
+    read -r name oldest <<<"${libraries[$1]:-${tools[$1]:-$1}}"
+}
+
+is_older() {
+    [ -n "$2" ] && ! printf '%s\n' "$2" "$1" | sort --version-sort --check=quiet
+}
+
+# ---- without apt ----
+
+# Prints the version of what the package would provide, or fails if that is missing.
+version_here() {
+    if [ -n "${libraries[$1]:-}" ]; then
+        pkg-config --modversion "$name" 2>/dev/null
+    elif [[ $1 == python3-* ]]; then
+        local module=${1#python3-}
+        python3 -c "import ${module/grpcio/grpc}" 2>/dev/null
+    elif [ -n "$oldest" ]; then
+        "$name" --version 2>/dev/null | grep -o -m 1 '[0-9][0-9.]*'
+    else
+        command -v "$name" >/dev/null
+    fi
+}
+
+need_without_apt() {
+    [ -z "${KVAPP_PACKAGES_OK:-}" ] || return 0
+    local package name oldest version missing=()
+    for package in "$@"; do
+        look_up "$package"
+        if ! version=$(version_here "$package"); then
+            missing+=("$name${oldest:+ $oldest or later} (Debian's $package)")
+        elif is_older "$version" "$oldest"; then
+            missing+=("$name $oldest or later; this system has $version")
+        fi
+    done
+    [ ${#missing[@]} -eq 0 ] || fail "this system has no apt-get, so install these yourself:
+$(printf '  %s\n' "${missing[@]}")
+If they are installed under other names, set KVAPP_PACKAGES_OK=1.
+$static_advice"
+}
+
+# ---- with apt ----
+
+is_service() {
+    [[ " ${service_packages[*]} " == *" $1 "* ]]
+}
+
+is_installed() {
+    local name oldest
+    look_up "$1"
+    # A machine may have Node.js from elsewhere, and Debian's npm then cannot be installed.
+    if is_service "$1" || [[ $1 =~ ^(nodejs|npm)$ ]]; then
+        command -v "$name" >/dev/null && return
+    fi
+    # A line for each processor for which it is there.
+    # shellcheck disable=SC2016
+    [[ $(dpkg-query -W -f='${db:Status-Status}\n' "$1" 2>/dev/null) =~ ^installed ]]
+}
+
+# Prints a line for each package that apt lacks, or has only in a version that is too old.
+unusable_packages() {
+    local package name oldest version policy
+    policy=$(LC_ALL=C apt-cache policy "$@" 2>/dev/null)
+    for package in "$@"; do
+        look_up "$package"
+        version=$(awk -v head="$package:" '/^[^ ]/ { is_it = $1 == head }
+            is_it && $1 == "Candidate:" && $2 != "(none)" { print $2 }' <<<"$policy")
+        if [ -z "$version" ]; then
+            echo "  $package"
+        elif is_older "${version#*:}" "$oldest"; then
+            echo "  $package $oldest or later; apt has $version"
+        fi
+    done
+}
+
+need_with_apt() {
+    local package missing=() services=() others=()
+    for package in "$@"; do
+        is_installed "$package" || missing+=("$package")
+    done
+    [ ${#missing[@]} -gt 0 ] || return 0
+    if [ "$(id -u)" -ne 0 ] && ! command -v sudo >/dev/null; then
+        fail "as root, or with sudo, install: ${missing[*]}"
+    fi
+    # The package lists may be missing or old.
+    unlocked as_root apt-get update || say "apt-get update failed; using the present package lists"
+    local unusable
+    unusable=$(unusable_packages "${missing[@]}")
+    [ -z "$unusable" ] || fail "nothing was installed, because this system lacks:
+$unusable
+${advice:-kvapp builds on Debian 12 and 13. $static_advice}"
+    for package in "${missing[@]}"; do
+        if is_service "$package"; then
+            services+=("$package")
+        else
+            others+=("$package")
+        fi
+    done
+    if [ ${#others[@]} -gt 0 ]; then
+        say "installing ${others[*]}"
+        unlocked as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y \
+            --no-install-recommends "${others[@]}" || fail "could not install: ${others[*]}"
+    fi
+    for package in "${services[@]}"; do
+        unpack "$package"
+    done
+}
+
+unpack() {
+    say "unpacking $1 into ${unpacked##*/}"
+    mkdir -p "$unpacked"
+    (cd "$unpacked" && unlocked apt-get download "$1" && dpkg-deb --extract "$1"_*.deb . &&
+        rm "$1"_*.deb) || fail "could not unpack $1"
+    # Its program is a link to one in redis-tools.
+    [ "$1" != redis-server ] || ln -sf /usr/bin/redis-check-rdb "$unpacked/usr/bin/redis-server"
+}
+
+as_root() {
+    if [ "$(id -u)" -eq 0 ]; then
+        "$@"
+    else
+        sudo "$@"
+    fi
+}
+
+# Runs apt-get, and waits for up to ten minutes while another program has locked the packages. Its
+# output is shown only when it fails.
+unlocked() {
+    local log=
+    for ((second = 0; second < 600; second += 2)); do
+        if log=$("$@" </dev/null 2>&1); then
+            return
+        fi
+        [[ $log =~ (Could not get lock|Unable to (acquire|lock)) ]] || break
+        [ "$second" -gt 0 ] || say "waiting until another program has installed its packages" >&2
+        sleep 2
+    done
+    printf '%s\n' "$log"
+    return 1
+}
