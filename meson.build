@@ -89,6 +89,16 @@ kvapp_library = library(
     soversion: meson.project_version(),
     install: true,
 )
+# Only client.h and err.h. The linker takes from the archives what the client uses, and no more.
+client_library = library(
+    'kvapp-client',
+    objects: [client_lib.extract_all_objects(recursive: false), base_lib.extract_objects('err.c')],
+    dependencies: [base, commands, protocol, io],
+    link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete', '-Wl,--gc-sections'),
+    version: meson.project_version(),
+    soversion: meson.project_version(),
+    install: true,
+)
 install_headers(
     'include/kvapp/client.h', 'include/kvapp/err.h', 'include/kvapp/node.h', 'include/kvapp/raft.h',
     'include/kvapp/reads.h',
@@ -100,20 +110,32 @@ import('pkgconfig').generate(
     description: 'A replicated key-value store: its client, and its server to embed',
     libraries: ['-L${libdir}', '-lkvapp'],
 )
+import('pkgconfig').generate(
+    name: 'kvapp-client',
+    description: 'The client of kvapp, a replicated key-value store',
+    libraries: ['-L${libdir}', '-lkvapp-client'],
+)
 # Programs find a new library only after this.
 if run_command('id', '-u', check: true).stdout().strip() == '0'
     meson.add_install_script('ldconfig', skip_if_destdir: true)
 endif
 
 # A project that embeds this one installs the library beside its program, which must find it there.
+rpath = '-Wl,-rpath,' + get_option('prefix') / get_option('libdir')
 kvapp_dep = declare_dependency(
     link_with: kvapp_library,
-    link_args: '-Wl,-rpath,' + get_option('prefix') / get_option('libdir'),
+    link_args: rpath,
     include_directories: include_directories('include'),
 )
 meson.override_dependency('kvapp', kvapp_dep)
+kvapp_client_dep = declare_dependency(
+    link_with: client_library,
+    link_args: rpath,
+    include_directories: include_directories('include'),
+)
+meson.override_dependency('kvapp-client', kvapp_client_dep)
 
-# A project that embeds this one gets the library and nothing else.
+# A project that embeds this one gets the libraries and nothing else.
 if meson.is_subproject()
     subdir_done()
 endif

@@ -15,7 +15,8 @@ foreach file : [
         'e2e-' + fs.stem(file).substring(5),
         python,
         args: [files(file), binaries],
-        depends: [storage_tool, example_lock, example_queue, example_embed, kvapp_library, manual_files],
+        depends: [storage_tool, example_lock, example_queue, example_embed, kvapp_library,
+                  client_library, manual_files],
         protocol: 'tap',
         suite: 'cases',
     )

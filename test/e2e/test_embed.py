@@ -1,6 +1,8 @@
 """The library that other programs link: examples/embed.c, and what `meson install` gives."""
 
 import os
+import pathlib
+import re
 import shutil
 import subprocess
 import sys
@@ -11,6 +13,7 @@ import cluster as library
 from tap import case, expect, expect_equal, run
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "examples", "embed.c")
+HEADERS = pathlib.Path(__file__).resolve().parents[2] / "include" / "kvapp"
 
 CPP = b"""
 #include <kvapp/client.h>
@@ -51,6 +54,21 @@ def programs_in_c_and_cpp_link_what_is_installed(env):
     done(["cc", SOURCE, "-o", program, "-pthread"] + flags)
     if shutil.which("c++"):
         done(["c++", "-x", "c++", "-", "-o", program] + flags, CPP)
+
+
+@case(only="portable")
+def the_client_library_has_the_whole_client_and_no_server(env: library.Environment) -> None:
+    def symbols(name: str, *options: str) -> set[str]:
+        path = os.path.join(os.path.dirname(env.binary), name)
+        return {line.split()[-1] for line in done(["nm", *options, path]).splitlines()}
+
+    headers = "".join((HEADERS / name).read_text(encoding="utf-8")
+                      for name in ("client.h", "err.h"))
+    expect_equal({name for name in symbols("libkvapp-client.so", "--dynamic", "--defined-only")
+                  if name.startswith("kvapp_")},
+                 set(re.findall(r"^KVAPP_PUBLIC [^(]*\b(kvapp_\w+)\(", headers, re.MULTILINE)))
+    foreign = ("kvapp_node_", "raft_step", "storage_", "kv_apply", "lua_", "luaL_")
+    expect_equal([name for name in symbols("libkvapp-client.so") if name.startswith(foreign)], [])
 
 
 run()
