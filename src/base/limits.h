@@ -1,7 +1,7 @@
 /*
  * Limits of formats and protocols. They are in one file so that checks at compile time can relate
  * them to each other. Sizes that an operator can change are options
- * (src/config/options_table.c).
+ * (src/config/server_options.h).
  *
  * Tests also compile the code with tiny limits (-DKVAPP_TINY=1), which ordinary commands reach all
  * the time. Write every limit that can change a command's outcome as LIMIT(real, tiny), here or in

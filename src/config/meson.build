@@ -1,3 +1,13 @@
+# The table is part of libkvapp. Only the program has the parser.
+option_table_lib = static_library(
+    'option_table',
+    'option_table.c',
+    include_directories: inc,
+    implicit_include_directories: false,
+    dependencies: [base],
+)
+option_table = declare_dependency(link_with: option_table_lib, include_directories: inc)
+
 config_lib = static_library(
     'config',
     'config_edit.c',
@@ -5,14 +15,12 @@ config_lib = static_library(
     'config_file.c',
     'config_text.c',
     'lookalike.c',
-    'option_groups.c',
     'options.c',
     'options_environment.c',
     'options_help.c',
     'options_names.c',
     'options_pitfalls.c',
     'options_read.c',
-    'options_table.c',
     'options_value.c',
     'other_tools.c',
     'redis_conf.c',
@@ -20,10 +28,11 @@ config_lib = static_library(
     'wrap.c',
     include_directories: inc,
     implicit_include_directories: false,
-    dependencies: [base, commands],
+    build_by_default: false,
+    dependencies: [base, commands, option_table],
 )
 config = declare_dependency(
     link_with: config_lib,
     include_directories: inc,
-    dependencies: [base, commands],
+    dependencies: [base, commands, option_table],
 )

@@ -1,7 +1,6 @@
 /*
- * The options of kvapp. One table describes each option: its name, type, range, default,
- * environment variable and help text, which subcommands have it, and whether it may change while a
- * server runs. The parser, the help and the error messages all use this table.
+ * The parser of options. Like the help and the error messages, it works from the table of options
+ * (option_table.h).
  *
  * The command line overrides the environment, the environment overrides the configuration file
  * (config_file.h), and that overrides the default. If an option is repeated on the command line,
@@ -11,247 +10,18 @@
 #define CONFIG_OPTIONS_H
 
 #include "base/bytes.h"
+#include "config/option_table.h"
 #include "kvapp/err.h"
 
 #include <stdio.h>
 
 enum { OPTIONS_ERROR_SIZE = 1024 }; /* the size of the buffer for an error message */
 
-enum option_type {
-    OPTION_U64,
-    OPTION_MS,      /* milliseconds; or with a unit, such as 250ms, 60s, 5m and 2h */
-    OPTION_BYTES,   /* a size; K, M and G after the number multiply by 1024, ... */
-    OPTION_ADDRESS, /* host:port */
-    OPTION_MEMBERS, /* a list of members (base/address_list.h) */
-    OPTION_TEXT,
-    OPTION_PATH,       /* of a file or directory */
-    OPTION_ENUM,       /* one of `choices`; the option's number is the position in them */
-    OPTION_FLAG,       /* takes no value */
-    OPTION_SHORT_FORM, /* a flag that sets the option `means` to the value `choices` */
-};
-
-/* The subcommands and commands that have an option, as a set of bits. */
-enum option_owner {
-    OWNER_NOBODY = 0,
-    OWNER_SERVER = 1 << 0,
-    OWNER_CLIENT = 1 << 1,
-    OWNER_BENCH = 1 << 2,
-    OWNER_RANGE = 1 << 3,   /* the client's list, scan and delete-range */
-    OWNER_LIST = 1 << 17,   /* the client's list and scan */
-    OWNER_PROGRAM = 1 << 4, /* kvapp without a subcommand */
-    OWNER_SIM = 1 << 5,
-    OWNER_INSPECT = 1 << 6,
-    OWNER_VERIFY = 1 << 7,
-    OWNER_MEMBER = 1 << 8, /* the client's member */
-    OWNER_BACKUP = 1 << 9, /* the client's backup */
-    OWNER_RESTORE = 1 << 10,
-    OWNER_RECOVER = 1 << 11,
-    OWNER_PUT = 1 << 12,    /* the client's put */
-    OWNER_PUT_IF = 1 << 13, /* the client's put-if */
-    OWNER_CONFIG = 1 << 14,
-    OWNER_CLIENT_CONFIG = 1 << 15, /* the client's config */
-    OWNER_CERT = 1 << 16,
-    OWNER_TOP = 1 << 18, /* the client's top */
-    OWNER_IMPORT = 1 << 19,
-    OWNER_EXPORT = 1 << 20,
-    OWNER_WATCH = 1 << 21,      /* the client's watch */
-    OWNER_QUARANTINE = 1 << 22, /* the client's quarantine */
-    OWNER_MIGRATE = 1 << 23,
-    /* All commands of `kvapp client` that have their own options. */
-    OWNERS_OF_COMMANDS = OWNER_CLIENT_CONFIG | OWNER_RANGE | OWNER_LIST | OWNER_MEMBER |
-                         OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP | OWNER_WATCH |
-                         OWNER_QUARANTINE,
-};
-
-enum option_id {
-    OPTION_CONFIG,
-    OPTION_NODE_ID,
-    OPTION_BIND,
-    OPTION_LISTEN,
-    OPTION_CLUSTER,
-    OPTION_JOIN,
-    OPTION_REPLACE_LOST,
-    OPTION_DATA_DIR,
-    OPTION_TIMING_MODE,
-    OPTION_FAST_MODE,
-    OPTION_DEBUG_MODE,
-    OPTION_DEMO_MODE,
-    OPTION_EVENT_LOOP_DELAY,
-    OPTION_HEARTBEAT_INTERVAL,
-    OPTION_ELECTION_TIMEOUT_MIN,
-    OPTION_ELECTION_TIMEOUT_MAX,
-    OPTION_NETWORK_DELAY,
-    OPTION_CLIENT_DELAY,
-    OPTION_CLIENT_PORT_OFFSET,
-    OPTION_IO,
-    OPTION_NETWORK_THREADS,
-    OPTION_COMMAND_TIME_LIMIT,
-    OPTION_WATCHDOG,
-    OPTION_READS,
-    OPTION_SCRIPT_TIME_LIMIT,
-    OPTION_REDIS_WRITES,
-    OPTION_REDIS_MODE,
-    OPTION_REDIS_ROLE,
-    OPTION_REDIS_VERSION,
-    OPTION_ENABLE_DEBUG_COMMAND,
-    OPTION_CLIENTS_MAX,
-    OPTION_CLIENT_TIMEOUT,
-    OPTION_SEGMENT_SIZE,
-    OPTION_CACHE_SIZE,
-    OPTION_MEMORY_MAX,
-    OPTION_MAXMEMORY,
-    OPTION_MAXMEMORY_POLICY,
-    OPTION_MAXMEMORY_SAMPLES,
-    OPTION_LFU_LOG_FACTOR,
-    OPTION_LFU_DECAY_TIME,
-    OPTION_NOTIFY_KEYSPACE_EVENTS,
-    OPTION_CHANGES_STREAM,
-    OPTION_CHANGES_STREAM_LENGTH,
-    OPTION_REQUIREPASS,
-    OPTION_REQUIREPASS_FILE,
-    OPTION_HOLD_FEATURE_LEVEL,
-    OPTION_SNAPSHOT_ENTRIES,
-    OPTION_SNAPSHOT_BYTES,
-    OPTION_SNAPSHOT_RATE,
-    OPTION_PRIORITY,
-    OPTION_HTTP_HOST,
-    OPTION_HTTP_PORT,
-    OPTION_HTTP_URL,
-    OPTION_HTTP_NAMES,
-    OPTION_HTTP_BROWSE,
-    OPTION_ETCD_PORT,
-    OPTION_ETCD_PROGRESS_INTERVAL,
-    OPTION_ETCD_HISTORY,
-    OPTION_ETCD_HISTORY_PERCENT,
-    OPTION_ETCD_MAX_TXN_OPS,
-    OPTION_ETCD_MAX_REQUEST_BYTES,
-    OPTION_ETCD_TOKEN_TTL,
-    OPTION_TLS,
-    OPTION_TLS_CERT,
-    OPTION_TLS_KEY,
-    OPTION_TLS_CA,
-    OPTION_TLS_CLIENTS,
-    OPTION_SLOWLOG_LOG_SLOWER_THAN,
-    OPTION_SLOWLOG_MAX_LEN,
-    OPTION_TRACKING_TABLE_MAX_KEYS,
-    OPTION_REPL_BACKLOG_SIZE,
-    OPTION_LATENCY_MONITOR_THRESHOLD,
-    OPTION_AUDIT,
-    OPTION_AUDIT_KEYS,
-    OPTION_LOG_FORMAT,
-    OPTION_LOG_LEVEL,
-    OPTION_PROBE,
-    OPTION_TIMEOUT,
-    OPTION_JSON,
-    OPTION_RAW,
-    OPTION_STDIN,
-    OPTION_FILE,
-    OPTION_QUIET,
-    OPTION_KEYSPACE,
-    OPTION_LIMIT,
-    OPTION_START,
-    OPTION_END,
-    OPTION_VALUES,
-    OPTION_TTL,
-    OPTION_IF_ABSENT,
-    OPTION_DRY_RUN,
-    OPTION_EVEN_IF_APPLIED,
-    OPTION_FORCE,
-    OPTION_EVERY,
-    OPTION_KEEP,
-    OPTION_ONCE,
-    OPTION_LEARNER,
-    OPTION_YES,
-    OPTION_APPLY,
-    OPTION_SKIP,
-    OPTION_NEW_REVISION,
-    OPTION_DIR,
-    OPTION_USER,
-    OPTION_PASSWORD_FILE,
-    OPTION_REPLACE_KEYS,
-    OPTION_SKIP_MODULES,
-    OPTION_CHECK,
-    OPTION_VERIFY,
-    OPTION_CUT_OVER,
-    OPTION_ONE_WAY,
-    OPTION_ROLL_BACK,
-    OPTION_SOURCE_USER,
-    OPTION_SOURCE_PASSWORD_FILE,
-    OPTION_SOURCE_TLS_CA,
-    OPTION_SOURCE_TLS_CERT,
-    OPTION_SOURCE_TLS_KEY,
-    OPTION_PSYNC_COMMAND,
-    OPTION_SCAN,
-    OPTION_BACKUP,
-    OPTION_TARGET,
-    OPTION_DAYS,
-    OPTION_NAMES,
-    OPTION_CLIENTS,
-    OPTION_REQUESTS,
-    OPTION_KEY_SPACE,
-    OPTION_VALUE_SIZE,
-    OPTION_PIPELINE,
-    OPTION_SEED,
-    OPTION_SEEDS,
-    OPTION_FOR,
-    OPTION_NODES,
-    OPTION_DURATION,
-    OPTION_FAULTS,
-    OPTION_BEYOND,
-    OPTION_CRASH_POINT,
-    OPTION_CRASH_POINTS,
-    OPTION_TRACE,
-    OPTION_JOBS,
-    OPTION_SHRINK,
-    OPTION_WATCH,
-    OPTION_SCENE,
-    OPTION_PORT,
-    OPTION_ENTRIES,
-    OPTION_FROM,
-    OPTION_TO,
-    OPTION_VERBOSE,
-    OPTION_HELP,
-    OPTION_VERSION,
-    OPTION_COUNT,
-};
-
 /* The positions of the choices of --tls. */
 enum option_tls { OPTION_TLS_OFF, OPTION_TLS_ALLOW, OPTION_TLS_REQUIRE };
 
 /* The positions of the choices of --io. Those of --reads are enum kvapp_reads. */
 enum option_io { OPTION_IO_AUTO, OPTION_IO_URING, OPTION_IO_PORTABLE };
-
-/* One option. Its id (enum option_id) is its position in the table. */
-struct option {
-    const char *name;       /* without the dashes */
-    const char *value_name; /* the placeholder in help, such as HOST:PORT; NULL for flags */
-    uint64_t min;           /* the smallest valid number */
-    uint64_t max;
-    const char *initial;     /* the default, as a user would write it; NULL: none */
-    const char *choices;     /* "a|b|c" */
-    const char *environment; /* NULL: none */
-    const char *help;        /* whole sentences */
-    const char *other_help;  /* the help text for `other_owners`, in place of `help` */
-    unsigned other_owners;
-    enum option_type type;
-    unsigned owners;   /* enum option_owner */
-    unsigned gathered; /* commands (enum option_owner) for which each use of the option adds another
-                          argument */
-    enum option_id means; /* for a short form: the option that it sets */
-    char letter;          /* such as v for -v; 0: none */
-    bool at_run_time;     /* the option may change while a server runs */
-    bool is_cluster_wide; /* a setting of state/commands/admin/settings.h, which checks the value,
-                             too */
-    bool tells_default;   /* The help texts name the default, since commands differ in it. */
-    const char *alone;    /* the value if none follows the option; NULL: it needs one */
-    const char *off;      /* valid besides the range: "0", or a text for UINT64_MAX; NULL: none */
-    struct {
-        uint16_t offset;
-        uint16_t size; /* 0: src/server/process/server_options.c uses the value in another way */
-    } field;           /* of struct kvapp_node_options that gets the value */
-};
-
-extern const struct option option_table[OPTION_COUNT];
 
 struct subcommand {
     const char *name;
@@ -385,9 +155,6 @@ static inline const char *options_string(const struct options *options, enum opt
     return (const char *)options->values[id].text.data;
 }
 
-/* Returns the option with this name, or NULL. */
-const struct option *option_find(struct slice name);
-
 typedef bool (*option_filter_fn)(const struct option *option);
 
 /* Returns the option of `owners` whose name is close to a mistyped one, or NULL. Without a filter,
@@ -426,6 +193,9 @@ void option_texts_done(struct option_texts *texts);
 char *option_path(const char *path);
 
 /* ---- help (options_help.c) ---- */
+
+/* Returns the heading of a group in help, man pages and the reference. */
+const char *option_group_title(enum option_group group);
 
 /* Prints the list of subcommands. */
 void options_print_overview(FILE *out);

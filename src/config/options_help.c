@@ -1,5 +1,4 @@
 /* Prints the help from the tables that the parser uses, so that both always agree. */
-#include "config/option_groups.h"
 #include "config/options_internal.h"
 #include "config/wrap.h"
 
@@ -103,13 +102,29 @@ void options_print_list(FILE *out, enum option_owner owner)
     }
 }
 
+const char *option_group_title(enum option_group group)
+{
+    static const char *const titles[OPTION_GROUPS] = {
+        [GROUP_COMMON] = "Common options",
+        [GROUP_CLUSTER] = "Cluster and network",
+        [GROUP_SECURITY] = "Security",
+        [GROUP_MEMORY] = "Memory and cache",
+        [GROUP_REDIS] = "Redis clients",
+        [GROUP_ETCD] = "etcd clients",
+        [GROUP_MONITORING] = "Web page, monitoring and logs",
+        [GROUP_STORAGE] = "Storage",
+        [GROUP_TIMING] = "Timing",
+    };
+    return titles[group];
+}
+
 static void print_server_options(FILE *out)
 {
-    for (size_t group = 0; option_group_title(group) != NULL; group++) {
+    for (enum option_group group = 0; group < OPTION_GROUPS; group++) {
         size_t count = 0;
         for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
              option++) {
-            if ((option->owners & OWNER_SERVER) == 0 || option_group_of(option) != group) {
+            if ((option->owners & OWNER_SERVER) == 0 || option->group != group) {
                 continue;
             }
             if (count++ == 0) {

@@ -23,9 +23,6 @@ enum { NUMBER_TEXT_SIZE = 24 };
 /* Formats a number as a user would write it: sizes with a suffix K, M or G if possible. */
 void option_write_number(const struct option *option, uint64_t number, char out[NUMBER_TEXT_SIZE]);
 
-/* Returns the position of `text`, in any letter case, in "a|b|c", or -1. */
-int option_choice_index(const char *choices, struct slice text);
-
 bool option_path_exists(const char *path);
 
 /* Adds warnings, which begin with `name`, about a value that option_check has accepted. */

@@ -1,17 +1,7 @@
-/* Finds options by their names, and the one that a mistyped name probably means. */
+/* Finds the option that a mistyped name probably means. */
 #include "config/options.h"
 
 #include "base/edit_distance.h"
-
-const struct option *option_find(struct slice name)
-{
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        if (slice_equal(name, slice_of_string(option_table[i].name))) {
-            return &option_table[i];
-        }
-    }
-    return NULL;
-}
 
 const struct option *option_nearest(struct slice name, unsigned owners, option_filter_fn filter)
 {

@@ -3,27 +3,9 @@
 
 #include "base/address_list.h"
 #include "base/assert.h"
-#include "base/number.h"
 #include "state/commands/admin/settings.h"
 
 #include <stdio.h>
-#include <strings.h>
-
-int option_choice_index(const char *choices, struct slice text)
-{
-    int index = 0;
-    for (const char *at = choices;; index++) {
-        const char *end = strchr(at, '|');
-        size_t size = end == NULL ? strlen(at) : (size_t)(end - at);
-        if (size == text.size && strncasecmp(at, (const char *)text.data, size) == 0) {
-            return index;
-        }
-        if (end == NULL) {
-            return -1;
-        }
-        at = end + 1;
-    }
-}
 
 void option_write_number(const struct option *option, uint64_t number, char out[NUMBER_TEXT_SIZE])
 {
@@ -40,64 +22,35 @@ void option_write_number(const struct option *option, uint64_t number, char out[
     (void)snprintf(out, NUMBER_TEXT_SIZE, "%llu%s", (unsigned long long)number, suffix);
 }
 
-static int check_number(const struct option *option, const char *name, struct slice text,
-                        uint64_t *ret_number, char *error, size_t error_size)
+static int refuse_number(const struct option *option, const char *name, struct slice text,
+                         char *error, size_t error_size)
 {
     const bool has_comma = text.size > 0 && memchr(text.data, ',', text.size) != NULL;
     const char *unit = option->type == OPTION_MS      ? " ms; a unit is allowed, as in 60s or 5m"
                        : option->type == OPTION_BYTES ? "; write it in bytes or as 512M"
                                                       : "";
-    uint64_t number = 0;
-    if (option->off != NULL && slice_equal(text, slice_of_string(option->off))) {
-        *ret_number = option->off[0] == '0' ? 0 : UINT64_MAX;
-        return 0;
-    }
-    bool sound = option->type == OPTION_BYTES ? number_parse_size(text, &number)
-                 : option->type == OPTION_MS  ? number_parse_duration(text, &number)
-                                              : number_parse_digits(text, &number);
-    if (!sound || number < option->min || number > option->max) {
-        char min[NUMBER_TEXT_SIZE];
-        char max[NUMBER_TEXT_SIZE];
-        option_write_number(option, option->min, min);
-        option_write_number(option, option->max, max);
-        (void)snprintf(error, error_size, "%s: \"%.*s\" is not a %s in %s%s%s..%s%s%s", name,
-                       shown(text), (const char *)text.data,
-                       option->type == OPTION_BYTES ? "size" : "number",
-                       option->off == NULL ? "" : option->off, option->off == NULL ? "" : ", ", min,
-                       max, unit, has_comma ? ", without a comma" : "");
-        return KV_ERR_INVALID;
-    }
-    *ret_number = number;
-    return 0;
+    char min[NUMBER_TEXT_SIZE];
+    char max[NUMBER_TEXT_SIZE];
+    option_write_number(option, option->min, min);
+    option_write_number(option, option->max, max);
+    (void)snprintf(error, error_size, "%s: \"%.*s\" is not a %s in %s%s%s..%s%s%s", name,
+                   shown(text), (const char *)text.data,
+                   option->type == OPTION_BYTES ? "size" : "number",
+                   option->off == NULL ? "" : option->off, option->off == NULL ? "" : ", ", min,
+                   max, unit, has_comma ? ", without a comma" : "");
+    return KV_ERR_INVALID;
 }
 
-static int check_switch(const char *name, struct slice text, uint64_t *ret_number, char *error,
-                        size_t error_size)
+static int refuse_choice(const struct option *option, const char *name, struct slice text,
+                         char *error, size_t error_size)
 {
-    int index = option_choice_index("no|yes|false|true|off|on|0|1", text);
-    if (index < 0) {
-        (void)snprintf(error, error_size, "%s: \"%.*s\" is not one of yes, no", name, shown(text),
-                       (const char *)text.data);
-        return KV_ERR_INVALID;
-    }
-    *ret_number = (uint64_t)index & 1;
-    return 0;
-}
-
-static int check_choice(const struct option *option, const char *name, struct slice text,
-                        uint64_t *ret_number, char *error, size_t error_size)
-{
-    int index = option_choice_index(option->choices, text);
-    if (index >= 0) {
-        *ret_number = (uint64_t)index;
-        return 0;
-    }
+    const char *choices = option->type == OPTION_FLAG ? "yes|no" : option->choices;
     int used = snprintf(error, error_size, "%s: \"%.*s\" is not one of", name, shown(text),
                         (const char *)text.data);
-    for (const char *at = option->choices; *at != '\0';) {
+    for (const char *at = choices; *at != '\0';) {
         int size = (int)strcspn(at, "|");
         used += snprintf(error + used, error_size - (size_t)used, "%s %.*s",
-                         at == option->choices ? "" : ",", size, at);
+                         at == choices ? "" : ",", size, at);
         at += size;
         at += *at == '|';
     }
@@ -161,11 +114,14 @@ int option_check(const struct option *option, const char *name, struct slice tex
     case OPTION_U64:
     case OPTION_MS:
     case OPTION_BYTES:
-        return check_number(option, name, text, ret_number, error, error_size);
+        return option_parse(option, text, ret_number)
+                   ? 0
+                   : refuse_number(option, name, text, error, error_size);
     case OPTION_FLAG:
-        return check_switch(name, text, ret_number, error, error_size);
     case OPTION_ENUM:
-        return check_choice(option, name, text, ret_number, error, error_size);
+        return option_parse(option, text, ret_number)
+                   ? 0
+                   : refuse_choice(option, name, text, error, error_size);
     case OPTION_ADDRESS:
         return check_address(name, text, error, error_size);
     case OPTION_MEMBERS:

@@ -1,4 +1,4 @@
-/* The subcommands and their help. The table of their options is in options_table.c. */
+/* The subcommands and their help. Their options are in server_options.h and tool_options.h. */
 #include "config/options.h"
 
 const struct subcommand subcommand_table[] = {

@@ -36,7 +36,7 @@ front_lib = static_library(
     'web/browse/values.c',
     'web/browse/viewer.c',
     include_directories: inc,
-    dependencies: [base, access, peers, pages, node, storage, kv, protocol, redis, io],
+    dependencies: [base, access, peers, pages, node, storage, kv, protocol, redis, io, option_table],
 )
 front = declare_dependency(link_with: front_lib, include_directories: inc)
 
@@ -117,7 +117,8 @@ front_redis_lib = static_library(
     'redis/server/kept_parameters.c',
     'redis/server/parameters.c',
     include_directories: inc,
-    dependencies: [base, access, front, peers, node, storage, kv, protocol, redis, scripts, io],
+    dependencies: [base, access, front, peers, node, storage, kv, protocol, redis, scripts, io,
+                   option_table],
 )
 front_redis = declare_dependency(link_with: front_redis_lib, include_directories: inc)
 

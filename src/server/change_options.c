@@ -1,4 +1,5 @@
 /* Changes options of a running node. */
+#include "config/option_table.h"
 #include "front/front.h"
 #include "node/node.h"
 #include "peers/peers.h"
@@ -75,28 +76,15 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
     }
     const bool has_new_priority = node->options.priority != options->priority;
     node->trace.level = (enum trace_level)options->log_level;
-    node->options.log_level = options->log_level;
-    node->options.memory_max = options->memory_max;
-    node->options.priority = options->priority;
     if (node->options.clients_max != options->clients_max) {
-        node->options.clients_max = options->clients_max;
         node->front->clients->count_max = options->clients_max;
     }
-    node->options.client_timeout_ms = options->client_timeout_ms;
-    node->options.command_time_limit_ms = options->command_time_limit_ms;
-    node->options.redis_writes = options->redis_writes;
-    node->options.redis_mode = options->redis_mode;
-    node->options.script_time_limit_ms = options->script_time_limit_ms;
-    node->options.redis_role = options->redis_role;
-    node->options.slowlog_us = options->slowlog_us;
-    node->options.slowlog_entries = options->slowlog_entries;
-    node->options.tracking_keys = options->tracking_keys;
-    node->options.repl_backlog_size = options->repl_backlog_size;
-    node->options.latency_monitor_ms = options->latency_monitor_ms;
-    node->options.snapshot_entries = options->snapshot_entries;
-    node->options.snapshot_bytes = options->snapshot_bytes;
-    node->options.snapshot_rate = options->snapshot_rate;
-    node->options.hold_feature_level = options->hold_feature_level;
+    for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
+         option++) {
+        if (option->at_run_time && option_has_number_field(option)) {
+            option_field_set(option, &node->options, option_field_get(option, options), NULL);
+        }
+    }
     configured_settings_change(node, options);
     memory_refresh(&node->memory);
     change_delays(node, &options->timing);

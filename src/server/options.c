@@ -2,10 +2,10 @@
 
 #include "base/assert.h"
 #include "base/hash.h"
+#include "config/option_table.h"
 #include "front/web/http_host.h"
 #include "io/address.h"
 #include "server/configured_settings.h"
-#include "state/etcd/request.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -47,33 +47,82 @@ int kvapp_timing_mode(const char *name, struct kvapp_timing *ret_timing)
 
 void kvapp_node_options_init(struct kvapp_node_options *ret_options)
 {
-    *ret_options = (struct kvapp_node_options){
-        .data_dir = "./data",
-        .client_port_offset = 1000,
-        .timing = timing_modes[0],
-        .segment_size = 16 * 1024 * 1024,
-        .cache_size = LOG_CACHE_SIZE_DEFAULT,
-        .snapshot_entries = 2 * 1000 * 1000,
-        .snapshot_bytes = 64 * 1024 * 1024,
-        .snapshot_rate = 64 * 1024 * 1024,
-        .priority = 1,
-        .reads = KVAPP_READS_LEADER,
-        .log_level = KVAPP_LOG_INFO,
-        .slowlog_us = 10 * 1000,
-        .clients_max = 10000,
-        .script_time_limit_ms = 5000,
-        .slowlog_entries = 128,
-        .tracking_keys = 1000 * 1000,
-        .etcd_progress_interval_ms = 10 * 60 * 1000,
-        .command_time_limit_ms = 60 * 1000,
-        .watchdog_ms = 60 * 1000,
-        .etcd_history_ms = 60 * 60 * 1000,
-        .etcd_history_percent = 10,
-        .etcd_max_txn_ops = ETCD_OPERATIONS_MAX,
-        .etcd_max_request_bytes = ETCD_REQUEST_SIZE_MAX,
-        .etcd_token_ttl_ms = 5 * 60 * 1000,
-        .repl_backlog_size = 16 * 1024 * 1024,
+    *ret_options = (struct kvapp_node_options){.timing = timing_modes[0]};
+    for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
+         option++) {
+        if (option->initial == NULL) {
+            continue;
+        }
+        uint64_t number = 0;
+        if (option_has_number_field(option)) {
+            CHECK(option_parse(option, slice_of_string(option->initial), &number));
+        }
+        option_field_set(option, ret_options, number, option->initial);
+    }
+    /* For these, kvapp/node.h promises other defaults than `kvapp server` has. */
+    ret_options->reads = KVAPP_READS_LEADER;
+    ret_options->network_threads = 0;
+    ret_options->redis_version = NULL;
+}
+
+/* Released versions accept values outside the row's range in these fields, or refuse them with
+ * their own message. Embedders and the simulator rely on that. Do not add new options. */
+static bool has_released_range(enum option_id id)
+{
+    static const enum option_id released[] = {
+        OPTION_EVENT_LOOP_DELAY,
+        OPTION_HEARTBEAT_INTERVAL,
+        OPTION_ELECTION_TIMEOUT_MIN,
+        OPTION_ELECTION_TIMEOUT_MAX,
+        OPTION_NETWORK_DELAY,
+        OPTION_CLIENT_DELAY,
+        OPTION_CLIENT_PORT_OFFSET,
+        OPTION_COMMAND_TIME_LIMIT,
+        OPTION_WATCHDOG,
+        OPTION_READS,
+        OPTION_SCRIPT_TIME_LIMIT,
+        OPTION_REDIS_MODE,
+        OPTION_REDIS_ROLE,
+        OPTION_ENABLE_DEBUG_COMMAND,
+        OPTION_CLIENTS_MAX,
+        OPTION_CLIENT_TIMEOUT,
+        OPTION_SEGMENT_SIZE,
+        OPTION_CACHE_SIZE,
+        OPTION_MEMORY_MAX,
+        OPTION_SNAPSHOT_ENTRIES,
+        OPTION_SNAPSHOT_BYTES,
+        OPTION_SNAPSHOT_RATE,
+        OPTION_PRIORITY,
+        OPTION_ETCD_PROGRESS_INTERVAL,
+        OPTION_ETCD_HISTORY,
+        OPTION_ETCD_TOKEN_TTL,
+        OPTION_SLOWLOG_LOG_SLOWER_THAN,
+        OPTION_SLOWLOG_MAX_LEN,
+        OPTION_REPL_BACKLOG_SIZE,
+        OPTION_LATENCY_MONITOR_THRESHOLD,
+        OPTION_LOG_LEVEL,
     };
+    for (size_t i = 0; i < sizeof released / sizeof released[0]; i++) {
+        if (released[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Checks the fields of the options that may change at run time, or those of the other options. */
+static int check_ranges(const struct kvapp_node_options *options, bool at_run_time, char *error,
+                        size_t error_size)
+{
+    int err = 0;
+    for (enum option_id id = 0; id < OPTION_COUNT && err == 0; id++) {
+        const struct option *option = &option_table[id];
+        if (option->at_run_time == at_run_time && option_has_number_field(option) &&
+            !has_released_range(id)) {
+            err = option_field_check(option, options, error, error_size);
+        }
+    }
+    return err;
 }
 
 static int check_timing(const struct kvapp_timing *timing, char *error, size_t error_size)
@@ -191,7 +240,8 @@ int node_check_run_time_options(const struct kvapp_node_options *options, char *
             "the entries between snapshots and the rate of sending them must be above 0");
         return KV_ERR_INVALID;
     }
-    return configured_settings_check(options, error, error_size);
+    const int err = check_ranges(options, true, error, error_size);
+    return err != 0 ? err : configured_settings_check(options, error, error_size);
 }
 
 static int copy_text(const char *what, const char *text, char *to, size_t to_size, char *error,
@@ -384,17 +434,6 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
         (void)snprintf(error, error_size, "etcd's progress interval must be at least 100 ms");
         return KV_ERR_INVALID;
     }
-    if (options->etcd_max_txn_ops == 0 || options->etcd_max_txn_ops > ETCD_LARGE_OPERATIONS_MAX) {
-        (void)snprintf(error, error_size, "etcd_max_txn_ops must be from 1 to %d",
-                       ETCD_LARGE_OPERATIONS_MAX);
-        return KV_ERR_INVALID;
-    }
-    if (options->etcd_max_request_bytes < 1024 ||
-        options->etcd_max_request_bytes > ETCD_LARGE_REQUEST_SIZE_MAX) {
-        (void)snprintf(error, error_size, "etcd_max_request_bytes must be from 1024 to %d",
-                       ETCD_LARGE_REQUEST_SIZE_MAX);
-        return KV_ERR_INVALID;
-    }
     return 0;
 }
 
@@ -402,7 +441,7 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
 static int take_redis_version(const char *version, struct node_config *config, char *error,
                               size_t error_size)
 {
-    version = version == NULL ? "7.0.15" : version;
+    version = version == NULL ? option_table[OPTION_REDIS_VERSION].initial : version;
     const char *at = version;
     for (size_t part = 0; part < 3; part++) {
         const size_t digits = strspn(at, "0123456789");
@@ -440,6 +479,9 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
     }
     if (err == 0) {
         err = check_etcd(options, error, error_size);
+    }
+    if (err == 0) {
+        err = check_ranges(options, false, error, error_size);
     }
     if (err == 0 && options->audit_keys != NULL) {
         err = copy_text("list of recorded keys", options->audit_keys, config.audit_keys,

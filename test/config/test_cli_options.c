@@ -4,6 +4,8 @@
 #include "base/prng.h"
 #include "config/config_file.h"
 #include "protocol/native/config.h"
+#include "state/commands/admin/settings.h"
+#include "state/values/map.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -604,10 +606,32 @@ static void all_options_of_a_server_fit_into_the_reply_to_config_get(void **stat
     size_t count = 1; /* --config is listed, too. */
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         count += config_file_has(&option_table[i]) && !option_table[i].is_cluster_wide &&
-                 !config_list_omits(option_table[i].name);
+                 !option_table[i].is_new;
     }
     assert_int_equal(count, CONFIG_SETTINGS_MAX); /* Only a full list makes clients ask for all. */
     assert_in_range(OPTION_COUNT, 1, CONFIG_ALL_MAX);
+}
+
+static void cluster_wide_options_agree_with_the_state_machine(void **state)
+{
+    (void)state;
+    static struct map empty;
+    assert_true(settings_load(&empty));
+    for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
+        const struct option *option = option_find(slice_of_string(cluster_setting_name(id)));
+        assert_true(option != NULL && option->is_cluster_wide);
+        assert_string_equal(option->initial == NULL ? "" : option->initial,
+                            id < SETTINGS ? empty.settings[id].text : "");
+        const uint64_t edges[] = {option->min - 1, option->min, option->max, option->max + 1};
+        for (size_t i = 0; i < 4 && option->type == OPTION_U64; i++) {
+            char text[24];
+            char canonical[SETTING_SIZE_MAX];
+            char problem[SETTING_PROBLEM_SIZE];
+            (void)snprintf(text, sizeof text, "%llu", (unsigned long long)edges[i]);
+            assert_int_equal(cluster_setting_parse(id, slice_of_string(text), canonical, problem),
+                             i == 1 || i == 2);
+        }
+    }
 }
 
 static void an_option_of_two_commands_has_a_help_text_for_each(void **state)
@@ -652,6 +676,7 @@ int main(void)
         cmocka_unit_test(a_command_in_the_shell_accepts_only_its_own_options),
         cmocka_unit_test(the_option_table_is_valid_and_help_lists_every_option),
         cmocka_unit_test(all_options_of_a_server_fit_into_the_reply_to_config_get),
+        cmocka_unit_test(cluster_wide_options_agree_with_the_state_machine),
         cmocka_unit_test(an_option_of_two_commands_has_a_help_text_for_each),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,4 +1,7 @@
-"""docs/reference/options.md, from `kvapp help` and `kvapp client config get`."""
+"""
+docs/reference/options.md and the Helm chart's list of options, from `kvapp help` and
+`kvapp client config get`.
+"""
 
 import re
 
@@ -28,6 +31,13 @@ def changes_of_options(env: Environment, cluster: Cluster) -> dict[str, str]:
         changes[row.split()[0]] = ("cluster-wide" if "cluster" in columns else
                                    "restart" if "restart" in columns else "run time")
     return changes
+
+
+def chart_list(env: Environment) -> str:
+    """The chart passes options to servers and clients as variables, so it accepts these names."""
+    helps = b"".join(env.run(command, "--help").stdout for command in ("server", "client"))
+    variables = set(re.findall(r"\$KVAPP_(\w+)", helps.decode()))
+    return "".join(sorted(name.lower().replace("_", "-") + "\n" for name in variables))
 
 
 def generate(env: Environment, cluster: Cluster) -> str:

@@ -1,5 +1,6 @@
 /* Parts of the node that need no simulated world: pending writes, options, the tags of reads. */
 #include "base/memory.h"
+#include "config/option_table.h"
 #include "node/node.h"
 #include "node/pending_writes.h"
 #include "server/options.h"
@@ -185,6 +186,51 @@ static void contradicting_options_are_refused_with_a_sentence(void **state)
     expect_refusal(&options, KV_ERR_INVALID, "only a client can ask for stale reads");
 }
 
+static void every_field_holds_the_range_of_its_row(void **state)
+{
+    (void)state;
+    for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
+         option++) {
+        if (option_has_number_field(option)) {
+            const uint64_t max = option->max == 0 ? 1 : option->max;
+            struct kvapp_node_options options = sound_options();
+            option_field_set(option, &options, max, NULL);
+            assert_int_equal(option_field_get(option, &options), max);
+        } else if (option->field.name != NULL) {
+            assert_int_equal(option->field.size, sizeof(const char *));
+        }
+    }
+}
+
+static void embedders_get_the_range_of_a_row_unless_a_release_allowed_more(void **state)
+{
+    (void)state;
+    struct kvapp_node_options options = sound_options();
+    options.etcd_max_txn_ops = 0;
+    expect_refusal(&options, KV_ERR_INVALID, "etcd_max_txn_ops must be from 1 to 131072");
+    options = sound_options();
+    options.etcd_max_request_bytes = 32 * 1024 * 1024 + 1;
+    expect_refusal(&options, KV_ERR_INVALID,
+                   "etcd_max_request_bytes must be from 1024 to 33554432");
+
+    char error[512] = "";
+    struct node_config config;
+    options = sound_options();
+    options.network_threads = KVAPP_NETWORK_THREADS_AUTO;
+    options.cache_size = 1;
+    options.priority = 1000;
+    options.slowlog_us = -5;
+    assert_int_equal(node_config_init(&options, &config, error, sizeof error), 0);
+    assert_int_equal(node_check_run_time_options(&options, error, sizeof error), 0);
+}
+
+/* The memory account recognizes the default by this constant. */
+static void the_default_cache_size_is_the_one_that_may_shrink(void **state)
+{
+    (void)state;
+    assert_int_equal(sound_options().cache_size, LOG_CACHE_SIZE_DEFAULT);
+}
+
 static void wrong_options_are_also_refused_while_the_node_runs(void **state)
 {
     (void)state;
@@ -314,6 +360,9 @@ int main(void)
         cmocka_unit_test(pending_writes_takes_the_overdue_in_order_and_starts_again_lower),
         cmocka_unit_test(the_bind_address_says_which_member_it_is),
         cmocka_unit_test(contradicting_options_are_refused_with_a_sentence),
+        cmocka_unit_test(every_field_holds_the_range_of_its_row),
+        cmocka_unit_test(embedders_get_the_range_of_a_row_unless_a_release_allowed_more),
+        cmocka_unit_test(the_default_cache_size_is_the_one_that_may_shrink),
         cmocka_unit_test(wrong_options_are_also_refused_while_the_node_runs),
         cmocka_unit_test(timing_modes_have_their_numbers),
         cmocka_unit_test(clients_of_redis_wait_as_long_as_the_mode_needs),

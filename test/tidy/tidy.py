@@ -55,18 +55,21 @@ ARROWS = {
     "peers": ["node", "state/scripts/script.h", "storage", "state/commands", "protocol", "io"],
     "front/web/pages": [],
     "front": FOR_FRONTS + ["front/web/pages", "state/redis", "state/access", "state/commands",
-                           "protocol", "io", "front/web/browse/browse.h"],
+                           "protocol", "io", "front/web/browse/browse.h", "config/option_table.h"],
     "front/web/browse": FOR_FRONTS + [
         "front", "front/web/pages", "state/redis", "state/access", "state/etcd/auth.h", "protocol",
         "state/etcd/keyspace.h", "state/etcd/versions.h", "state/tree", "state/values", "io"],
     "front/redis": FOR_FRONTS + ["front", "state/scripts", "state/redis", "state/values/events.h",
-                                 "state/commands", "state/access", "protocol", "io"],
+                                 "state/commands", "state/access", "protocol", "io",
+                                 "config/option_table.h"],
     "front/etcd": FOR_FRONTS + ["front", "state/etcd", "state/machine", "storage/snapshot_format.h",
                                 "state/tree", "state/commands", "state/access", "protocol", "io"],
-    "config": ["state/commands/call.h", "state/commands/admin/settings.h", "kvapp/node.h"],
+    "config": ["state/commands/call.h", "state/commands/admin/settings.h", "kvapp/node.h",
+               "state/etcd/request.h"],
     "server": ["front/etcd", "front/redis", "front", "peers", "node", "io", "state/etcd/request.h",
                "state/commands/call.h", "state/commands/reply_value.h", "state/tree/tree_memory.h",
-               "state/commands/admin/settings.h", "protocol/http/browser_ports.h"],
+               "state/commands/admin/settings.h", "protocol/http/browser_ports.h",
+               "config/option_table.h"],
     "server/process": ["server", "config", "node", "storage", "state/commands", "state/access",
                        "tools", "client", "io/crash.h", "io/io.h", "io/tls.h"],
     "client": ["state/access/user.h", "protocol", "state/commands", "io"],
@@ -101,7 +104,10 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.
-LONG_FILES = {"src/config/options_table.c": "one table"}
+LONG_FILES: dict[str, str] = {}
+
+# The rows of the table of options. They are included twice, so they have no include guard.
+OPTION_ROWS = ("src/config/server_options.h", "src/config/tool_options.h")
 
 # Functions over FUNCTION_LINES_MAX, each with the reason: (file, function).
 LONG_FUNCTIONS = {}
@@ -396,6 +402,8 @@ def headers_are_guarded_and_explained(tree):
         text = tree[path]
         if not text.startswith("/*"):
             wrong.append("%s: does not open with a comment that says what it is" % path)
+        if path in OPTION_ROWS:
+            continue
         code = code_of(text).strip()
         guard = re.match(r"#ifndef (\w+)\n#define (\w+)\n", code)
         if not guard or guard.group(1) != guard.group(2) or not code.endswith("#endif"):
@@ -538,9 +546,8 @@ def named_functions_are_there(tree):
 
 
 def names_in(tree, path):
-    """In rows of a table: a line or a part of one that sets .name, or the first text of a macro."""
-    row = (r'(?:^ +(?:\.|\[.*, \.)name = |^ +NAMES\(\w+, |=\s+(?:FLAG|COUNT|TEXT)\([\w\s|]+,\s+)'
-           r'"([\w-]+)"')
+    """In rows of a table: a line or a part of one that sets .name."""
+    row = r'^ +(?:\.|\[.*, \.)name = "([\w-]+)"'
     return set(re.findall(row, tree.get(path, ""), re.MULTILINE))
 
 
@@ -556,10 +563,9 @@ def commands_of(text):
 
 def named_commands_exist(tree):
     """Each subcommand, command and option of kvapp that a document names."""
-    table = tree.get("src/config/options_table.c", "")
-    options = names_in(tree, "src/config/options_table.c")
-    valued = {name for name in options
-              if re.search(r'"%s",\s+(?:\.value_name|"[A-Z:.]+"[,)])' % re.escape(name), table)}
+    rows = "".join(tree.get(path, "") for path in OPTION_ROWS)
+    options = dict(re.findall(r'OPTION\(\s*\w+,\s+"([\w-]+)",\s+\w+,\s+(NULL|")', rows))
+    valued = {name for name, placeholder in options.items() if placeholder != "NULL"}
     calls = {name for path in sources(tree, "src/state/machine/*.c")
              for name in re.findall(r'^ +\{\.name = "([a-z]+)', tree[path], re.MULTILINE)}
     levels = {"kvapp": names_in(tree, "src/config/subcommand_table.c") | {"help"},
@@ -686,7 +692,7 @@ RULES = [
     (named_commands_exist, {"README.md": "    $ kvapp sing\n"}),
     (named_commands_exist, {"README.md": "    $ kvapp client --json member \\\n        sing\n",
                             "src/config/subcommand_table.c": '    .name = "client",\n',
-                            "src/config/options_table.c": '    .name = "json",\n',
+                            "src/config/tool_options.h": 'OPTION(J, "json", OPTION_FLAG, NULL)\n',
                             "src/tools/shell/commands.c": '    .name = "member",\n'}),
     (named_commands_exist, {"README.md": "Say `kvapp help --loud`.\n"}),
     (named_commands_exist, {"README.md": "Say `--loud 3`.\n"}),

@@ -1,6 +1,7 @@
 #include "front/native/config.h"
 
 #include "base/memory.h"
+#include "config/option_table.h"
 #include "front/audit.h"
 #include "front/front.h"
 #include "protocol/native/config.h"
@@ -22,8 +23,9 @@ struct list_call {
 static void add_setting(void *to, const struct kvapp_setting *setting)
 {
     struct list_call *call = to;
+    const struct option *option = option_find(slice_of_string(setting->name));
     if (call->response->setting_count == (call->lists_all ? CONFIG_ALL_MAX : CONFIG_SETTINGS_MAX) ||
-        (!call->lists_all && config_list_omits(setting->name))) {
+        (!call->lists_all && option != NULL && option->is_new)) {
         return;
     }
     call->response->settings[call->response->setting_count] = (struct config_entry){

@@ -12,12 +12,6 @@ enum {
     CONFIG_ALL_MAX = 256,     /* in the reply to CONFIG_LIST_ALL */
 };
 
-/* Whether CONFIG_LIST omits an option, so that released clients still get all that they know. */
-static inline bool config_list_omits(const char *name)
-{
-    return strcmp(name, "script-time-limit") == 0;
-}
-
 enum config_verb {
     CONFIG_LIST = 0,
     CONFIG_CHANGE = 1,   /* all of the settings, or none */

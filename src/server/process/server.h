@@ -18,6 +18,10 @@ int server_main(const struct options *options);
 int server_options_fill(const struct options *options, struct kvapp_node_options *node_options,
                         char *error, size_t error_size);
 
+/* Sets the field of one option, if the option has a field and a value. */
+void server_options_fill_field(const struct options *options, enum option_id id,
+                               struct kvapp_node_options *node_options);
+
 /* Receives what is wrong with several options together. The sentence names them as on the command
  * line. */
 typedef void (*server_sentence_fn)(void *context, const char *sentence);

@@ -94,22 +94,7 @@ static void check_alone(struct judge *judge, enum option_id id)
     struct server_mistake mistake = {0};
     kvapp_node_options_init(&node);
     node.bind = "127.0.0.1:8080"; /* Any address will do. */
-    const char *text = options_string(judge->options, id);
-    if (id == OPTION_READS) {
-        node.reads = (enum kvapp_reads)options_number(judge->options, id);
-    } else if (id == OPTION_DATA_DIR) {
-        node.data_dir = text;
-    } else if (id == OPTION_HTTP_HOST) {
-        node.http_host = text;
-    } else if (id == OPTION_HTTP_URL) {
-        node.http_url = text;
-    } else if (id == OPTION_HTTP_NAMES) {
-        node.http_names = text;
-    } else if (id == OPTION_REDIS_VERSION) {
-        node.redis_version = text;
-    } else if (id == OPTION_AUDIT_KEYS) {
-        node.audit_keys = text;
-    }
+    server_options_fill_field(judge->options, id, &node);
     if (node_config_init(&node, &config, error, sizeof error) != 0) {
         mistake.concerns[id] = true;
         report(judge, &mistake, error);

@@ -2,32 +2,29 @@
 
 #include <stdio.h>
 
-static void override_ms(const struct options *options, enum option_id id, uint32_t *ms)
+void server_options_fill_field(const struct options *options, enum option_id id,
+                               struct kvapp_node_options *node_options)
 {
-    if (options_given(options, id)) {
-        *ms = (uint32_t)options_number(options, id);
+    const char *text = options_string(options, id);
+    if (text != NULL) {
+        option_field_set(&option_table[id], node_options, options_number(options, id), text);
     }
 }
 
-/* Starts with the values of the timing mode. Single options override them, wherever they are on the
- * command line. */
-static int fill_timing(const struct options *options, struct kvapp_timing *ret_timing, char *error,
-                       size_t error_size)
+/* Fills the fields that the rows name. The timing mode comes first, so that single options override
+ * its values, wherever they are on the command line. */
+static int fill_fields(const struct options *options, struct kvapp_node_options *node_options,
+                       char *error, size_t error_size)
 {
-    struct kvapp_timing timing;
     const char *mode = options_string(options, OPTION_TIMING_MODE);
-    int err = kvapp_timing_mode(mode, &timing);
+    int err = kvapp_timing_mode(mode, &node_options->timing);
     if (err != 0) {
         (void)snprintf(error, error_size, "there is no timing mode \"%s\"", mode);
         return err;
     }
-    override_ms(options, OPTION_EVENT_LOOP_DELAY, &timing.event_loop_ms);
-    override_ms(options, OPTION_HEARTBEAT_INTERVAL, &timing.heartbeat_ms);
-    override_ms(options, OPTION_ELECTION_TIMEOUT_MIN, &timing.election_min_ms);
-    override_ms(options, OPTION_ELECTION_TIMEOUT_MAX, &timing.election_max_ms);
-    override_ms(options, OPTION_NETWORK_DELAY, &timing.network_delay_ms);
-    override_ms(options, OPTION_CLIENT_DELAY, &timing.client_delay_ms);
-    *ret_timing = timing;
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        server_options_fill_field(options, id, node_options);
+    }
     return 0;
 }
 
@@ -35,48 +32,33 @@ size_t server_options_check_timing(const struct options *options, server_sentenc
                                    void *context)
 {
     char sentence[OPTIONS_ERROR_SIZE];
-    struct kvapp_timing timing;
-    if (fill_timing(options, &timing, sentence, sizeof sentence) != 0) {
+    struct kvapp_node_options node = {0};
+    if (fill_fields(options, &node, sentence, sizeof sentence) != 0) {
         mistake(context, sentence);
         return 1;
     }
-    const struct {
-        enum option_id small, large;
-        uint32_t small_ms, large_ms;
+    static const struct {
+        const struct option *small, *large;
     } pairs[] = {
-        {OPTION_ELECTION_TIMEOUT_MIN, OPTION_ELECTION_TIMEOUT_MAX, timing.election_min_ms,
-         timing.election_max_ms},
-        {OPTION_HEARTBEAT_INTERVAL, OPTION_ELECTION_TIMEOUT_MIN, timing.heartbeat_ms,
-         timing.election_min_ms},
+        {&option_table[OPTION_ELECTION_TIMEOUT_MIN], &option_table[OPTION_ELECTION_TIMEOUT_MAX]},
+        {&option_table[OPTION_HEARTBEAT_INTERVAL], &option_table[OPTION_ELECTION_TIMEOUT_MIN]},
     };
     size_t count = 0;
     for (size_t i = 0; i < sizeof pairs / sizeof pairs[0]; i++) {
-        if (pairs[i].small_ms < pairs[i].large_ms) {
+        const uint32_t small_ms = (uint32_t)option_field_get(pairs[i].small, &node);
+        const uint32_t large_ms = (uint32_t)option_field_get(pairs[i].large, &node);
+        if (small_ms < large_ms) {
             continue;
         }
         (void)snprintf(sentence, sizeof sentence,
                        "--%s (%u ms) must be less than --%s (%u ms); what you do not set comes "
                        "from the %s timing mode",
-                       option_table[pairs[i].small].name, pairs[i].small_ms,
-                       option_table[pairs[i].large].name, pairs[i].large_ms,
+                       pairs[i].small->name, small_ms, pairs[i].large->name, large_ms,
                        options_string(options, OPTION_TIMING_MODE));
         mistake(context, sentence);
         count++;
     }
     return count;
-}
-
-static enum kvapp_io io_kind(uint64_t choice)
-{
-    switch ((enum option_io)choice) {
-    case OPTION_IO_URING:
-        return KVAPP_IO_URING;
-    case OPTION_IO_PORTABLE:
-        return KVAPP_IO_PORTABLE;
-    case OPTION_IO_AUTO:
-        break;
-    }
-    return KVAPP_IO_AUTO;
 }
 
 /* With --join, KVAPP_CLUSTER is meant for clients in the same shell, and --cluster in a shared
@@ -136,12 +118,11 @@ static enum kvapp_log_level log_level(const struct options *options, bool paced)
 
 static void fill_monitoring(const struct options *options, struct kvapp_node_options *node_options)
 {
-    bool has_port = options_given(options, OPTION_HTTP_PORT);
-    uint32_t port = (uint32_t)options_number(options, OPTION_HTTP_PORT);
     const char *host = options_string(options, OPTION_HTTP_HOST);
-    const bool is_off = (has_port && port == 0) || (host != NULL && options_is_no_host(host));
+    const bool is_off =
+        (options_given(options, OPTION_HTTP_PORT) && node_options->http_port == 0) ||
+        (host != NULL && options_is_no_host(host));
     node_options->http_host = is_off ? NULL : host == NULL ? "" : host;
-    node_options->http_port = port;
     node_options->log_level = log_level(options, node_options->timing.paced);
 }
 
@@ -161,39 +142,16 @@ static void fill_tls(const struct options *options, struct kvapp_node_options *n
     node_options->tls_authorities = options_string(options, OPTION_TLS_CA);
 }
 
-/* Fills the fields that the table of options names. */
-static void fill_fields(const struct options *options, struct kvapp_node_options *node_options)
-{
-    for (size_t id = 0; id < OPTION_COUNT; id++) {
-        const struct option *option = &option_table[id];
-        const uint64_t number = options_number(options, (enum option_id)id);
-        const uint32_t small = (uint32_t)number;
-        const char *text = options_string(options, (enum option_id)id);
-        const void *value = option->field.size == sizeof small ? (const void *)&small : &number;
-        const bool is_text = option->type == OPTION_TEXT || option->type == OPTION_PATH ||
-                             option->type == OPTION_ADDRESS;
-        if (option->field.size > 0) {
-            memcpy((char *)node_options + option->field.offset,
-                   is_text ? (const void *)&text : value, option->field.size);
-        }
-    }
-}
-
 int server_options_fill(const struct options *options, struct kvapp_node_options *node_options,
                         char *error, size_t error_size)
 {
-    struct kvapp_timing timing;
-    int err = fill_timing(options, &timing, error, error_size);
+    int err = fill_fields(options, node_options, error, error_size);
     if (err == 0) {
         err = server_options_fill_member(options, node_options, error, error_size);
     }
     if (err != 0) {
         return err;
     }
-    fill_fields(options, node_options);
-    node_options->timing = timing;
-    node_options->hold_feature_level = options_number(options, OPTION_HOLD_FEATURE_LEVEL) != 0;
-    node_options->io = io_kind(options_number(options, OPTION_IO));
     fill_monitoring(options, node_options);
     fill_tls(options, node_options);
     return 0;

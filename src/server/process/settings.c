@@ -113,22 +113,10 @@ static const char *const tls_modes[] = {"off", "allow", "require"};
 static const char *value_of(const struct settings *settings, const struct kvapp_node_options *node,
                             enum option_id id, char text[24])
 {
-    const struct {
-        enum option_id id;
-        uint32_t ms;
-    } timing[] = {
-        {OPTION_EVENT_LOOP_DELAY, node->timing.event_loop_ms},
-        {OPTION_HEARTBEAT_INTERVAL, node->timing.heartbeat_ms},
-        {OPTION_ELECTION_TIMEOUT_MIN, node->timing.election_min_ms},
-        {OPTION_ELECTION_TIMEOUT_MAX, node->timing.election_max_ms},
-        {OPTION_NETWORK_DELAY, node->timing.network_delay_ms},
-        {OPTION_CLIENT_DELAY, node->timing.client_delay_ms},
-    };
-    for (size_t i = 0; i < sizeof timing / sizeof timing[0]; i++) {
-        if (timing[i].id == id) {
-            (void)snprintf(text, 24, "%u", timing[i].ms);
-            return text;
-        }
+    const struct option *option = &option_table[id];
+    if (option->group == GROUP_TIMING && option_has_number_field(option)) {
+        (void)snprintf(text, 24, "%" PRIu64, option_field_get(option, node));
+        return text;
     }
     switch (id) {
     case OPTION_LOG_LEVEL:
@@ -142,7 +130,7 @@ static const char *value_of(const struct settings *settings, const struct kvapp_
     case OPTION_MEMORY_MAX:
         return node->memory_max == 0 ? "0" : options_string(&settings->now, id);
     default:
-        return options_given(&settings->now, id) || option_table[id].initial != NULL
+        return options_given(&settings->now, id) || option->initial != NULL
                    ? options_string(&settings->now, id)
                    : "";
     }

@@ -2,7 +2,6 @@
 
 #include "base/version.h"
 #include "config/config_file.h"
-#include "config/option_groups.h"
 #include "tools/manual/roff.h"
 #include "tools/shell/commands.h"
 #include "tools/shell/commands_member.h"
@@ -78,11 +77,11 @@ static bool is_of_server(const struct option *option)
 
 static void print_groups(FILE *out, option_filter_fn filter, option_printer *print)
 {
-    for (size_t group = 0; option_group_title(group) != NULL; group++) {
+    for (enum option_group group = 0; group < OPTION_GROUPS; group++) {
         size_t count = 0;
         for (const struct option *option = option_table; option < option_table + OPTION_COUNT;
              option++) {
-            if (!filter(option) || option_group_of(option) != group) {
+            if (!filter(option) || option->group != group) {
                 continue;
             }
             if (count++ == 0) {

@@ -15,7 +15,9 @@
 #include "front/redis/server/parameters.h"
 
 #include "base/glob.h"
+#include "config/option_table.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 enum {
@@ -69,8 +71,15 @@ static const char *parameter_value(const struct front *front, const struct param
     }
     if (parameter->format != NULL) {
         parameter->format(front, text);
+        return text;
+    }
+    const struct slice name = slice_of_string(parameter->option);
+    const struct option *option = option_find(name);
+    if (option_has_number_field(option)) { /* Redis shows no units. */
+        (void)snprintf(text, PARAMETER_SIZE_MAX, "%" PRIu64,
+                       option_field_get(option, front->options));
     } else {
-        (void)search_option(front, slice_of_string(parameter->option), text);
+        (void)search_option(front, name, text);
     }
     return text;
 }

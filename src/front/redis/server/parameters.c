@@ -69,11 +69,6 @@ static const char *parse_memory(struct slice value, char ret_value[PARAMETER_SIZ
     return NULL;
 }
 
-static void format_backlog_size(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, front->options->repl_backlog_size);
-}
-
 static const char *parse_backlog_size(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
 {
     const char *problem = parse_memory(value, ret_value);
@@ -85,21 +80,6 @@ static const char *parse_backlog_size(struct slice value, char ret_value[PARAMET
 static void format_slowlog_time(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRId64, front->options->slowlog_us);
-}
-
-static void format_slowlog_entries(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, front->options->slowlog_entries);
-}
-
-static void format_tracking_keys(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, front->options->tracking_keys);
-}
-
-static void format_latency_monitor(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
-{
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu32, front->options->latency_monitor_ms);
 }
 
 static const char *parse_integer(struct slice value, int64_t min,
@@ -212,8 +192,7 @@ static const struct parameter parameters[] = {
     {"dir", .option = "data-dir"},
     {"io-threads", .format = format_io_threads,
      .refusal = "start the server with --network-threads"},
-    {"latency-monitor-threshold", .format = format_latency_monitor,
-     .option = "latency-monitor-threshold", .parse = parse_number},
+    {"latency-monitor-threshold", .option = "latency-monitor-threshold", .parse = parse_number},
     {"loglevel", .format = format_log_level, .option = "log-level", .parse = parse_log_level},
     {"maxclients", .format = format_clients_max, .option = "clients-max",
      .parse = parse_clients_max},
@@ -223,20 +202,17 @@ static const struct parameter parameters[] = {
      .refusal = "start the server with another --bind or --client-port-offset"},
     {"protected-mode", .value = "no",
      .refusal = "users (ACL SETUSER) and certificates (--tls-clients) say who may connect"},
-    {"repl-backlog-size", .format = format_backlog_size, .option = "repl-backlog-size",
-     .parse = parse_backlog_size},
+    {"repl-backlog-size", .option = "repl-backlog-size", .parse = parse_backlog_size},
     {"requirepass", .format = format_password},
     {"slowlog-log-slower-than", .format = format_slowlog_time, .option = "slowlog-log-slower-than",
      .parse = parse_number_or_minus_one},
-    {"slowlog-max-len", .format = format_slowlog_entries, .option = "slowlog-max-len",
-     .parse = parse_number},
+    {"slowlog-max-len", .option = "slowlog-max-len", .parse = parse_number},
     {"timeout", .format = format_client_timeout, .option = "client-timeout",
      .parse = parse_client_timeout},
     {"tls-ca-cert-file", .option = "tls-ca", .parse = parse_text},
     {"tls-cert-file", .option = "tls-cert", .parse = parse_text},
     {"tls-key-file", .option = "tls-key", .parse = parse_text},
-    {"tracking-table-max-keys", .format = format_tracking_keys, .option = "tracking-table-max-keys",
-     .parse = parse_number},
+    {"tracking-table-max-keys", .option = "tracking-table-max-keys", .parse = parse_number},
 };
 
 enum { PARAMETERS = sizeof parameters / sizeof parameters[0] };

@@ -15,7 +15,7 @@ struct parameter {
     const char *name;
     const char *value;   /* a fact; NULL: the value changes */
     const char *refusal; /* why a fact has this value, and what to do instead */
-    /* Writes a value that changes. NULL: it is that of the option. */
+    /* Writes a value that changes. NULL: it is that of the option, or of its field. */
     void (*format)(const struct front *front, char ret_value[PARAMETER_SIZE_MAX]);
     /* The server's option that the parameter stands for; NULL: it cannot be changed. */
     const char *option;

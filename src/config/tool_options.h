@@ -1,0 +1,317 @@
+/*
+ * The options of the other subcommands, one row each, in the order of the help:
+ *
+ *     OPTION(ID, name, type, placeholder, subcommands, other members of struct option...)
+ *
+ * Code reads a value with options_number or options_string, and the id OPTION_ID. Options that the
+ * server has too are in server_options.h, except for the three with which each help ends.
+ *
+ * There is no include guard: option_table.h expands the rows to ids, option_table.c to the table.
+ */
+
+/* The formatter would run the name, the properties and the help of a row together. */
+/* clang-format off */
+
+OPTION(TIMEOUT, "timeout", OPTION_MS, "MS", OWNERS_CONNECTED,
+    .environment = "KVAPP_TIMEOUT", RANGE(1, MS_MAX), .initial = "5000", .tells_default = true,
+    .help = "How long to try before a request fails: 5000 by default.",
+    .other_owners = OWNER_IMPORT,
+    .other_help = "How long to try before a request fails: 60000 by default.")
+
+OPTION(JSON, "json", OPTION_FLAG, NULL, OWNER_CLIENT | OWNER_BENCH | OWNER_INSPECT,
+    .environment = "KVAPP_JSON",
+    .help = "Print each reply as one JSON object.",
+    .other_owners = OWNER_INSPECT,
+    .other_help = "Print one JSON object.")
+
+OPTION(RAW, "raw", OPTION_FLAG, NULL, OWNER_CLIENT,
+    .help = "Print keys and values unchanged, without escapes.")
+
+OPTION(STDIN, "stdin", OPTION_FLAG, NULL, OWNER_CLIENT,
+    .letter = 'x',
+    .help = "Read the last argument of the command from standard input, byte for byte: `put KEY "
+            "-x < FILE`. `get KEY -x > FILE` writes the same bytes back.")
+
+OPTION(FILE, "file", OPTION_PATH, "FILE", OWNER_CLIENT,
+    .help = "Execute the commands in this file, one per line. Like `kvapp client < FILE`, but "
+            "needs no shell.")
+
+OPTION(QUIET, "quiet", OPTION_FLAG, NULL, OWNER_CLIENT | OWNER_IMPORT | OWNER_EXPORT,
+    .environment = "KVAPP_QUIET", .letter = 'q',
+    .help = "Print only results and errors: no greeting, no progress.",
+    .other_owners = OWNER_IMPORT | OWNER_EXPORT,
+    .other_help = "Print only the summary and errors.")
+
+OPTION(KEYSPACE, "keyspace", OPTION_TEXT, "NAME", OWNER_CLIENT,
+    .help = "Use this keyspace, like select in the shell: a Redis database from 0 to 15, or etcd. "
+            "Without it, the client uses database 0.")
+
+OPTION(LIMIT, "limit", OPTION_U64, "N", OWNER_LIST | OWNER_INSPECT | OWNER_WATCH,
+    RANGE(1, INT64_MAX),
+    .help = "Print at most this many keys.",
+    .other_owners = OWNER_INSPECT | OWNER_WATCH,
+    .other_help = "Show at most this many entries.")
+
+OPTION(START, "start", OPTION_TEXT, "KEY", OWNER_RANGE,
+    .help = "Start at this key.")
+
+OPTION(END, "end", OPTION_TEXT, "KEY", OWNER_RANGE,
+    .help = "Stop before this key.")
+
+OPTION(VALUES, "values", OPTION_FLAG, NULL, OWNER_LIST,
+    .help = "Also print the values, like scan.")
+
+OPTION(TTL, "ttl", OPTION_MS, "MS", OWNER_PUT | OWNER_PUT_IF,
+    RANGE(1, INT64_MAX),
+    .help = "Expire the key after this time. Without it, the key never expires.")
+
+OPTION(IF_ABSENT, "if-absent", OPTION_FLAG, NULL, OWNER_PUT,
+    .help = "Store the value only if the key does not exist.")
+
+OPTION(DRY_RUN, "dry-run", OPTION_FLAG, NULL, OWNER_MEMBER | OWNER_QUARANTINE,
+    .help = "Show how the change would affect the quorum, without making it.",
+    .other_owners = OWNER_QUARANTINE,
+    .other_help = "Show which entries would be voided and what could be lost, and change nothing.")
+
+OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
+    .help = "Void the entry even if a member has already applied it.")
+
+OPTION(FORCE, "force", OPTION_FLAG, NULL,
+    OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE,
+    .help = "Make the change even if the cluster would lose its quorum, or if a migration's "
+            "rollback would lose writes.",
+    .other_owners = OWNER_BACKUP | OWNER_EXPORT,
+    .other_help = "Overwrite an existing file.")
+
+OPTION(EVERY, "every", OPTION_MS, "TIME", OWNER_BACKUP,
+    RANGE(1000, YEAR_MS),
+    .help = "Write a new backup to the directory or bucket at this interval, such as 1h, until "
+            "Ctrl-C.")
+
+OPTION(KEEP, "keep", OPTION_U64, "N", OWNER_BACKUP,
+    RANGE(1, INT64_MAX),
+    .help = "Write the backup to the directory or bucket, and keep only the newest N backups "
+            "there. Other files are not deleted.")
+
+OPTION(ONCE, "once", OPTION_FLAG, NULL, OWNER_TOP,
+    .help = "Print one report after a second, then exit.")
+
+OPTION(LEARNER, "learner", OPTION_FLAG, NULL, OWNER_MEMBER,
+    .help = "Keep the new member a learner: never promote it automatically.")
+
+OPTION(YES, "yes", OPTION_FLAG, NULL, OWNER_RECOVER,
+    .help = "Create the new cluster. Without it, recover only shows what it would do.")
+
+OPTION(APPLY, "apply", OPTION_FLAG, NULL, OWNER_VERIFY,
+    .help = "Also apply the log in memory, to find an entry that crashes servers.")
+
+OPTION(SKIP, "skip", OPTION_TEXT, "ENTRIES", OWNER_VERIFY | OWNER_RECOVER,
+    .help = "Do not apply these log entries, such as 17 or 17-20,31. Their writes are lost.")
+
+OPTION(NEW_REVISION, "new-revision", OPTION_U64, "N", OWNER_RESTORE,
+    RANGE(1, INT64_MAX / 1024),
+    .help = "The revision at which the new cluster continues, the same for all members. Defaults "
+            "to the Unix time in microseconds on the member with the lowest id.")
+
+OPTION(DIR, "dir", OPTION_PATH, "DIR", OWNER_CERT,
+    .initial = "certs",
+    .help = "The directory for the certificates and keys.")
+
+OPTION(USER, "user", OPTION_TEXT, "NAME", OWNERS_CONNECTED | OWNER_CERT,
+    .environment = "KVAPP_USER", .gathered = OWNER_CERT,
+    .help = "Log in as this user. The password comes from $KVAPP_PASSWORD or --password-file. If "
+            "neither is set, the client prompts for it.",
+    .other_owners = OWNER_CERT,
+    .other_help = "Create a client certificate for this user. Can be repeated.")
+
+OPTION(PASSWORD_FILE, "password-file", OPTION_PATH, "FILE", OWNERS_CONNECTED,
+    .environment = "KVAPP_PASSWORD_FILE",
+    .help = "Read the password from the first line of this file.")
+
+OPTION(REPLACE_KEYS, "replace", OPTION_FLAG, NULL, OWNER_IMPORT | OWNER_MIGRATE,
+    .help = "Overwrite existing keys and function libraries. By default, they are left unchanged.",
+    .other_owners = OWNER_MIGRATE,
+    .other_help = "Delete the cluster's data and start with a full sync. Required if the cluster "
+                  "is not empty, or if an earlier migration has failed.")
+
+OPTION(SKIP_MODULES, "skip-modules", OPTION_FLAG, NULL, OWNER_IMPORT,
+    .help = "Skip keys of Redis module types, such as JSON documents, without an error. Without "
+            "it, import still loads the other keys, but exits with status 3.")
+
+OPTION(CHECK, "check", OPTION_FLAG, NULL, OWNER_MIGRATE,
+    .help = "List what would prevent the migration, and change nothing.")
+
+OPTION(VERIFY, "verify", OPTION_FLAG, NULL, OWNER_MIGRATE,
+    .help = "Compare the source with the cluster. Writes can continue.")
+
+OPTION(CUT_OVER, "cut-over", OPTION_FLAG, NULL, OWNER_MIGRATE,
+    .help = "Finish a running migration: the cluster accepts writes instead of the source.")
+
+OPTION(ONE_WAY, "one-way", OPTION_FLAG, NULL, OWNER_MIGRATE,
+    .help = "With --cut-over: only block writes at the old Redis, instead of making it a replica "
+            "of the cluster. Use it if Redis cannot connect to the cluster.")
+
+OPTION(ROLL_BACK, "roll-back", OPTION_FLAG, NULL, OWNER_MIGRATE,
+    .help = "Reverse a cut-over: the old Redis accepts writes, and the cluster follows it again.")
+
+OPTION(SOURCE_USER, "source-user", OPTION_TEXT, "NAME", OWNER_MIGRATE,
+    .environment = "KVAPP_SOURCE_USER",
+    .help = "Log in to the source as this user, unless the URL names one.")
+
+OPTION(SOURCE_PASSWORD_FILE, "source-password-file", OPTION_PATH, "FILE", OWNER_MIGRATE,
+    .environment = "KVAPP_SOURCE_PASSWORD_FILE",
+    .help = "Read the source's password from the first line of this file, instead of the URL or "
+            "$KVAPP_SOURCE_PASSWORD.")
+
+OPTION(SOURCE_TLS_CA, "source-tls-ca", OPTION_PATH, "FILE", OWNER_MIGRATE,
+    .environment = "KVAPP_SOURCE_TLS_CA",
+    .help = "The CA certificates for verifying the source. Defaults to the system trust store.")
+
+OPTION(SOURCE_TLS_CERT, "source-tls-cert", OPTION_PATH, "FILE", OWNER_MIGRATE,
+    .environment = "KVAPP_SOURCE_TLS_CERT",
+    .help = "The client certificate for the source.")
+
+OPTION(SOURCE_TLS_KEY, "source-tls-key", OPTION_PATH, "FILE", OWNER_MIGRATE,
+    .environment = "KVAPP_SOURCE_TLS_KEY",
+    .help = "The unencrypted private key for --source-tls-cert.")
+
+OPTION(PSYNC_COMMAND, "psync-command", OPTION_TEXT, "NAME", OWNER_MIGRATE,
+    .initial = "PSYNC",
+    .help = "The name of PSYNC at a source that has renamed it.")
+
+OPTION(SCAN, "scan", OPTION_FLAG, NULL, OWNER_MIGRATE,
+    .help = "Follow a Redis that refuses PSYNC, with SCAN and keyspace events. This cannot "
+            "resume, and does not keep transactions atomic.")
+
+OPTION(BACKUP, "backup", OPTION_PATH, "FILE", OWNER_EXPORT,
+    .help = "Read the keys from this `kvapp client backup` file instead of a cluster.")
+
+OPTION(TARGET, "target", OPTION_ENUM, "VERSION", OWNER_EXPORT,
+    .initial = "redis-7.0", .choices = "redis-7.0|redis-7.4|valkey-9.0",
+    .help = "The oldest server that must load the file. Every later Redis and every Valkey loads "
+            "redis-7.0, but only the other two keep the TTLs of hash fields.")
+
+OPTION(DAYS, "days", OPTION_U64, "N", OWNER_CERT,
+    RANGE(1, 3650), .initial = "365",
+    .help = "How long new certificates are valid.")
+
+OPTION(NAMES, "names", OPTION_TEXT, "LIST", OWNER_CERT,
+    .help = "Additional host names and IP addresses for server certificates, such as "
+            "db.example,*.db.example,10.0.0.9. A certificate that lacks one is renewed, and keeps "
+            "its existing names.")
+
+OPTION(CLIENTS, "clients", OPTION_U64, "N", OWNER_BENCH,
+    RANGE(1, 10000), .initial = "50",
+    .help = "The number of clients. Each has its own connections and its own session.")
+
+OPTION(REQUESTS, "requests", OPTION_U64, "N", OWNER_BENCH,
+    RANGE(1, 1000000000000), .initial = "100000",
+    .help = "The total number of requests across all clients.")
+
+OPTION(KEY_SPACE, "key-space", OPTION_U64, "N", OWNER_BENCH,
+    RANGE(1, 100000000), .initial = "10000",
+    .help = "The number of distinct keys. Every request picks one at random.")
+
+OPTION(VALUE_SIZE, "value-size", OPTION_BYTES, "BYTES", OWNER_BENCH,
+    RANGE(0, MIB), .initial = "100",
+    .help = "The size of each value.")
+
+OPTION(PIPELINE, "pipeline", OPTION_U64, "N", OWNER_BENCH,
+    RANGE(1, 4096), .initial = "1",
+    .help = "How many requests each client keeps in flight.")
+
+OPTION(SEED, "seed", OPTION_U64, "N", OWNER_BENCH | OWNER_SIM,
+    RANGE(0, INT64_MAX), .initial = "1",
+    .help = "The same seed gives the same keys in the same order.",
+    .other_owners = OWNER_SIM,
+    .other_help = "Run this seed. The same seed always gives the same run.")
+
+OPTION(SEEDS, "seeds", OPTION_TEXT, "A..B", OWNER_SIM,
+    .help = "Run all seeds from A to B.")
+
+OPTION(FOR, "for", OPTION_U64, "SECONDS", OWNER_SIM,
+    RANGE(1, 10000000),
+    .help = "Run random seeds for this long, or with --seeds, the seeds from A on.")
+
+OPTION(NODES, "nodes", OPTION_U64, "N", OWNER_SIM,
+    RANGE(1, 5),
+    .help = "The number of servers. Without it, each seed picks 1, 3 or 5.")
+
+OPTION(DURATION, "duration", OPTION_U64, "SECONDS", OWNER_SIM,
+    RANGE(1, 100000), .initial = "60",
+    .help = "The simulated time in which faults happen. Afterwards the run continues without "
+            "faults, until the cluster has recovered.")
+
+OPTION(FAULTS, "faults", OPTION_TEXT, "LIST", OWNER_SIM,
+    .initial = "all",
+    .help = "The kinds of faults that a seed may pick: all, none, or some of power, kill, stop, "
+            "pause, partition, cut-off, link, reset, accept, slow-disk, stall, io-error, "
+            "full-disk, rot, clock, jump, client, membership, transfer, wipe, upgrade, unmount, "
+            "memory, crash.")
+
+OPTION(BEYOND, "beyond", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "Let any number of disks fail, not only a minority. The cluster may then stop, but "
+            "every reply must still be correct.")
+
+OPTION(CRASH_POINT, "crash-point", OPTION_U64, "N", OWNER_SIM,
+    RANGE(1, INT64_MAX),
+    .help = "One server loses power at this point of the run. Each event of the run has one point "
+            "for each server.")
+
+OPTION(CRASH_POINTS, "crash-points", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "Run the seed once for each of its crash points. Best with a short --duration and "
+            "--faults none.")
+
+OPTION(TRACE, "trace", OPTION_FLAG, NULL, OWNER_CLIENT | OWNER_SIM,
+    .help = "After each command, print what the server did for it, and when.",
+    .other_owners = OWNER_SIM,
+    .other_help = "Print everything that happens in the run of one seed.")
+
+OPTION(JOBS, "jobs", OPTION_U64, "N", OWNER_SIM,
+    RANGE(1, 64),
+    .help = "The number of processes. Defaults to one per CPU.")
+
+OPTION(SHRINK, "shrink", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "When a seed fails, find the fewest faults and the shortest duration with which it "
+            "still fails.")
+
+OPTION(WATCH, "watch", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "Show one cluster on a web page, slowed down, with buttons for faults and a timeline "
+            "for rewinding. With --seed, it starts with the last seconds of that run.")
+
+OPTION(SCENE, "scene", OPTION_TEXT, "NAME", OWNER_SIM,
+    .initial = "election",
+    .help = "With --watch, the initial scene: election, split-vote, cut-off, figure-8, snapshot, "
+            "damage, members or five.")
+
+OPTION(PORT, "port", OPTION_U64, "N", OWNER_SIM,
+    RANGE(0, 65535), .initial = "0",
+    .help = "With --watch, the port on 127.0.0.1 that serves the page; 0: any free port.")
+
+OPTION(ENTRIES, "entries", OPTION_FLAG, NULL, OWNER_INSPECT,
+    .help = "Show all log entries. Without --entries, --from or --to, only the last five are "
+            "shown, or the number set by --limit.")
+
+OPTION(FROM, "from", OPTION_U64, "INDEX", OWNER_INSPECT | OWNER_WATCH,
+    RANGE(1, INT64_MAX),
+    .help = "Show the entries from this index on.",
+    .other_owners = OWNER_WATCH,
+    .other_help = "Start at this revision instead of with the next change.")
+
+OPTION(TO, "to", OPTION_U64, "INDEX", OWNER_INSPECT,
+    RANGE(1, INT64_MAX),
+    .help = "Show the entries up to this index.")
+
+SHARED_OPTION(VERBOSE, "verbose", OPTION_FLAG, NULL, GROUP_MONITORING, OWNER_CLIENT,
+    .letter = 'v', .at_run_time = true,
+    .help = "Also log Raft decisions.",
+    .other_owners = OWNER_CLIENT,
+    .other_help = "After each command, print the current leader and how long the command took.")
+
+OPTION(HELP, "help", OPTION_FLAG, NULL, OWNERS_ALL,
+    .group = GROUP_COMMON, .letter = 'h',
+    .help = "Print this help.")
+
+OPTION(VERSION, "version", OPTION_FLAG, NULL, OWNERS_ALL,
+    .group = GROUP_COMMON,
+    .help = "Print the version.")
