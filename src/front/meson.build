@@ -159,6 +159,8 @@ front_etcd_lib = static_library(
     'etcd/http2/headers.c',
     'etcd/http2/stream.c',
     'etcd/leader/duties.c',
+    'etcd/leader/history_compaction.c',
+    'etcd/leader/lease_expiry.c',
     'etcd/leader/outage.c',
     'etcd/lock/contest.c',
     'etcd/lock/election_service.c',

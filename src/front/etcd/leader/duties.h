@@ -18,6 +18,13 @@
 
 #include "front/etcd/leader/outage.h"
 #include "node/request.h"
+#include "state/etcd/calls.h"
+
+struct map;
+
+/* Changes that a call sweeps, or leases and keys that it ends: about a millisecond. Under load it
+ * does more, so that it keeps up with the writes, but never above the maximum. */
+enum { DUTY_WORK_MIN = 512, DUTY_WORK_MAX = 8192 };
 
 enum etcd_duty {
     DUTY_RESTART_LEASES,
@@ -53,5 +60,28 @@ void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node);
 /* Call it once a turn, after entries were applied. */
 void etcd_duties_step(struct kvapp_node *node);
 uint64_t etcd_duties_next_us(const struct kvapp_node *node);
+
+/* ---- duties.c: what the duties share ---- */
+
+/* Whether the duty has no open request, and its pause is over. */
+bool duty_may_begin(struct front *front, enum etcd_duty which);
+/* Submits a call whose request is one number. */
+void duty_submit(struct front *front, enum etcd_duty duty, enum etcd_call_number call,
+                 uint64_t number);
+uint64_t duty_work(const struct etcd_duties *duties, enum etcd_duty duty);
+void duty_wake_at(struct etcd_duties *duties, uint64_t moment_us);
+
+/* ---- lease_expiry.c ---- */
+
+void lease_expiry_begin_leading(struct front *front);
+/* No lease ends while compaction makes room, because its deletions would add history. */
+void lease_expiry_step(struct front *front, const struct map *map, bool is_making_room);
+
+/* ---- history_compaction.c ---- */
+
+/* If deletions are using up the memory reserve, frees the oldest history, however recent. Returns
+ * false if that is not needed, or if there is no history. */
+bool history_compaction_make_room(struct front *front, const struct map *map);
+void history_compaction_step(struct front *front, const struct map *map);
 
 #endif
