@@ -201,19 +201,10 @@ static void free_range(struct etcd_call *call)
 
 /* ---- writes ---- */
 
-static void on_put(struct etcd_call *call, struct slice request)
+static void on_write(struct etcd_call *call, struct slice request)
 {
-    (void)etcd_submit_request(call, ETCD_PUT, request, etcd_pass_reply);
-}
-
-static void on_delete_range(struct etcd_call *call, struct slice request)
-{
-    (void)etcd_submit_request(call, ETCD_DELETE_RANGE, request, etcd_pass_reply);
-}
-
-static void on_txn(struct etcd_call *call, struct slice request)
-{
-    (void)etcd_submit_request(call, ETCD_TXN, request, etcd_pass_reply);
+    const enum etcd_kind kind = (enum etcd_kind)call->method->operation;
+    (void)etcd_submit_request(call, kind, request, etcd_pass_reply);
 }
 
 static void respond_when_swept(struct etcd_call *call, const struct reply *reply)
@@ -249,9 +240,11 @@ static void on_compact(struct etcd_call *call, struct slice request)
 
 static const struct etcd_method methods[] = {
     {.path = "/etcdserverpb.KV/Range", READS_RANGE},
-    {.path = "/etcdserverpb.KV/Put", .on_message = on_put},
-    {.path = "/etcdserverpb.KV/Txn", .on_message = on_txn},
-    {.path = "/etcdserverpb.KV/DeleteRange", .on_message = on_delete_range},
+    {.path = "/etcdserverpb.KV/Put", .operation = ETCD_PUT, .on_message = on_write},
+    {.path = "/etcdserverpb.KV/Txn", .operation = ETCD_TXN, .on_message = on_write},
+    {.path = "/etcdserverpb.KV/DeleteRange",
+     .operation = ETCD_DELETE_RANGE,
+     .on_message = on_write},
     {.path = "/etcdserverpb.KV/RangeStream", .returns_stream = true, READS_RANGE},
     {.path = "/etcdserverpb.KV/Compact", .state_size = sizeof(int64_t), .on_message = on_compact},
 };

@@ -105,27 +105,40 @@ struct listing {
     struct buf fields;
 };
 
+/* Checks that the user may read the keys of a lease after `last_key`, and lists them if the call
+ * has asked for that. Returns false if the call has failed, or continues with `step` in a later
+ * turn. */
+static bool walk_keys(struct etcd_call *call, int64_t id, int *work, etcd_on_reply *step)
+{
+    struct listing *state = call->state;
+    struct etcd_lease_walk walk;
+    struct slice key;
+    etcd_lease_keys_begin(&walk, view_map(call->front->node), id, buf_slice(&state->last_key));
+    while (etcd_lease_keys_next(&walk, &key)) {
+        if (etcd_fail(call, etcd_rights_to_read(call, key, slice_of(NULL, 0)))) {
+            return false;
+        }
+        if (state->with_keys) {
+            protobuf_put_message(&state->fields, LEFT_KEYS, key);
+        }
+        if (++*work >= LISTED_PER_STEP) {
+            buf_clear(&state->last_key);
+            buf_append_slice(&state->last_key, key);
+            etcd_await_turn(call, 0, step);
+            return false;
+        }
+    }
+    return true;
+}
+
 static void list_keys(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
-    struct listing *state = call->state;
-    const struct map *map = view_map(call->front->node);
-    struct etcd_lease_walk walk;
-    struct slice key;
-    etcd_lease_keys_begin(&walk, map, state->id, buf_slice(&state->last_key));
-    for (int count = 1; state->with_keys && etcd_lease_keys_next(&walk, &key); count++) {
-        if (etcd_fail(call, etcd_rights_to_read(call, key, slice_of(NULL, 0)))) {
-            return;
-        }
-        protobuf_put_message(&state->fields, LEFT_KEYS, key);
-        if (count == LISTED_PER_STEP) {
-            buf_clear(&state->last_key);
-            buf_append_slice(&state->last_key, key);
-            etcd_await_turn(call, 0, list_keys);
-            return;
-        }
+    const struct listing *state = call->state;
+    int work = 0;
+    if (!state->with_keys || walk_keys(call, state->id, &work, list_keys)) {
+        etcd_respond(call, etcd_revision(view_map(call->front->node)), buf_slice(&state->fields));
     }
-    etcd_respond(call, etcd_revision(map), buf_slice(&state->fields));
 }
 
 static void tell_time_left(struct etcd_call *call, const struct reply *reply)
@@ -157,34 +170,7 @@ static void on_time_to_live(struct etcd_call *call, struct slice request)
     }
 }
 
-static void list_leases(struct etcd_call *call, const struct reply *reply);
-
-/* A user may list the leases only if it may read all their keys. Returns false if the call has
- * failed, or continues in a later turn. */
-static bool check_keys(struct etcd_call *call, int64_t id, int *work)
-{
-    struct listing *state = call->state;
-    struct etcd_lease_walk walk;
-    struct slice key;
-    if (state->checked_id != id) {
-        state->checked_id = id;
-        buf_clear(&state->last_key);
-    }
-    etcd_lease_keys_begin(&walk, view_map(call->front->node), id, buf_slice(&state->last_key));
-    while (etcd_lease_keys_next(&walk, &key)) {
-        if (etcd_fail(call, etcd_rights_to_read(call, key, slice_of(NULL, 0)))) {
-            return false;
-        }
-        if (++*work >= LISTED_PER_STEP) {
-            buf_clear(&state->last_key);
-            buf_append_slice(&state->last_key, key);
-            etcd_await_turn(call, 0, list_leases);
-            return false;
-        }
-    }
-    return true;
-}
-
+/* A user may list the leases only if it may read all their keys. */
 static void list_leases(struct etcd_call *call, const struct reply *reply)
 {
     (void)reply;
@@ -198,7 +184,11 @@ static void list_leases(struct etcd_call *call, const struct reply *reply)
     }
     etcd_leases_begin(&walk, map, state->id);
     for (int work = 0; etcd_leases_next(&walk, &lease);) {
-        if (!client.is_root && !check_keys(call, lease.id, &work)) {
+        if (state->checked_id != lease.id) {
+            state->checked_id = lease.id;
+            buf_clear(&state->last_key);
+        }
+        if (!client.is_root && !walk_keys(call, lease.id, &work, list_leases)) {
             return;
         }
         const size_t begin = protobuf_begin(&state->fields, LIST_LEASES);

@@ -99,59 +99,14 @@ static void on_revoke_permission(struct etcd_call *call, struct slice request)
     change(call, request, request);
 }
 
-/* ---- questions ---- */
+/* ---- questions and logins ---- */
 
-/* Appends the fields of the response, or returns an error. */
-typedef enum etcd_error answer_function(struct etcd_call *call, const struct items *auth,
-                                        struct slice name, struct buf *fields);
-
-struct question {
-    struct buf request;
-    answer_function *answer;
-};
+/* The `operation` of these methods. The state of their calls is a struct buf with the request. */
+enum question { ASKS_STATUS, ASKS_USER, ASKS_USERS, ASKS_ROLE, ASKS_ROLES, ASKS_TOKEN };
 
 static struct slice asked(const struct etcd_call *call, uint32_t field)
 {
-    return protobuf_bytes(buf_slice(&((const struct question *)call->state)->request), field);
-}
-
-static void respond(struct etcd_call *call, const struct reply *reply)
-{
-    const struct question *question = call->state;
-    const struct map *map = view_map(call->front->node);
-    struct buf fields = {0};
-    (void)reply;
-    if (!etcd_fail(call,
-                   question->answer(call, auth_items(map), asked(call, ASKED_NAME), &fields))) {
-        etcd_respond(call, etcd_revision(map), buf_slice(&fields));
-    }
-    buf_done(&fields);
-}
-
-static void ask(struct etcd_call *call, struct slice request, answer_function *answer,
-                etcd_on_reply *when_present)
-{
-    struct question *question = call->state;
-    if (!etcd_fail(call, request.size > LOGIN_SIZE_MAX ? ETCD_ERR_REQUEST_TOO_LARGE : ETCD_OK)) {
-        buf_append_slice(&question->request, request);
-        question->answer = answer;
-        etcd_await_present(call, when_present);
-    }
-}
-
-static void free_question(struct etcd_call *call)
-{
-    buf_done(&((struct question *)call->state)->request);
-}
-
-static enum etcd_error status(struct etcd_call *call, const struct items *auth, struct slice name,
-                              struct buf *fields)
-{
-    (void)call;
-    (void)name;
-    protobuf_put_number(fields, STATUS_ENABLED, auth_facts(auth).enabled != 0);
-    protobuf_put_number(fields, STATUS_REVISION, auth_facts(auth).revision);
-    return ETCD_OK;
+    return protobuf_bytes(buf_slice(call->state), field);
 }
 
 /* Root may see all users and roles. Another user may see only itself and its own roles. An empty
@@ -176,20 +131,6 @@ static enum etcd_error list(struct etcd_call *call, const struct items *auth, en
         auth_put_names(auth, kind, fields);
     }
     return error;
-}
-
-static enum etcd_error user_list(struct etcd_call *call, const struct items *auth,
-                                 struct slice name, struct buf *fields)
-{
-    (void)name;
-    return list(call, auth, AUTH_USER, fields);
-}
-
-static enum etcd_error role_list(struct etcd_call *call, const struct items *auth,
-                                 struct slice name, struct buf *fields)
-{
-    (void)name;
-    return list(call, auth, AUTH_ROLE, fields);
 }
 
 static enum etcd_error user_get(struct etcd_call *call, const struct items *auth, struct slice name,
@@ -228,33 +169,6 @@ static enum etcd_error role_get(struct etcd_call *call, const struct items *auth
     return ETCD_OK;
 }
 
-static void on_status(struct etcd_call *call, struct slice request)
-{
-    ask(call, request, status, respond);
-}
-
-static void on_user_get(struct etcd_call *call, struct slice request)
-{
-    ask(call, request, user_get, respond);
-}
-
-static void on_user_list(struct etcd_call *call, struct slice request)
-{
-    ask(call, request, user_list, respond);
-}
-
-static void on_role_get(struct etcd_call *call, struct slice request)
-{
-    ask(call, request, role_get, respond);
-}
-
-static void on_role_list(struct etcd_call *call, struct slice request)
-{
-    ask(call, request, role_list, respond);
-}
-
-/* ---- Authenticate ---- */
-
 static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, struct slice name,
                               struct buf *fields)
 {
@@ -273,18 +187,49 @@ static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, 
         is_right = accounts_accept(login_present_accounts(call->front), name, password);
         claim.stamp = acl_rights_of(call->front, name).stamp;
     }
-    if (is_right) {
-        login_record(call->connection, name, true);
-    } else {
-        login_note_wrong(call->connection, name);
-    }
     if (!is_right) {
+        login_note_wrong(call->connection, name);
         return ETCD_ERR_AUTH_FAILED;
     }
+    login_record(call->connection, name, true);
     const size_t begin = protobuf_begin(fields, LOGIN_TOKEN);
     token_put(&claim, fields);
     protobuf_end(fields, begin);
     return ETCD_OK;
+}
+
+/* Appends the fields of the response, or returns an error. */
+static enum etcd_error answer(struct etcd_call *call, const struct items *auth, struct buf *fields)
+{
+    const struct slice name = asked(call, ASKED_NAME);
+    switch ((enum question)call->method->operation) {
+    case ASKS_USER:
+        return user_get(call, auth, name, fields);
+    case ASKS_USERS:
+        return list(call, auth, AUTH_USER, fields);
+    case ASKS_ROLE:
+        return role_get(call, auth, name, fields);
+    case ASKS_ROLES:
+        return list(call, auth, AUTH_ROLE, fields);
+    case ASKS_TOKEN:
+        return log_in(call, auth, name, fields);
+    case ASKS_STATUS:
+        break;
+    }
+    protobuf_put_number(fields, STATUS_ENABLED, auth_facts(auth).enabled != 0);
+    protobuf_put_number(fields, STATUS_REVISION, auth_facts(auth).revision);
+    return ETCD_OK;
+}
+
+static void respond(struct etcd_call *call, const struct reply *reply)
+{
+    const struct map *map = view_map(call->front->node);
+    struct buf fields = {0};
+    (void)reply;
+    if (!etcd_fail(call, answer(call, auth_items(map), &fields))) {
+        etcd_respond(call, etcd_revision(map), buf_slice(&fields));
+    }
+    buf_done(&fields);
 }
 
 static void begin_login(struct etcd_call *call, const struct reply *reply);
@@ -320,9 +265,17 @@ static void begin_login(struct etcd_call *call, const struct reply *reply)
     etcd_await_turn(call, *due_ms - now_ms, respond);
 }
 
-static void on_authenticate(struct etcd_call *call, struct slice request)
+static void on_question(struct etcd_call *call, struct slice request)
 {
-    ask(call, request, log_in, begin_login);
+    if (!etcd_fail(call, request.size > LOGIN_SIZE_MAX ? ETCD_ERR_REQUEST_TOO_LARGE : ETCD_OK)) {
+        buf_append_slice(call->state, request);
+        etcd_await_present(call, call->method->is_login ? begin_login : respond);
+    }
+}
+
+static void free_question(struct etcd_call *call)
+{
+    buf_done(call->state);
 }
 
 #define CHANGE(name, auth_operation, function)                                                     \
@@ -330,23 +283,20 @@ static void on_authenticate(struct etcd_call *call, struct slice request)
         .path = "/etcdserverpb.Auth/" name, .operation = (auth_operation),                         \
         .on_message = (function)                                                                   \
     }
-#define QUESTION(name, function)                                                                   \
+#define QUESTION(name, question)                                                                   \
     {                                                                                              \
-        .path = "/etcdserverpb.Auth/" name, .state_size = sizeof(struct question),                 \
-        .on_message = (function), .on_free = free_question                                         \
+        .path = "/etcdserverpb.Auth/" name, .operation = (question),                               \
+        .is_login = (question) == ASKS_TOKEN, .state_size = sizeof(struct buf),                    \
+        .on_message = on_question, .on_free = free_question                                        \
     }
 
 static const struct etcd_method methods[] = {
-    {.path = "/etcdserverpb.Auth/Authenticate",
-     .is_login = true,
-     .state_size = sizeof(struct question),
-     .on_message = on_authenticate,
-     .on_free = free_question},
-    QUESTION("AuthStatus", on_status),
-    QUESTION("UserGet", on_user_get),
-    QUESTION("UserList", on_user_list),
-    QUESTION("RoleGet", on_role_get),
-    QUESTION("RoleList", on_role_list),
+    QUESTION("Authenticate", ASKS_TOKEN),
+    QUESTION("AuthStatus", ASKS_STATUS),
+    QUESTION("UserGet", ASKS_USER),
+    QUESTION("UserList", ASKS_USERS),
+    QUESTION("RoleGet", ASKS_ROLE),
+    QUESTION("RoleList", ASKS_ROLES),
     CHANGE("AuthEnable", AUTH_ENABLE, on_change),
     CHANGE("AuthDisable", AUTH_DISABLE, on_change),
     CHANGE("UserAdd", AUTH_USER_ADD, on_user_add),

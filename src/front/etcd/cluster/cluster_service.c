@@ -200,55 +200,39 @@ static bool take_address(struct slice request, uint32_t number, char ret_address
     return false;
 }
 
-/* `urls` is the field with the member's new address; 0: the operation has none. */
-static void begin_change(struct etcd_call *call, struct slice request,
-                         enum edit_operation operation, uint32_t urls)
+static void on_change(struct etcd_call *call, struct slice request)
 {
     struct member_call *state = call->state;
     state->is_change = true;
-    state->edit.operation = operation;
+    state->edit.operation = (enum edit_operation)call->method->operation;
+    if (is_addition(state) && protobuf_number(request, ADD_IS_LEARNER) != 0) {
+        state->edit.operation = EDIT_ADD_KEPT;
+    }
     state->edit.id = is_addition(state) ? 0 : protobuf_number(request, CHANGE_ID);
     if (etcd_fail(call, etcd_rights_of_root(call))) {
         return;
     }
-    if (urls != 0 && !take_address(request, urls, state->edit.address)) {
+    const bool has_address = is_addition(state) || state->edit.operation == EDIT_MOVE;
+    const uint32_t urls = is_addition(state) ? ADD_PEER_URLS : UPDATE_PEER_URLS;
+    if (has_address && !take_address(request, urls, state->edit.address)) {
         (void)etcd_fail(call, ETCD_ERR_MEMBER_BAD_URLS);
     } else {
         etcd_await_present_users(call, proceed);
     }
 }
 
-static void on_add(struct etcd_call *call, struct slice request)
-{
-    const bool is_kept = protobuf_number(request, ADD_IS_LEARNER) != 0;
-    begin_change(call, request, is_kept ? EDIT_ADD_KEPT : EDIT_ADD_LEARNER, ADD_PEER_URLS);
-}
-
-static void on_remove(struct etcd_call *call, struct slice request)
-{
-    begin_change(call, request, EDIT_REMOVE, 0);
-}
-
-static void on_update(struct etcd_call *call, struct slice request)
-{
-    begin_change(call, request, EDIT_MOVE, UPDATE_PEER_URLS);
-}
-
-static void on_promote(struct etcd_call *call, struct slice request)
-{
-    begin_change(call, request, EDIT_PROMOTE, 0);
-}
-
-#define METHOD(name, function)                                                                     \
+#define METHOD(name, function, edit_operation)                                                     \
     {                                                                                              \
         .path = "/etcdserverpb.Cluster/" name, .state_size = sizeof(struct member_call),           \
-        .on_message = (function)                                                                   \
+        .operation = (edit_operation), .on_message = (function)                                    \
     }
 
 static const struct etcd_method methods[] = {
-    METHOD("MemberList", on_list),       METHOD("MemberAdd", on_add),
-    METHOD("MemberRemove", on_remove),   METHOD("MemberUpdate", on_update),
-    METHOD("MemberPromote", on_promote),
+    METHOD("MemberList", on_list, 0),
+    METHOD("MemberAdd", on_change, EDIT_ADD_LEARNER),
+    METHOD("MemberRemove", on_change, EDIT_REMOVE),
+    METHOD("MemberUpdate", on_change, EDIT_MOVE),
+    METHOD("MemberPromote", on_change, EDIT_PROMOTE),
 };
 
 const struct etcd_service etcd_cluster_service = {methods, sizeof methods / sizeof methods[0]};
