@@ -23,6 +23,16 @@ void number_format(int64_t value, struct buf *out);
 /* Parses decimal digits and nothing else. */
 bool number_parse_digits(struct slice text, uint64_t *ret_value);
 
+/* Returns the value of a hexadecimal digit in either case, or -1. */
+static inline int number_hex_digit(uint8_t byte)
+{
+    if (byte >= '0' && byte <= '9') {
+        return byte - '0';
+    }
+    const uint8_t lower = byte | 0x20;
+    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
+}
+
 /* Parses what people write in options: a number of bytes, such as 1048576, 1024K, 1.5G or "2 GB".
  * K, M, G and T multiply by 1024, 1024^2, 1024^3 and 1024^4, in any letter case, and as KB and KiB,
  * too. */

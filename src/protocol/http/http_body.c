@@ -1,5 +1,7 @@
 #include "protocol/http/http_body.h"
 
+#include "base/number.h"
+
 enum { LINE_SIZE_MAX = 4096, SIZE_DIGITS_MAX = 15 };
 
 struct http_body http_body_of(const struct http_request *request)
@@ -14,21 +16,12 @@ struct http_body http_body_of(const struct http_request *request)
                               .left = request->body_size};
 }
 
-static int hex_value(uint8_t byte)
-{
-    const uint8_t letter = byte | 0x20;
-    if (byte >= '0' && byte <= '9') {
-        return byte - '0';
-    }
-    return letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
-}
-
 /* Hexadecimal digits, and perhaps extensions, which are ignored. */
 static enum http_body_state take_size(struct http_body *body, struct slice line)
 {
     size_t at = 0;
-    for (; at < line.size && at < SIZE_DIGITS_MAX && hex_value(line.data[at]) >= 0; at++) {
-        body->left = body->left << 4 | (uint64_t)hex_value(line.data[at]);
+    for (; at < line.size && at < SIZE_DIGITS_MAX && number_hex_digit(line.data[at]) >= 0; at++) {
+        body->left = body->left << 4 | (uint64_t)number_hex_digit(line.data[at]);
     }
     if (at == 0 || (at < line.size && line.data[at] != ';' && line.data[at] != ' ')) {
         return HTTP_BODY_MALFORMED;

@@ -8,7 +8,7 @@
 #include "base/number.h"
 #include "kvapp/err.h"
 
-#include <strings.h>
+#include <stddef.h>
 
 /* What the request line and the headers have said so far. */
 struct head {
@@ -50,12 +50,6 @@ static bool is_token(struct slice text)
         }
     }
     return text.size > 0;
-}
-
-/* Letters may have either case. */
-static bool equals(struct slice text, const char *word)
-{
-    return text.size == strlen(word) && strncasecmp((const char *)text.data, word, text.size) == 0;
 }
 
 static struct slice trim(struct slice text)
@@ -119,7 +113,7 @@ static bool take_absolute(struct head *head, struct slice target)
     static const char *const schemes[] = {"http://", "https://"};
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
         size_t size = strlen(schemes[i]);
-        if (target.size > size && equals(slice_of(target.data, size), schemes[i])) {
+        if (target.size > size && slice_is_word(slice_of(target.data, size), schemes[i])) {
             struct slice rest = slice_of(target.data + size, target.size - size);
             size_t host_size = 0;
             while (host_size < rest.size && strchr("/?#", rest.data[host_size]) == NULL) {
@@ -196,8 +190,8 @@ static int take_connection(struct head *head, struct slice value)
     while (value.size > 0) {
         struct slice option;
         (void)take_until(&value, ',', &option);
-        head->says_close = head->says_close || equals(trim(option), "close");
-        head->says_keep_alive = head->says_keep_alive || equals(trim(option), "keep-alive");
+        head->says_close = head->says_close || slice_is_word(trim(option), "close");
+        head->says_keep_alive = head->says_keep_alive || slice_is_word(trim(option), "keep-alive");
     }
     return 0;
 }
@@ -215,23 +209,17 @@ static int take_content_length(struct head *head, struct slice value)
 
 static int take_transfer_encoding(struct head *head, struct slice value)
 {
-    head->request.is_chunked = !head->is_encoded && equals(value, "chunked");
+    head->request.is_chunked = !head->is_encoded && slice_is_word(value, "chunked");
     head->is_encoded = true;
     return 0;
 }
 
 static int take_expect(struct head *head, struct slice value)
 {
-    if (!equals(value, "100-continue")) {
+    if (!slice_is_word(value, "100-continue")) {
         return refuse(head, 417, "the only expectation that this server knows is 100-continue");
     }
     head->request.expects = true;
-    return 0;
-}
-
-static int take_authorization(struct head *head, struct slice value)
-{
-    head->request.authorization = value;
     return 0;
 }
 
@@ -239,12 +227,6 @@ static int take_requested_with(struct head *head, struct slice value)
 {
     (void)value;
     head->request.is_by_script = true;
-    return 0;
-}
-
-static int take_browse_login(struct head *head, struct slice value)
-{
-    head->request.browse_login = value;
     return 0;
 }
 
@@ -257,25 +239,14 @@ static int take_origin(struct head *head, struct slice value)
 
 static int take_has_leader(struct head *head, struct slice value)
 {
-    head->request.needs_leader = equals(value, "true");
-    return 0;
-}
-
-static int take_grpc_timeout(struct head *head, struct slice value)
-{
-    head->request.grpc_timeout = value;
-    return 0;
-}
-
-static int take_token(struct head *head, struct slice value)
-{
-    head->request.token = value;
+    head->request.needs_leader = slice_is_word(value, "true");
     return 0;
 }
 
 static int take_token_unless_known(struct head *head, struct slice value)
 {
-    return head->request.token.size == 0 ? take_token(head, value) : 0;
+    head->request.token = head->request.token.size == 0 ? value : head->request.token;
+    return 0;
 }
 
 static int take_upgrade(struct head *head, struct slice value)
@@ -284,27 +255,15 @@ static int take_upgrade(struct head *head, struct slice value)
         struct slice protocol;
         (void)take_until(&value, ',', &protocol);
         head->request.websocket.is_wanted =
-            head->request.websocket.is_wanted || equals(trim(protocol), "websocket");
+            head->request.websocket.is_wanted || slice_is_word(trim(protocol), "websocket");
     }
-    return 0;
-}
-
-static int take_websocket_key(struct head *head, struct slice value)
-{
-    head->request.websocket.key = value;
-    return 0;
-}
-
-static int take_websocket_version(struct head *head, struct slice value)
-{
-    head->request.websocket.version = value;
     return 0;
 }
 
 static int take_websocket_protocol(struct head *head, struct slice value)
 {
     struct slice first;
-    if (take_until(&value, ',', &first) && equals(trim(first), "Bearer")) {
+    if (take_until(&value, ',', &first) && slice_is_word(trim(first), "bearer")) {
         head->request.websocket.bearer = trim(value);
     }
     return 0;
@@ -316,7 +275,7 @@ static int take_cookie(struct head *head, struct slice value)
         struct slice cookie;
         struct slice name;
         (void)take_until(&value, ';', &cookie);
-        if (take_until(&cookie, '=', &name) && equals(trim(name), "token")) {
+        if (take_until(&cookie, '=', &name) && slice_is_word(trim(name), "token")) {
             head->request.websocket.cookie = trim(cookie);
         }
     }
@@ -326,25 +285,26 @@ static int take_cookie(struct head *head, struct slice value)
 static const struct {
     const char *name;
     int (*take)(struct head *head, struct slice value);
+    size_t field; /* without `take`: the slice of the request that gets the value */
 } headers[] = {
-    {"Host", take_host},
-    {"Connection", take_connection},
-    {"Content-Length", take_content_length},
-    {"Transfer-Encoding", take_transfer_encoding},
-    {"Expect", take_expect},
-    {"Authorization", take_authorization},
-    {"X-Requested-With", take_requested_with},
-    {"Origin", take_origin},
-    {"Kvapp-Login", take_browse_login},
-    {"Grpc-Metadata-Hasleader", take_has_leader},
-    {"Grpc-Timeout", take_grpc_timeout},
-    {"Grpc-Metadata-Token", take_token},
-    {"Grpc-Metadata-Authorization", take_token_unless_known},
-    {"Upgrade", take_upgrade},
-    {"Sec-WebSocket-Key", take_websocket_key},
-    {"Sec-WebSocket-Version", take_websocket_version},
-    {"Sec-WebSocket-Protocol", take_websocket_protocol},
-    {"Cookie", take_cookie},
+    {"host", .take = take_host},
+    {"connection", .take = take_connection},
+    {"content-length", .take = take_content_length},
+    {"transfer-encoding", .take = take_transfer_encoding},
+    {"expect", .take = take_expect},
+    {"authorization", .field = offsetof(struct http_request, authorization)},
+    {"x-requested-with", .take = take_requested_with},
+    {"origin", .take = take_origin},
+    {"kvapp-login", .field = offsetof(struct http_request, browse_login)},
+    {"grpc-metadata-hasleader", .take = take_has_leader},
+    {"grpc-timeout", .field = offsetof(struct http_request, grpc_timeout)},
+    {"grpc-metadata-token", .field = offsetof(struct http_request, token)},
+    {"grpc-metadata-authorization", .take = take_token_unless_known},
+    {"upgrade", .take = take_upgrade},
+    {"sec-websocket-key", .field = offsetof(struct http_request, websocket.key)},
+    {"sec-websocket-version", .field = offsetof(struct http_request, websocket.version)},
+    {"sec-websocket-protocol", .take = take_websocket_protocol},
+    {"cookie", .take = take_cookie},
 };
 
 static int take_header(struct head *head, struct slice line)
@@ -360,9 +320,13 @@ static int take_header(struct head *head, struct slice line)
         }
     }
     for (size_t i = 0; i < sizeof headers / sizeof headers[0]; i++) {
-        if (equals(name, headers[i].name)) {
+        if (!slice_is_word(name, headers[i].name)) {
+            continue;
+        }
+        if (headers[i].take != NULL) {
             return headers[i].take(head, value);
         }
+        memcpy((uint8_t *)&head->request + headers[i].field, &value, sizeof value);
     }
     return 0;
 }
@@ -449,7 +413,7 @@ bool http_request_login(const struct http_request *request, struct buf *out, str
     struct slice rest = request->authorization;
     struct slice scheme;
     buf_clear(out);
-    if (!take_until(&rest, ' ', &scheme) || !equals(scheme, "Basic") ||
+    if (!take_until(&rest, ' ', &scheme) || !slice_is_word(scheme, "basic") ||
         !base64_decode(trim(rest), out)) {
         return false;
     }
@@ -457,18 +421,12 @@ bool http_request_login(const struct http_request *request, struct buf *out, str
     return take_until(ret_password, ':', ret_user);
 }
 
-static int hex_digit(uint8_t byte)
-{
-    const int letter = byte | 0x20;
-    return is_digit(byte) ? byte - '0' : letter >= 'a' && letter <= 'f' ? letter - 'a' + 10 : -1;
-}
-
 static void put_unescaped(struct slice text, struct buf *out)
 {
     for (size_t i = 0; i < text.size; i++) {
         const int high =
-            text.data[i] == '%' && i + 2 < text.size ? hex_digit(text.data[i + 1]) : -1;
-        const int low = high >= 0 ? hex_digit(text.data[i + 2]) : -1;
+            text.data[i] == '%' && i + 2 < text.size ? number_hex_digit(text.data[i + 1]) : -1;
+        const int low = high >= 0 ? number_hex_digit(text.data[i + 2]) : -1;
         if (low >= 0) {
             buf_put_u8(out, (uint8_t)(high * 16 + low));
             i += 2;

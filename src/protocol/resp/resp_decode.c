@@ -331,15 +331,6 @@ static bool ends_argument(uint8_t byte)
     return is_blank(byte) && byte != '\v' && byte != '\f';
 }
 
-static int hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9') {
-        return byte - '0';
-    }
-    uint8_t lower = byte | 0x20;
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
-}
-
 static uint8_t escaped(uint8_t byte)
 {
     switch (byte) {
@@ -366,8 +357,8 @@ static size_t put_escaped(struct slice rest, uint8_t quote, struct buf *text)
         buf_put_u8(text, '\\');
         return 0;
     }
-    int high = rest.size >= 4 ? hex_digit(rest.data[2]) : -1;
-    int low = rest.size >= 4 ? hex_digit(rest.data[3]) : -1;
+    int high = rest.size >= 4 ? number_hex_digit(rest.data[2]) : -1;
+    int low = rest.size >= 4 ? number_hex_digit(rest.data[3]) : -1;
     if (quote == '"' && rest.data[1] == 'x' && high >= 0 && low >= 0) {
         buf_put_u8(text, (uint8_t)(16 * high + low));
         return 3;

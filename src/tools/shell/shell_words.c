@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/number.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,15 +28,6 @@ struct splitter {
 static bool is_space(uint8_t byte)
 {
     return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
-
-static int hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9') {
-        return byte - '0';
-    }
-    uint8_t lower = byte | 0x20;
-    return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
 static int refuse(const struct splitter *splitter, const char *sentence)
@@ -71,8 +63,8 @@ static int split_escape(struct splitter *splitter)
         return refuse(splitter,
                       "in double quotes, a backslash must be followed by \\ \" n r t or xNN");
     }
-    int high = splitter->at < line.size ? hex_digit(line.data[splitter->at]) : -1;
-    int low = splitter->at + 1 < line.size ? hex_digit(line.data[splitter->at + 1]) : -1;
+    int high = splitter->at < line.size ? number_hex_digit(line.data[splitter->at]) : -1;
+    int low = splitter->at + 1 < line.size ? number_hex_digit(line.data[splitter->at + 1]) : -1;
     if (high < 0 || low < 0) {
         return refuse(splitter, "\\x needs two hexadecimal digits, as in \\x0a");
     }

@@ -89,17 +89,17 @@ static bool skip(struct parser *parser, uint8_t byte)
 /* Reads "\uXXXX". */
 static bool read_unit(struct parser *parser, uint32_t *ret_unit)
 {
-    static const char digits[] = "0123456789abcdef";
     const uint8_t *at = parser->text.data + parser->at;
     if (parser->text.size - parser->at < 6 || at[0] != '\\' || at[1] != 'u') {
         return false;
     }
     *ret_unit = 0;
     for (size_t i = 2; i < 6; i++) {
-        if (!is_one_of(at[i], "0123456789abcdefABCDEF")) {
+        const int digit = number_hex_digit(at[i]);
+        if (digit < 0) {
             return false;
         }
-        *ret_unit = *ret_unit << 4 | (uint32_t)(strchr(digits, at[i] | 0x20) - digits);
+        *ret_unit = *ret_unit << 4 | (uint32_t)digit;
     }
     parser->at += 6;
     return true;
