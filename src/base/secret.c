@@ -55,3 +55,12 @@ int secret_shown(struct slice text)
     const size_t most = secret_is_in(text) ? DASHES_AND_BEGIN : SHOWN_MAX;
     return (int)(text.size < most ? text.size : most);
 }
+
+bool secret_equal(struct slice a, struct slice b)
+{
+    unsigned difference = a.size != b.size;
+    for (size_t i = 0; i < a.size && i < b.size; i++) {
+        difference |= a.data[i] ^ b.data[i];
+    }
+    return difference == 0;
+}

@@ -17,4 +17,7 @@ bool secret_is_setting(struct slice name, struct slice value);
 /* Returns how many bytes of a user's word a message may show: up to 200, and nothing of a key. */
 int secret_shown(struct slice text);
 
+/* Compares in a time that does not tell where the bytes differ. */
+bool secret_equal(struct slice a, struct slice b);
+
 #endif

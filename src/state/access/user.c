@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "base/secret.h"
 
 #include <sha256.h>
 #include <stdlib.h>
@@ -135,16 +136,6 @@ static enum access_error change_password(struct user *user, struct slice rule)
     return ACCESS_OK;
 }
 
-/* Compares all bytes, so that the time does not tell how many are right. */
-static bool is_same_hash(const uint8_t *one, const char *other)
-{
-    unsigned difference = 0;
-    for (size_t i = 0; i < PASSWORD_HASH_SIZE; i++) {
-        difference |= one[i] ^ (uint8_t)other[i];
-    }
-    return difference == 0;
-}
-
 bool user_is_open(const struct user *user)
 {
     const unsigned flags = USER_ON | USER_NO_PASSWORD;
@@ -168,7 +159,9 @@ bool user_accepts_hash(const struct user *user, const char *hash)
     }
     bool is_right = false;
     for (size_t at = 0; at < user->passwords.size; at += PASSWORD_HASH_SIZE) {
-        is_right = is_same_hash(user->passwords.data + at, hash) || is_right;
+        is_right = secret_equal(slice_of(user->passwords.data + at, PASSWORD_HASH_SIZE),
+                                slice_of(hash, PASSWORD_HASH_SIZE)) ||
+                   is_right;
     }
     return is_right;
 }

@@ -1,6 +1,7 @@
 #include "front/web/browse/admission.h"
 
 #include "base/protobuf.h"
+#include "base/secret.h"
 #include "front/front.h"
 #include "front/users/login_native.h"
 #include "front/web/browse/ticket.h"
@@ -106,12 +107,7 @@ static bool etcd_accepts(struct slice user, struct slice password)
 {
     char hash[PASSWORD_HASH_SIZE + 1];
     password_hash(password, hash);
-    const struct slice stored = protobuf_bytes(user, AUTH_USER_HASH);
-    unsigned difference = stored.size != PASSWORD_HASH_SIZE;
-    for (size_t i = 0; i < stored.size && i < PASSWORD_HASH_SIZE; i++) {
-        difference |= stored.data[i] ^ (unsigned)hash[i];
-    }
-    return difference == 0;
+    return secret_equal(protobuf_bytes(user, AUTH_USER_HASH), slice_of(hash, PASSWORD_HASH_SIZE));
 }
 
 static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,

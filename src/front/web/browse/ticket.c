@@ -9,6 +9,7 @@
 #include "front/web/browse/ticket.h"
 
 #include "base/memory.h"
+#include "base/secret.h"
 #include "front/front.h"
 #include "front/web/http_host.h"
 #include "io/address.h"
@@ -37,12 +38,7 @@ bool ticket_origin(const struct front *front, char ret_origin[TICKET_ORIGIN_SIZE
 
 bool ticket_is_valid(const struct front *front, struct slice ticket)
 {
-    const struct slice own = slice_of_string(front->browse_ticket);
-    unsigned difference = ticket.size != own.size;
-    for (size_t i = 0; i < ticket.size && i < own.size; i++) {
-        difference |= ticket.data[i] ^ own.data[i];
-    }
-    return difference == 0;
+    return secret_equal(ticket, slice_of_string(front->browse_ticket));
 }
 
 /* ---- the request ---- */
