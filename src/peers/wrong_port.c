@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/protobuf.h"
+#include "protocol/http/http_server.h"
 
 #include <stdio.h>
 
@@ -76,10 +77,11 @@ static void put_http1(struct buf *out, const char *text, uint32_t etcd_port)
     if (etcd_port != 0) {
         (void)snprintf(gateway, sizeof gateway, "etcd's JSON gateway is at port %u", etcd_port);
     }
-    buf_print(out,
-              "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: %zu\r\n"
-              "Connection: close\r\n\r\n%s; %s\n",
-              strlen(text) + strlen(gateway) + 3, text, gateway);
+    struct buf body = {0};
+    buf_print(&body, "%s; %s\n", text, gateway);
+    http_put_status(400, NULL, out);
+    http_put_last_body("text/plain", buf_slice(&body), out);
+    buf_done(&body);
 }
 
 static bool is_letter(uint8_t byte)

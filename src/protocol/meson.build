@@ -7,6 +7,7 @@ protocol_lib = static_library(
     'http/http_body.c',
     'http/http_request.c',
     'http/http_response.c',
+    'http/http_server.c',
     'http/websocket_frames.c',
     'native/activity.c',
     'native/admin.c',

@@ -1,6 +1,6 @@
-/* Where messages end in gRPC (protocol/grpc/grpc.h) and in HTTP/1.1 (http/http_body.h). */
+/* Where messages end in gRPC (protocol/grpc/grpc.h) and in HTTP/1.1 (http/http_server.h). */
 #include "protocol/grpc/grpc.h"
-#include "protocol/http/http_body.h"
+#include "protocol/http/http_server.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -109,6 +109,46 @@ static void a_chunk_needs_its_size_and_its_end(void **state)
     }
 }
 
+/* Answers each request with its path, and gives the server the bytes one by one. */
+static void assert_responses(const char *requests, const char *expected)
+{
+    struct http_server server = {0};
+    struct buf out = {0};
+    for (const char *at = requests; *at != '\0'; at++) {
+        struct http_request request;
+        struct http_refusal refusal;
+        buf_append(&server.unread, at, 1);
+        http_server_read_body(&server, NULL);
+        if (http_server_peek(&server, &request, &refusal) == 0) {
+            http_put_body(&server, "t", request.path, &out);
+            http_server_accept(&server, &request);
+        }
+    }
+    assert_true(slice_equal(buf_slice(&out), slice_of_string(expected)));
+    assert_true(http_server_is_closing(&server));
+    buf_done(&server.unread);
+    buf_done(&out);
+}
+
+#define RESPONSE(connection)                                                                       \
+    "Content-Type: t\r\nContent-Length: 2\r\nConnection: " connection "\r\n\r\n"
+
+static void requests_are_served_in_order_up_to_the_last_one(void **state)
+{
+    (void)state;
+    assert_responses("POST /a HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\nGET"
+                     "HEAD /b HTTP/1.1\r\nHost: h\r\n\r\n"
+                     "GET /c HTTP/1.0\r\n\r\n"
+                     "GET /d HTTP/1.0\r\n\r\n",
+                     RESPONSE("keep-alive") "/a" RESPONSE("keep-alive") RESPONSE("close") "/c");
+}
+
+static void no_request_is_served_after_a_malformed_one(void **state)
+{
+    (void)state;
+    assert_responses("GET /a HTTP/1.1\r\n\r\nGET /b HTTP/1.1\r\nHost: h\r\n\r\n", "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -118,6 +158,8 @@ int main(void)
         cmocka_unit_test(the_text_of_a_status_cannot_leave_its_header),
         cmocka_unit_test(chunks_end_behind_their_trailers),
         cmocka_unit_test(a_chunk_needs_its_size_and_its_end),
+        cmocka_unit_test(requests_are_served_in_order_up_to_the_last_one),
+        cmocka_unit_test(no_request_is_served_after_a_malformed_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,6 @@
 /*
- * Connections of the HTTP port. A connection has one reply in flight: requests that arrive
- * meanwhile wait in `unread`.
- *
- *     request ─► reply ─► the next one, or the end: discard what the client still sends ─► closed
- *
- * The last step matters because the kernel drops a reply that the client has not read yet when a
- * connection is closed with bytes that nobody read.
+ * Connections of the HTTP port (protocol/http/http_server.h). A connection has one response in
+ * flight, and later requests wait unread. Bodies of requests are discarded.
  */
 #include "front/web/http.h"
 
@@ -16,11 +11,10 @@
 #include "front/web/http_host.h"
 #include "front/web/http_pages.h"
 #include "peers/reports.h"
-#include "protocol/http/http_request.h"
+#include "protocol/http/http_server.h"
 #include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
-#include <time.h>
 
 enum {
     CONNECTIONS_MAX = 32,
@@ -31,9 +25,7 @@ enum {
 
 struct http_connection {
     struct client_connection *connection;
-    struct buf unread;
-    uint64_t body_left; /* bytes that still belong to the last request; UINT64_MAX: all that come */
-    bool is_ending;     /* Close the connection when these bytes have arrived. */
+    struct http_server server;
     const struct reports *awaited; /* what the reply waits for, or NULL: http_page_awaits */
     uint64_t last_us;              /* when the last request arrived, or the client connected */
     struct io_timer timer;
@@ -41,21 +33,6 @@ struct http_connection {
 };
 
 /* ---- replies ---- */
-
-/* The names of days and months do not depend on the locale of the program. */
-static void put_date(struct buf *out, uint64_t wall_ms)
-{
-    static const char days[] = "SunMonTueWedThuFriSat";
-    static const char months[] = "JanFebMarAprMayJunJulAugSepOctNovDec";
-    const time_t seconds = (time_t)(wall_ms / 1000);
-    struct tm time;
-    if (gmtime_r(&seconds, &time) != NULL) {
-        buf_print(out, "Date: %.3s, %02d %.3s %d %02d:%02d:%02d GMT\r\n",
-                  days + (ptrdiff_t)3 * time.tm_wday, time.tm_mday,
-                  months + (ptrdiff_t)3 * time.tm_mon, time.tm_year + 1900, time.tm_hour,
-                  time.tm_min, time.tm_sec);
-    }
-}
 
 /* Appends the headers that not every reply has. A browser shows a dialog each time that a script
  * gets the scheme Basic, so scripts get one that no browser knows. */
@@ -84,22 +61,16 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     if (out == NULL) {
         return;
     }
-    buf_print(out, "HTTP/1.1 %d %s\r\n", page->status, http_reason(page->status));
-    put_date(out, io_wall_ms(connection->front->io));
+    http_put_status(page->status, NULL, out);
+    http_put_date(io_wall_ms(connection->front->io), out);
     put_special_headers(out, connection->front->config, request, page);
-    buf_print(out,
-              "Content-Type: %s\r\nContent-Length: %zu\r\nConnection: %s\r\n"
-              "Cache-Control: no-store\r\n",
-              page->type, page->body.size, http->is_ending ? "close" : "keep-alive");
+    buf_print(out, "Cache-Control: no-store\r\n");
     if (page->is_web) {
         browse_put_page_headers(connection, request, out);
     } else {
         buf_print(out, "X-Content-Type-Options: nosniff\r\n");
     }
-    buf_print(out, "\r\n");
-    if (request->method != HTTP_HEAD) {
-        buf_append(out, page->body.data, page->body.size);
-    }
+    http_put_body(&http->server, page->type, buf_slice(&page->body), out);
     connection_reply_end(connection);
 }
 
@@ -203,14 +174,15 @@ static void restart_timer(struct http_connection *http)
 {
     struct io *io = http->connection->front->io;
     http->last_us = io_now_us(io);
-    io_timer_set(io, &http->timer, http->last_us + (http->is_ending ? ENDING_US : IDLE_US));
+    io_timer_set(io, &http->timer,
+                 http->last_us + (http_server_is_closing(&http->server) ? ENDING_US : IDLE_US));
 }
 
 static void on_timer(struct io_timer *timer)
 {
     struct http_connection *http = CONTAINER_OF(timer, struct http_connection, timer);
     struct client_connection *connection = http->connection;
-    if (http->is_ending && send_buffer_size(&connection->out) > 0 &&
+    if (http_server_is_closing(&http->server) && send_buffer_size(&connection->out) > 0 &&
         io_now_us(connection->front->io) < http->last_us + IDLE_US) {
         /* The client still reads the last reply. */
         io_timer_set(connection->front->io, timer, io_now_us(connection->front->io) + ENDING_US);
@@ -229,19 +201,22 @@ static bool handle_request(struct http_connection *http, const struct http_reque
     }
     /* A client that expects a reply first may send the body after it or leave it out, so nobody can
      * tell where the next request begins. */
-    http->is_ending =
-        !request->is_persistent || request->expects || request->body_size > BODY_SIZE_MAX;
-    http->body_left = request->body_size;
+    if (request->expects || request->body_size > BODY_SIZE_MAX) {
+        http->server.is_last = true;
+    }
     reply(http, &page, request);
     buf_done(&page.body);
+    http_server_accept(&http->server, request);
+    if (request->body_size == UINT64_MAX) {
+        http_server_abandon(&http->server); /* This port does not read chunks. */
+    }
     return true;
 }
 
 static void handle_refusal(struct http_connection *http, const struct http_refusal *refusal)
 {
     struct http_page page;
-    http->is_ending = true;
-    http->body_left = UINT64_MAX;
+    http_server_abandon(&http->server);
     write_refusal(refusal->status, refusal->sentence, &page);
     reply(http, &page, &(struct http_request){.method = HTTP_OTHER});
     buf_done(&page.body);
@@ -260,8 +235,7 @@ static bool take_request(struct http_connection *http)
     struct client_connection *connection = http->connection;
     struct http_request request;
     struct http_refusal refusal;
-    size_t size = 0;
-    int err = http_request_decode(buf_slice(&http->unread), &request, &size, &refusal);
+    const int err = http_server_peek(&http->server, &request, &refusal);
     if (err == KV_ERR_INCOMPLETE) {
         return false;
     }
@@ -270,7 +244,6 @@ static bool take_request(struct http_connection *http)
         if (!handle_request(http, &request)) {
             return false;
         }
-        buf_consume(&http->unread, size);
     } else {
         handle_refusal(http, &refusal);
     }
@@ -279,16 +252,6 @@ static bool take_request(struct http_connection *http)
     list_remove(&connection->link);
     list_push(&connection->port->connections, &connection->link);
     return true;
-}
-
-static void skip_body(struct http_connection *http)
-{
-    const size_t there = http->unread.size;
-    const size_t size = http->body_left < there ? (size_t)http->body_left : there;
-    buf_consume(&http->unread, size);
-    if (http->body_left != UINT64_MAX) {
-        http->body_left -= size;
-    }
 }
 
 static bool takes_more(const struct client_connection *connection)
@@ -303,19 +266,20 @@ static bool takes_more(const struct client_connection *connection)
 static int take(struct client_connection *connection, struct slice bytes)
 {
     struct http_connection *http = connection->state;
-    buf_append_slice(&http->unread, bytes);
-    skip_body(http);
-    if (!http->is_ending && send_buffer_size(&connection->out) == 0 && take_request(http)) {
-        skip_body(http);
+    struct http_server *server = &http->server;
+    buf_append_slice(&server->unread, bytes);
+    http_server_read_body(server, NULL);
+    if (send_buffer_size(&connection->out) == 0 && take_request(http)) {
+        http_server_read_body(server, NULL);
     }
-    if (http->is_ending) {
-        if (http->body_left == 0) {
+    if (http_server_is_closing(server)) {
+        if (server->body.state == HTTP_BODY_ENDED) {
             connection_end(connection);
         }
         return 0;
     }
-    buf_shrink(&http->unread, 0);
-    return http->unread.size > 0 && !takes_more(connection) ? FRAME_READER_PAUSE : 0;
+    buf_shrink(&server->unread, 0);
+    return server->unread.size > 0 && !takes_more(connection) ? FRAME_READER_PAUSE : 0;
 }
 
 /* ---- the protocol ---- */
@@ -336,7 +300,7 @@ static void close_state(struct client_connection *connection)
     login_close(connection);
     io_timer_cancel(connection->front->io, &http->timer);
     browse_free(http->browse);
-    buf_done(&http->unread);
+    buf_done(&http->server.unread);
     free(http);
 }
 

@@ -50,7 +50,9 @@ size_t http_body_take(struct http_body *body, struct slice bytes, struct buf *ou
         const size_t there = bytes.size - at;
         if (body->state == HTTP_BODY_BYTES) {
             const size_t size = body->left < there ? (size_t)body->left : there;
-            buf_append(out, next, size);
+            if (out != NULL) {
+                buf_append(out, next, size);
+            }
             at += size;
             body->left -= size;
             if (body->left == 0) {

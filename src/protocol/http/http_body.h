@@ -21,8 +21,8 @@ struct http_body {
 
 struct http_body http_body_of(const struct http_request *request);
 
-/* Appends the content of the next bytes to `out`. Returns how many bytes it has used: not those
- * behind the body, nor those of an incomplete line. */
+/* Appends the content of the next bytes to `out`, unless that is NULL. Returns how many bytes it
+ * has used: not those after the body, nor those of an incomplete line. */
 size_t http_body_take(struct http_body *body, struct slice bytes, struct buf *out);
 
 #endif

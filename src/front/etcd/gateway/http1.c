@@ -1,6 +1,6 @@
 /*
  * A connection of HTTP/1.1 at the etcd port. It carries one exchange at a time, and later requests
- * wait in `unread`. A request can turn the connection into a WebSocket, which then is its last one.
+ * wait unread. A request can turn the connection into a WebSocket, which then is its last one.
  */
 #include "base/memory.h"
 #include "front/etcd/cluster/ask_leader.h"
@@ -8,7 +8,7 @@
 #include "front/etcd/gateway/websocket.h"
 #include "front/etcd/transport.h"
 #include "front/front.h"
-#include "protocol/http/http_body.h"
+#include "protocol/http/http_server.h"
 #include "protocol/native/frame_reader.h"
 
 #include <stdlib.h>
@@ -16,24 +16,18 @@
 enum {
     UNREAD_MAX = 64 * 1024,  /* With more, the server does not read. */
     UNSENT_MAX = 256 * 1024, /* With more, a call has no room. */
-    /* How long to discard what a client sends after its last response. The kernel would drop the
-     * response if the connection were closed with unread bytes. */
-    LINGER_US = 1000 * 1000,
+    LINGER_US = 1000 * 1000, /* how long to discard what a client sends after its last response */
 };
 
 struct gateway {
     struct client_connection *connection;
-    struct buf unread;
+    struct http_server server;
     struct io_timer linger;
 
     bool has_request; /* The other fields are about it. */
     struct exchange exchange;
-    struct http_body body;
-    struct websocket *websocket; /* NULL: the request has `body` instead */
+    struct websocket *websocket; /* NULL: the request has a body instead */
     struct buf text;             /* of the body, from the start of the next object on */
-    bool is_last;                /* The connection is closed after the response. */
-    bool lacks_chunks;           /* The client speaks HTTP/1.0. */
-    bool lacks_body;             /* The request is HEAD. */
     bool has_head;               /* The status line and the headers are written. */
 };
 
@@ -50,14 +44,10 @@ static struct buf *out_of(const struct gateway *gateway)
     return send_buffer_begin(&gateway->connection->out);
 }
 
-/* Writes all headers but the one that tells where the body ends. */
-static void put_head(struct gateway *gateway, int status, const char *type, struct buf *out)
+static void put_status(int status, struct buf *out)
 {
-    gateway->has_head = true;
-    buf_print(out,
-              "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nX-Content-Type-Options: nosniff\r\n"
-              "Connection: %s\r\n%s",
-              status, http_reason(status), type, gateway->is_last ? "close" : "keep-alive",
+    http_put_status(status, NULL, out);
+    buf_print(out, "X-Content-Type-Options: nosniff\r\n%s",
               status == 426 ? "Sec-WebSocket-Version: 13\r\n" : "");
 }
 
@@ -65,11 +55,8 @@ static void send_whole(void *context, int status, const char *type, struct slice
 {
     struct gateway *gateway = context;
     struct buf *out = out_of(gateway);
-    put_head(gateway, status, type, out);
-    buf_print(out, "Content-Length: %zu\r\n\r\n", body.size);
-    if (!gateway->lacks_body) {
-        buf_append_slice(out, body);
-    }
+    put_status(status, out);
+    http_put_body(&gateway->server, type, body, out);
     connection_reply_end(gateway->connection);
 }
 
@@ -79,17 +66,11 @@ static void send_chunk(void *context, struct slice json, bool ends_message)
     struct buf *out = out_of(gateway);
     (void)ends_message;
     if (!gateway->has_head) {
-        gateway->is_last = gateway->is_last || gateway->lacks_chunks;
-        put_head(gateway, 200, JSON_CONTENT_TYPE, out);
-        buf_print(out, "%s\r\n", gateway->lacks_chunks ? "" : "Transfer-Encoding: chunked\r\n");
+        gateway->has_head = true;
+        put_status(200, out);
+        http_begin_chunks(&gateway->server, JSON_CONTENT_TYPE, out);
     }
-    if (gateway->lacks_chunks) {
-        buf_append_slice(out, json);
-    } else {
-        buf_print(out, "%zx\r\n", json.size);
-        buf_append_slice(out, json);
-        buf_append(out, "\r\n", 2);
-    }
+    http_put_chunk(&gateway->server, json, out);
     connection_reply_end(gateway->connection);
 }
 
@@ -100,7 +81,7 @@ static void end_chunks(void *context, bool is_complete)
     if (is_complete) {
         send_chunk(gateway, slice_of(NULL, 0), true);
     } else {
-        gateway->is_last = true;
+        gateway->server.is_last = true;
         connection_mark_dirty(gateway->connection);
     }
 }
@@ -146,17 +127,16 @@ static void reset(struct gateway *gateway)
     buf_done(&gateway->text);
     *gateway = (struct gateway){
         .connection = gateway->connection,
-        .unread = gateway->unread,
+        .server = gateway->server,
         .linger = gateway->linger,
         .exchange = {.connection = gateway->connection,
                      .response = {.carrier = &carrier, .context = gateway}},
     };
 }
 
-/* Nothing is known about the bytes that follow a malformed request. */
 static void refuse_with(struct gateway *gateway, int status, const char *sentence)
 {
-    gateway->is_last = true;
+    http_server_abandon(&gateway->server);
     response_error(&gateway->exchange.response, status, CALL_INVALID_ARGUMENT, sentence);
     linger(gateway);
 }
@@ -185,11 +165,10 @@ static bool begin_request(struct gateway *gateway)
     struct client_connection *connection = gateway->connection;
     struct http_request request;
     struct http_refusal refusal;
-    size_t size = 0;
-    if (gateway->unread.size == 0 || !has_room(gateway)) {
+    if (!has_room(gateway)) {
         return false;
     }
-    const int err = http_request_decode(buf_slice(&gateway->unread), &request, &size, &refusal);
+    const int err = http_server_peek(&gateway->server, &request, &refusal);
     if (err == KV_ERR_MALFORMED) {
         refuse_with(gateway, refusal.status, refusal.sentence);
     }
@@ -202,14 +181,11 @@ static bool begin_request(struct gateway *gateway)
     }
     if (connection->spare != NULL) {
         spare_note_probe(connection);
+        gateway->server.is_last = true;
     }
     gateway->has_request = true;
-    gateway->body = http_body_of(&request);
-    gateway->is_last = !request.is_persistent || connection->spare != NULL;
-    gateway->lacks_chunks = request.is_version_1_0;
-    gateway->lacks_body = request.method == HTTP_HEAD;
     answer(gateway, &request);
-    buf_consume(&gateway->unread, size);
+    http_server_accept(&gateway->server, &request);
     return true;
 }
 
@@ -225,10 +201,8 @@ static void take_text(struct gateway *gateway)
 static bool take_body(struct gateway *gateway)
 {
     struct exchange *exchange = &gateway->exchange;
-    buf_consume(&gateway->unread,
-                http_body_take(&gateway->body, buf_slice(&gateway->unread), &gateway->text));
-    if (gateway->body.state == HTTP_BODY_MALFORMED) {
-        gateway->is_last = true;
+    http_server_read_body(&gateway->server, &gateway->text);
+    if (gateway->server.body.state == HTTP_BODY_MALFORMED) {
         if (exchange->call != NULL) {
             etcd_call_finish(exchange->call, CALL_INVALID_ARGUMENT,
                              "the body has malformed chunks, or another Transfer-Encoding");
@@ -237,11 +211,11 @@ static bool take_body(struct gateway *gateway)
         return false;
     }
     take_text(gateway);
-    const bool has_ended = gateway->body.state == HTTP_BODY_ENDED;
+    const bool has_ended = gateway->server.body.state == HTTP_BODY_ENDED;
     if (has_ended && !exchange->waits_for_room) {
         exchange_take_end(exchange, buf_slice(&gateway->text));
     }
-    if (exchange->call == NULL && gateway->is_last && !has_ended) {
+    if (exchange->call == NULL && gateway->server.is_last && !has_ended) {
         linger(gateway);
     }
     return exchange->call == NULL && has_ended;
@@ -250,7 +224,8 @@ static bool take_body(struct gateway *gateway)
 /* After its own Close frame, the server waits a moment for that of the client. */
 static void take_frames(struct gateway *gateway)
 {
-    const bool is_open = websocket_take(gateway->websocket, &gateway->unread, &gateway->text);
+    const bool is_open =
+        websocket_take(gateway->websocket, &gateway->server.unread, &gateway->text);
     take_text(gateway);
     if (!is_open) {
         exchange_done(&gateway->exchange);
@@ -269,7 +244,7 @@ static void proceed(struct gateway *gateway)
             break;
         }
         if (io_timer_is_set(&gateway->linger)) {
-            buf_clear(&gateway->unread);
+            buf_clear(&gateway->server.unread);
             break;
         }
         if (!gateway->has_request) {
@@ -277,7 +252,7 @@ static void proceed(struct gateway *gateway)
                 break;
             }
         } else if (take_body(gateway)) {
-            if (gateway->is_last) {
+            if (gateway->server.is_last) {
                 connection_end(gateway->connection);
             }
             reset(gateway);
@@ -285,7 +260,7 @@ static void proceed(struct gateway *gateway)
             break;
         }
     }
-    buf_shrink(&gateway->unread, 0);
+    buf_shrink(&gateway->server.unread, 0);
 }
 
 /* ---- the protocol ---- */
@@ -310,7 +285,7 @@ static void close_state(struct client_connection *connection)
 {
     struct gateway *gateway = gateway_of(connection);
     reset(gateway);
-    buf_done(&gateway->unread);
+    buf_done(&gateway->server.unread);
     free(gateway);
 }
 
@@ -321,18 +296,19 @@ static void refuse(struct client_connection *connection, const char *sentence)
 
 static bool takes_more(const struct client_connection *connection)
 {
-    return gateway_of(connection)->unread.size < UNREAD_MAX;
+    return gateway_of(connection)->server.unread.size < UNREAD_MAX;
 }
 
 static size_t partial_size(const struct client_connection *connection)
 {
-    return gateway_of(connection)->unread.size + gateway_of(connection)->text.size;
+    return gateway_of(connection)->server.unread.size + gateway_of(connection)->text.size;
 }
 
 static size_t memory(const struct client_connection *connection)
 {
     const struct gateway *gateway = gateway_of(connection);
-    return gateway->unread.capacity + gateway->text.capacity + exchange_memory(&gateway->exchange);
+    return gateway->server.unread.capacity + gateway->text.capacity +
+           exchange_memory(&gateway->exchange);
 }
 
 static void shrink(struct client_connection *connection)
@@ -345,7 +321,7 @@ static void shrink(struct client_connection *connection)
 
 static int take(struct client_connection *connection, struct slice bytes)
 {
-    buf_append_slice(&gateway_of(connection)->unread, bytes);
+    buf_append_slice(&gateway_of(connection)->server.unread, bytes);
     if (connection->front->memory->pressure == PRESSURE_CRITICAL) {
         return FRAME_READER_PAUSE;
     }

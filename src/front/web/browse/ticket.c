@@ -13,7 +13,7 @@
 #include "front/front.h"
 #include "front/web/http_host.h"
 #include "io/address.h"
-#include "protocol/http/http_request.h"
+#include "protocol/http/http_server.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -67,15 +67,16 @@ static void respond(struct client_connection *connection, int status, struct sli
     if (out == NULL) {
         return;
     }
-    buf_print(out, "HTTP/1.1 %d %s\r\n", status, http_reason(status));
+    struct buf body = {0};
+    buf_print(&body, "%s\n", line);
+    http_put_status(status, NULL, out);
     if (reader.size > 0) {
         buf_print(out, "Access-Control-Allow-Origin: %.*s\r\n", (int)reader.size,
                   (const char *)reader.data);
     }
-    buf_print(out,
-              "Content-Type: text/plain\r\nContent-Length: %zu\r\nConnection: close\r\n"
-              "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n\r\n%s\n",
-              strlen(line) + 1, line);
+    buf_print(out, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
+    http_put_last_body("text/plain", buf_slice(&body), out);
+    buf_done(&body);
     connection_reply_end(connection);
     connection_end(connection);
 }
@@ -88,12 +89,11 @@ static void refuse(struct client_connection *connection, const char *sentence)
 static int take(struct client_connection *connection, struct slice bytes)
 {
     const struct front *front = connection->front;
-    struct buf *unread = connection->state;
+    struct http_server *server = connection->state;
     struct http_request request;
     struct http_refusal refusal;
-    size_t size;
-    buf_append_slice(unread, bytes);
-    const int err = http_request_decode(buf_slice(unread), &request, &size, &refusal);
+    buf_append_slice(&server->unread, bytes);
+    const int err = http_server_peek(server, &request, &refusal);
     if (err == KV_ERR_INCOMPLETE) {
         return 0;
     }
@@ -109,7 +109,7 @@ static int take(struct client_connection *connection, struct slice bytes)
         }
         respond(connection, 200, request.origin, front->browse_ticket);
     }
-    buf_done(unread);
+    buf_done(&server->unread);
     return 0;
 }
 
@@ -117,19 +117,20 @@ static int take(struct client_connection *connection, struct slice bytes)
 
 static void open_state(struct client_connection *connection)
 {
-    connection->state = memory_new(1, sizeof(struct buf));
+    connection->state = memory_new(1, sizeof(struct http_server));
 }
 
 static void close_state(struct client_connection *connection)
 {
-    buf_done(connection->state);
-    free(connection->state);
+    struct http_server *server = connection->state;
+    buf_done(&server->unread);
+    free(server);
 }
 
 static size_t partial_size(const struct client_connection *connection)
 {
-    const struct buf *unread = connection->state;
-    return unread->size;
+    const struct http_server *server = connection->state;
+    return server->unread.size;
 }
 
 static const struct protocol ticket_protocol = {

@@ -18,7 +18,7 @@
 #include "io/io.h"
 #include "kvapp/err.h"
 #include "protocol/http/browser_ports.h"
-#include "protocol/http/http_request.h"
+#include "protocol/http/http_server.h"
 #include "sim/viewer/lessons.h"
 #include "sim/viewer/scenes.h"
 #include "sim/viewer/server/replay.h"
@@ -56,7 +56,7 @@ struct connection {
     struct io_receive receive;
     struct io_send send;
     struct io_close close;
-    struct buf in;
+    struct http_server server;
     struct buf out;
 };
 
@@ -236,7 +236,7 @@ static void on_closed(struct io_close *close)
 {
     struct connection *connection = CONTAINER_OF(close, struct connection, close);
     connection->web->connection_count--;
-    buf_done(&connection->in);
+    buf_done(&connection->server.unread);
     buf_done(&connection->out);
     free(connection);
 }
@@ -256,12 +256,9 @@ static void on_sent(struct io_send *send, int64_t result)
 static void send_answer(struct connection *connection, struct answer *answer)
 {
     struct buf *out = &connection->out;
-    buf_print(out,
-              "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %zu\r\n%s"
-              "Cache-Control: no-store\r\nConnection: close\r\n\r\n",
-              answer->status, answer->status == 200 ? "OK" : "Refused", answer->type,
-              answer->body.size, PAGE_HEADERS);
-    buf_append_slice(out, buf_slice(&answer->body));
+    http_put_status(answer->status, answer->status == 200 ? "OK" : "Refused", out);
+    buf_print(out, PAGE_HEADERS "Cache-Control: no-store\r\n");
+    http_put_last_body(answer->type, buf_slice(&answer->body), out);
     buf_done(&answer->body);
     connection->send = (struct io_send){
         .on_done = on_sent,
@@ -277,13 +274,12 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
     struct answer answer = {0};
     struct http_request request;
     struct http_refusal refusal;
-    size_t size = 0;
     if (bytes.size == 0 || result < 0) {
         close_connection(connection);
         return;
     }
-    buf_append_slice(&connection->in, bytes);
-    const int err = http_request_decode(buf_slice(&connection->in), &request, &size, &refusal);
+    buf_append_slice(&connection->server.unread, bytes);
+    const int err = http_server_peek(&connection->server, &request, &refusal);
     if (err == KV_ERR_INCOMPLETE) {
         return;
     }
