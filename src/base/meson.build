@@ -8,6 +8,7 @@ base_sources = files(
     'assert.c',
     'base64.c',
     'bytes.c',
+    'codec.c',
     'edit_distance.c',
     'err.c',
     'escape.c',

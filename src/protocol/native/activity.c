@@ -7,22 +7,16 @@
  */
 #include "protocol/native/activity.h"
 
+#include "protocol/native/message.h"
+
 void activity_request_encode(uint64_t request_id, struct buf *out)
 {
-    const size_t mark = frame_begin(out, FRAME_ACTIVITY_REQUEST);
-    buf_put_u64(out, request_id);
-    frame_end(out, mark);
+    frame_encode_number(FRAME_ACTIVITY_REQUEST, request_id, out);
 }
 
 int activity_request_decode(struct slice payload, uint64_t *ret_request_id)
 {
-    struct reader reader = reader_of(payload);
-    const uint64_t request_id = reader_u64(&reader);
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_request_id = request_id;
-    return 0;
+    return frame_decode_number(payload, ret_request_id);
 }
 
 void activity_entry_encode(const struct activity_entry *entry, struct buf *out)
@@ -47,22 +41,6 @@ bool activity_entry_next(struct reader *entries, struct activity_entry *ret_entr
     return !entries->failed;
 }
 
-void activity_response_encode(const struct activity_response *response, struct buf *out)
-{
-    const size_t mark = frame_begin(out, FRAME_ACTIVITY_RESPONSE);
-    buf_put_u64(out, response->request_id);
-    buf_put_u64(out, response->id);
-    buf_put_u64(out, response->time_us);
-    buf_put_u64(out, response->window_us);
-    buf_put_u64(out, response->reads);
-    buf_put_u64(out, response->writes);
-    buf_put_u64(out, response->keys);
-    buf_put_u64(out, response->visited);
-    buf_put_u32(out, response->count);
-    buf_append_slice(out, response->entries);
-    frame_end(out, mark);
-}
-
 /* Checks that there are exactly `count` entries. Unknown kinds are those of newer servers. */
 static bool are_entries(struct slice entries, uint32_t count)
 {
@@ -74,22 +52,19 @@ static bool are_entries(struct slice entries, uint32_t count)
     return count == 0 && reader_finished(&reader);
 }
 
-int activity_response_decode(struct slice payload, struct activity_response *ret_response)
+static void activity_response_fields(struct codec *codec, struct activity_response *response)
 {
-    struct reader reader = reader_of(payload);
-    struct activity_response response = {.request_id = reader_u64(&reader)};
-    response.id = reader_u64(&reader);
-    response.time_us = reader_u64(&reader);
-    response.window_us = reader_u64(&reader);
-    response.reads = reader_u64(&reader);
-    response.writes = reader_u64(&reader);
-    response.keys = reader_u64(&reader);
-    response.visited = reader_u64(&reader);
-    response.count = reader_u32(&reader);
-    response.entries = reader_bytes(&reader, reader.left);
-    if (reader.failed || response.id == 0 || !are_entries(response.entries, response.count)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_response = response;
-    return 0;
+    codec_u64(codec, &response->request_id);
+    codec_u64(codec, &response->id);
+    codec_u64(codec, &response->time_us);
+    codec_u64(codec, &response->window_us);
+    codec_u64(codec, &response->reads);
+    codec_u64(codec, &response->writes);
+    codec_u64(codec, &response->keys);
+    codec_u64(codec, &response->visited);
+    codec_u32(codec, &response->count);
+    codec_rest(codec, &response->entries);
+    codec_require(codec, response->id != 0 && are_entries(response->entries, response->count));
 }
+
+DEFINE_MESSAGE(activity_response, FRAME_ACTIVITY_RESPONSE)

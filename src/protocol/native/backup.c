@@ -1,5 +1,7 @@
 #include "protocol/native/backup.h"
 
+#include "protocol/native/message.h"
+
 STATIC_CHECK(BACKUP_BLOCK_SIZE_MAX + 1024 <= FRAME_SIZE_MAX, "a block fits a frame");
 
 static bool request_is_valid(const struct backup_request *request)
@@ -23,60 +25,26 @@ static bool response_is_valid(const struct backup_response *response)
            response->bytes.size <= response->file_size - response->offset;
 }
 
-void backup_request_encode(const struct backup_request *request, struct buf *out)
+static void backup_request_fields(struct codec *codec, struct backup_request *request)
 {
-    CHECK(request_is_valid(request));
-    size_t mark = frame_begin(out, FRAME_BACKUP_REQUEST);
-    buf_put_u64(out, request->request_id);
-    buf_put_u32(out, (uint32_t)request->action);
-    buf_put_u32(out, request->size);
-    buf_put_u64(out, request->offset);
-    frame_end(out, mark);
+    codec_u64(codec, &request->request_id);
+    codec_enum(codec, &request->action, BACKUP_ACTION_COUNT);
+    codec_u32(codec, &request->size);
+    codec_u64(codec, &request->offset);
+    CODEC_CHECK(codec, request_is_valid(request));
 }
 
-int backup_request_decode(struct slice payload, struct backup_request *ret_request)
+DEFINE_MESSAGE(backup_request, FRAME_BACKUP_REQUEST)
+
+static void backup_response_fields(struct codec *codec, struct backup_response *response)
 {
-    struct reader reader = reader_of(payload);
-    struct backup_request request = {.request_id = reader_u64(&reader)};
-    uint32_t action = reader_u32(&reader);
-    request.size = reader_u32(&reader);
-    request.offset = reader_u64(&reader);
-    if (!reader_finished(&reader) || action >= BACKUP_ACTION_COUNT) {
-        return KV_ERR_MALFORMED;
-    }
-    request.action = (enum backup_action)action;
-    if (!request_is_valid(&request)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_request = request;
-    return 0;
+    codec_u64(codec, &response->request_id);
+    codec_u64(codec, &response->index);
+    codec_u64(codec, &response->term);
+    codec_u64(codec, &response->file_size);
+    codec_u64(codec, &response->offset);
+    codec_sized(codec, &response->bytes);
+    CODEC_CHECK(codec, response_is_valid(response));
 }
 
-void backup_response_encode(const struct backup_response *response, struct buf *out)
-{
-    CHECK(response_is_valid(response));
-    size_t mark = frame_begin(out, FRAME_BACKUP_RESPONSE);
-    buf_put_u64(out, response->request_id);
-    buf_put_u64(out, response->index);
-    buf_put_u64(out, response->term);
-    buf_put_u64(out, response->file_size);
-    buf_put_u64(out, response->offset);
-    buf_put_sized(out, response->bytes);
-    frame_end(out, mark);
-}
-
-int backup_response_decode(struct slice payload, struct backup_response *ret_response)
-{
-    struct reader reader = reader_of(payload);
-    struct backup_response response = {.request_id = reader_u64(&reader)};
-    response.index = reader_u64(&reader);
-    response.term = reader_u64(&reader);
-    response.file_size = reader_u64(&reader);
-    response.offset = reader_u64(&reader);
-    response.bytes = reader_sized(&reader);
-    if (!reader_finished(&reader) || !response_is_valid(&response)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_response = response;
-    return 0;
-}
+DEFINE_MESSAGE(backup_response, FRAME_BACKUP_RESPONSE)

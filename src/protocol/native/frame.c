@@ -88,3 +88,21 @@ void frame_end(struct buf *out, size_t position)
 {
     frame_end_before(out, position, NULL, 0);
 }
+
+void frame_encode_number(uint8_t type, uint64_t number, struct buf *out)
+{
+    size_t mark = frame_begin(out, type);
+    buf_put_u64(out, number);
+    frame_end(out, mark);
+}
+
+int frame_decode_number(struct slice payload, uint64_t *ret_number)
+{
+    struct reader reader = reader_of(payload);
+    const uint64_t number = reader_u64(&reader);
+    if (!reader_finished(&reader)) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_number = number;
+    return 0;
+}

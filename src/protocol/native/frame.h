@@ -104,4 +104,8 @@ void frame_end(struct buf *out, size_t position);
 enum { FRAME_PARTS_MAX = 4 };
 void frame_end_before(struct buf *out, size_t position, const struct slice *rest, size_t count);
 
+/* For messages that consist of one u64. These follow the rules of native.h. */
+void frame_encode_number(uint8_t type, uint64_t number, struct buf *out);
+int frame_decode_number(struct slice payload, uint64_t *ret_number);
+
 #endif

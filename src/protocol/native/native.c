@@ -23,6 +23,8 @@
  */
 #include "protocol/native/native.h"
 
+#include "protocol/native/message.h"
+
 enum { ROLE_MAX = 3 }; /* RAFT_LEADER of enum raft_role */
 
 /* ---- fields ---- */
@@ -121,27 +123,14 @@ int read_request_decode(struct slice payload, struct read_request *ret_request)
     return 0;
 }
 
-void login_request_encode(const struct login_request *request, struct buf *out)
+static void login_request_fields(struct codec *codec, struct login_request *request)
 {
-    size_t mark = frame_begin(out, FRAME_LOGIN_REQUEST);
-    buf_put_u64(out, request->request_id);
-    buf_put_sized(out, request->user);
-    buf_put_sized(out, request->password);
-    frame_end(out, mark);
+    codec_u64(codec, &request->request_id);
+    codec_sized(codec, &request->user);
+    codec_sized(codec, &request->password);
 }
 
-int login_request_decode(struct slice payload, struct login_request *ret_request)
-{
-    struct reader reader = reader_of(payload);
-    struct login_request request = {.request_id = reader_u64(&reader)};
-    request.user = reader_sized(&reader);
-    request.password = reader_sized(&reader);
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_request = request;
-    return 0;
-}
+DEFINE_MESSAGE(login_request, FRAME_LOGIN_REQUEST)
 
 /* ---- responses ---- */
 
@@ -196,118 +185,57 @@ int client_response_decode(struct slice payload, struct client_response *ret_res
 
 /* ---- redirects ---- */
 
-void leader_redirect_encode(const struct leader_redirect *redirect, struct buf *out)
+static void leader_redirect_fields(struct codec *codec, struct leader_redirect *redirect)
 {
-    CHECK(redirect->has_leader == (redirect->leader_id != 0));
-    CHECK(redirect->has_leader == (redirect->address.size > 0));
-    size_t mark = frame_begin(out, FRAME_LEADER_REDIRECT);
-    buf_put_u64(out, redirect->request_id);
-    buf_put_u8(out, redirect->has_leader);
-    put_zeros(out, 3);
-    buf_put_u64(out, redirect->leader_id);
-    buf_put_sized(out, redirect->address);
-    buf_put_sized(out, redirect->text);
-    frame_end(out, mark);
+    codec_u64(codec, &redirect->request_id);
+    codec_flags(codec, &redirect->has_leader, NULL, NULL);
+    codec_u64(codec, &redirect->leader_id);
+    codec_sized(codec, &redirect->address);
+    codec_sized(codec, &redirect->text);
+    CODEC_CHECK(codec, redirect->has_leader == (redirect->leader_id != 0));
+    CODEC_CHECK(codec, redirect->has_leader == (redirect->address.size > 0));
+    codec_require(codec, !redirect->has_leader || is_address(redirect->address));
 }
 
-int leader_redirect_decode(struct slice payload, struct leader_redirect *ret_redirect)
-{
-    struct reader reader = reader_of(payload);
-    struct leader_redirect redirect = {.request_id = reader_u64(&reader)};
-    uint8_t has_leader = reader_u8(&reader);
-    bool reserved_is_zero = read_zeros(&reader, 3);
-    redirect.leader_id = reader_u64(&reader);
-    redirect.address = reader_sized(&reader);
-    redirect.text = reader_sized(&reader);
-    if (!reader_finished(&reader) || !reserved_is_zero || has_leader > 1) {
-        return KV_ERR_MALFORMED;
-    }
-    redirect.has_leader = has_leader == 1;
-    bool agrees = redirect.has_leader ? redirect.leader_id != 0 && is_address(redirect.address)
-                                      : redirect.leader_id == 0 && redirect.address.size == 0;
-    if (!agrees) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_redirect = redirect;
-    return 0;
-}
+DEFINE_MESSAGE(leader_redirect, FRAME_LEADER_REDIRECT)
 
 /* ---- status ---- */
 
 void status_request_encode(uint64_t request_id, struct buf *out)
 {
-    size_t mark = frame_begin(out, FRAME_STATUS_REQUEST);
-    buf_put_u64(out, request_id);
-    frame_end(out, mark);
+    frame_encode_number(FRAME_STATUS_REQUEST, request_id, out);
 }
 
 int status_request_decode(struct slice payload, uint64_t *ret_request_id)
 {
-    struct reader reader = reader_of(payload);
-    uint64_t request_id = reader_u64(&reader);
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_request_id = request_id;
-    return 0;
+    return frame_decode_number(payload, ret_request_id);
 }
 
-void status_response_encode(const struct status_response *status, struct buf *out)
+static void status_response_fields(struct codec *codec, struct status_response *status)
 {
-    CHECK(status->id != 0);
-    CHECK(status->role <= ROLE_MAX);
-    CHECK(is_address(status->address));
-    size_t mark = frame_begin(out, FRAME_STATUS_RESPONSE);
-    buf_put_u64(out, status->request_id);
-    buf_put_u64(out, status->cluster_id);
-    buf_put_u64(out, status->id);
-    buf_put_u8(out, status->role);
-    put_zeros(out, 7);
-    buf_put_u64(out, status->term);
-    buf_put_u64(out, status->leader);
-    buf_put_u64(out, status->commit_index);
-    buf_put_u64(out, status->applied_index);
-    buf_put_u64(out, status->last_index);
-    buf_put_u64(out, status->digest);
-    buf_put_u64(out, status->key_count);
-    buf_put_u64(out, status->uptime_ms);
-    buf_put_u64(out, status->log_writes);
-    buf_put_u64(out, status->log_syncs);
-    buf_put_u64(out, status->log_entries);
-    buf_put_u64(out, status->log_bytes);
-    buf_put_sized(out, status->address);
-    buf_put_sized(out, status->io_backend);
-    buf_put_sized(out, status->version);
-    frame_end(out, mark);
+    codec_u64(codec, &status->request_id);
+    codec_u64(codec, &status->cluster_id);
+    codec_u64(codec, &status->id);
+    codec_u8(codec, &status->role);
+    codec_zeros(codec, 7);
+    codec_u64(codec, &status->term);
+    codec_u64(codec, &status->leader);
+    codec_u64(codec, &status->commit_index);
+    codec_u64(codec, &status->applied_index);
+    codec_u64(codec, &status->last_index);
+    codec_u64(codec, &status->digest);
+    codec_u64(codec, &status->key_count);
+    codec_u64(codec, &status->uptime_ms);
+    codec_u64(codec, &status->log_writes);
+    codec_u64(codec, &status->log_syncs);
+    codec_u64(codec, &status->log_entries);
+    codec_u64(codec, &status->log_bytes);
+    codec_sized(codec, &status->address);
+    codec_sized(codec, &status->io_backend);
+    codec_sized(codec, &status->version);
+    CODEC_CHECK(codec, status->id != 0);
+    CODEC_CHECK(codec, status->role <= ROLE_MAX);
+    CODEC_CHECK(codec, is_address(status->address));
 }
 
-int status_response_decode(struct slice payload, struct status_response *ret_status)
-{
-    struct reader reader = reader_of(payload);
-    struct status_response status = {.request_id = reader_u64(&reader)};
-    status.cluster_id = reader_u64(&reader);
-    status.id = reader_u64(&reader);
-    status.role = reader_u8(&reader);
-    bool reserved_is_zero = read_zeros(&reader, 7);
-    status.term = reader_u64(&reader);
-    status.leader = reader_u64(&reader);
-    status.commit_index = reader_u64(&reader);
-    status.applied_index = reader_u64(&reader);
-    status.last_index = reader_u64(&reader);
-    status.digest = reader_u64(&reader);
-    status.key_count = reader_u64(&reader);
-    status.uptime_ms = reader_u64(&reader);
-    status.log_writes = reader_u64(&reader);
-    status.log_syncs = reader_u64(&reader);
-    status.log_entries = reader_u64(&reader);
-    status.log_bytes = reader_u64(&reader);
-    status.address = reader_sized(&reader);
-    status.io_backend = reader_sized(&reader);
-    status.version = reader_sized(&reader);
-    if (!reader_finished(&reader) || !reserved_is_zero || status.id == 0 ||
-        status.role > ROLE_MAX || !is_address(status.address)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_status = status;
-    return 0;
-}
+DEFINE_MESSAGE(status_response, FRAME_STATUS_RESPONSE)

@@ -1,6 +1,7 @@
 #include "protocol/native/timeline.h"
 
 #include "base/memory.h"
+#include "protocol/native/message.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -116,25 +117,14 @@ void step_text(const struct step *step, char ret_text[STEP_TEXT_SIZE])
     }
 }
 
-void timeline_message_encode(const struct timeline_message *message, struct buf *out)
+static void timeline_message_fields(struct codec *codec, struct timeline_message *message)
 {
-    const size_t mark = frame_begin(out, FRAME_TIMELINE);
-    buf_put_u64(out, message->request_id);
-    buf_put_u32(out, (uint32_t)(message->steps.size / STEP_SIZE));
-    buf_append_slice(out, message->steps);
-    frame_end(out, mark);
+    uint32_t count = (uint32_t)(message->steps.size / STEP_SIZE);
+    codec_u64(codec, &message->request_id);
+    codec_u32(codec, &count);
+    codec_rest(codec, &message->steps);
+    codec_require(codec, message->steps.size == (size_t)count * STEP_SIZE &&
+                             steps_are_valid(message->steps));
 }
 
-int timeline_message_decode(struct slice payload, struct timeline_message *ret_message)
-{
-    struct reader reader = reader_of(payload);
-    struct timeline_message message = {.request_id = reader_u64(&reader)};
-    const uint32_t count = reader_u32(&reader);
-    message.steps = slice_of(reader.at, reader.left);
-    if (reader.failed || reader.left != (size_t)count * STEP_SIZE ||
-        !steps_are_valid(message.steps)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_message = message;
-    return 0;
-}
+DEFINE_MESSAGE(timeline_message, FRAME_TIMELINE)

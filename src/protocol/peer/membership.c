@@ -8,49 +8,8 @@ enum membership_version { VERSION_WITHOUT_LEVEL = 1, VERSION_WITH_LEVEL = 2 };
 
 enum membership_flags { FLAG_JOINT = 1 << 0 };
 
-enum member_flags {
-    FLAG_VOTER = 1 << 0,
-    FLAG_VOTER_OLD = 1 << 1,
-    FLAG_KEEP_LEARNER = 1 << 2,
-    FLAGS_ALL = FLAG_VOTER | FLAG_VOTER_OLD | FLAG_KEEP_LEARNER,
-};
-
 STATIC_CHECK((int)RAFT_ADDRESS_SIZE == (int)ADDRESS_SIZE_MAX, "addresses are addresses");
 STATIC_CHECK((int)RAFT_MEMBERS_MAX == (int)MEMBERS_MAX, "members are members");
-
-void membership_encode(const struct raft_membership *membership, struct buf *out)
-{
-    buf_put_u8(out, membership->level == 0 ? VERSION_WITHOUT_LEVEL : VERSION_WITH_LEVEL);
-    buf_put_u8(out, membership->joint ? FLAG_JOINT : 0);
-    buf_put_u16(out, (uint16_t)membership->count);
-    if (membership->level != 0) {
-        buf_put_u32(out, membership->level);
-    }
-    for (size_t i = 0; i < membership->count; i++) {
-        const struct raft_member *member = &membership->members[i];
-        buf_put_u64(out, member->id);
-        buf_put_u64(out, member->incarnation);
-        buf_put_u32(out, (member->voter ? FLAG_VOTER : 0u) |
-                             (member->voter_old ? FLAG_VOTER_OLD : 0u) |
-                             (member->keep_learner ? FLAG_KEEP_LEARNER : 0u));
-        buf_put_sized(out, slice_of_string(member->address));
-    }
-}
-
-void membership_of_list(const struct address_list *members, struct raft_membership *ret_membership)
-{
-    *ret_membership = (struct raft_membership){.count = members->count};
-    for (size_t i = 0; i < members->count; i++) {
-        size_t at = 0;
-        for (size_t other = 0; other < members->count; other++) {
-            at += members->at[other].id < members->at[i].id;
-        }
-        struct raft_member *member = &ret_membership->members[at];
-        member->id = members->at[i].id;
-        member->voter = true;
-        memcpy(member->address, members->at[i].address, sizeof member->address);
-    }
-}
 
 int membership_address_decode(struct slice bytes, char ret_address[RAFT_ADDRESS_SIZE])
 {
@@ -68,21 +27,52 @@ int membership_address_decode(struct slice bytes, char ret_address[RAFT_ADDRESS_
     return 0;
 }
 
-static int decode_member(struct reader *reader, struct raft_member *ret_member)
+void membership_address_field(struct codec *codec, char address[RAFT_ADDRESS_SIZE])
 {
-    struct raft_member member = {.id = reader_u64(reader)};
-    member.incarnation = reader_u64(reader);
-    uint32_t flags = reader_u32(reader);
-    struct slice address = reader_sized(reader);
-    if (reader->failed || (flags & ~(uint32_t)FLAGS_ALL) != 0 ||
-        membership_address_decode(address, member.address) != 0) {
-        return KV_ERR_MALFORMED;
+    struct slice bytes = slice_of_string(address);
+    codec_sized(codec, &bytes);
+    if (codec->out == NULL && bytes.size > 0) {
+        codec_require(codec, membership_address_decode(bytes, address) == 0);
     }
-    member.voter = (flags & FLAG_VOTER) != 0;
-    member.voter_old = (flags & FLAG_VOTER_OLD) != 0;
-    member.keep_learner = (flags & FLAG_KEEP_LEARNER) != 0;
-    *ret_member = member;
-    return 0;
+}
+
+static void member_fields(struct codec *codec, struct raft_member *member)
+{
+    codec_u64(codec, &member->id);
+    codec_u64(codec, &member->incarnation);
+    codec_flags(codec, &member->voter, &member->voter_old, &member->keep_learner);
+    membership_address_field(codec, member->address);
+    codec_require(codec, member->address[0] != '\0');
+}
+
+void membership_encode(const struct raft_membership *membership, struct buf *out)
+{
+    buf_put_u8(out, membership->level == 0 ? VERSION_WITHOUT_LEVEL : VERSION_WITH_LEVEL);
+    buf_put_u8(out, membership->joint ? FLAG_JOINT : 0);
+    buf_put_u16(out, (uint16_t)membership->count);
+    if (membership->level != 0) {
+        buf_put_u32(out, membership->level);
+    }
+    struct codec codec = codec_encoder(out);
+    for (size_t i = 0; i < membership->count; i++) {
+        struct raft_member member = membership->members[i];
+        member_fields(&codec, &member);
+    }
+}
+
+void membership_of_list(const struct address_list *members, struct raft_membership *ret_membership)
+{
+    *ret_membership = (struct raft_membership){.count = members->count};
+    for (size_t i = 0; i < members->count; i++) {
+        size_t at = 0;
+        for (size_t other = 0; other < members->count; other++) {
+            at += members->at[other].id < members->at[i].id;
+        }
+        struct raft_member *member = &ret_membership->members[at];
+        member->id = members->at[i].id;
+        member->voter = true;
+        memcpy(member->address, members->at[i].address, sizeof member->address);
+    }
 }
 
 int membership_decode(struct slice payload, struct raft_membership *ret_membership)
@@ -105,16 +95,14 @@ int membership_decode(struct slice payload, struct raft_membership *ret_membersh
     }
     struct raft_membership membership = {
         .count = count, .joint = (flags & FLAG_JOINT) != 0, .level = level};
+    struct codec codec = {.in = reader};
     uint64_t id = 0;
     for (size_t i = 0; i < count; i++) {
-        struct raft_member *member = &membership.members[i];
-        int err = decode_member(&reader, member);
-        if (err != 0 || member->id <= id) {
-            return KV_ERR_MALFORMED;
-        }
-        id = member->id;
+        member_fields(&codec, &membership.members[i]);
+        codec_require(&codec, membership.members[i].id > id);
+        id = membership.members[i].id;
     }
-    if (!reader_finished(&reader)) {
+    if (!reader_finished(&codec.in)) {
         return KV_ERR_MALFORMED;
     }
     *ret_membership = membership;

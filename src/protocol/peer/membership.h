@@ -12,7 +12,7 @@
 #define PROTOCOL_PEER_MEMBERSHIP_H
 
 #include "base/address_list.h"
-#include "base/bytes.h"
+#include "base/codec.h"
 #include "kvapp/raft.h"
 
 void membership_encode(const struct raft_membership *membership, struct buf *out);
@@ -26,5 +26,8 @@ void membership_of_list(const struct address_list *members, struct raft_membersh
 
 /* Copies a member's address to a string. Returns KV_ERR_MALFORMED unless it is "host:port". */
 int membership_address_decode(struct slice bytes, char ret_address[RAFT_ADDRESS_SIZE]);
+
+/* A member's address as a sized field. The decoder accepts "host:port" or an empty address. */
+void membership_address_field(struct codec *codec, char address[RAFT_ADDRESS_SIZE]);
 
 #endif

@@ -33,6 +33,7 @@
 #include "protocol/peer/peer.h"
 
 #include "base/assert.h"
+#include "protocol/native/message.h"
 
 enum message_flags {
     FLAG_PRE = 1 << 0,
@@ -41,8 +42,6 @@ enum message_flags {
     FLAG_SUCCESS = 1 << 0,
     FLAG_LOST = 1 << 1,
     FLAG_REMOVAL = 1 << 0,
-    FLAG_UNHEARD = 1 << 0,
-    FLAGS_HELLO = FLAG_UNHEARD | FLAG_LOST,
 };
 
 /* Returns `flags`. Unknown flags make the message malformed: the reader fails. */
@@ -54,311 +53,157 @@ static uint64_t check_flags(struct reader *reader, uint64_t flags, uint64_t know
 
 /* ---- handshake ---- */
 
-void peer_hello_encode(const struct peer_hello *hello, struct buf *out)
+static void peer_hello_fields(struct codec *codec, struct peer_hello *hello)
 {
-    size_t mark = frame_begin(out, FRAME_PEER_HELLO);
-    buf_put_u16(out, hello->protocol_min);
-    buf_put_u16(out, hello->protocol_max);
-    buf_put_u32(out, (uint32_t)hello->purpose);
-    buf_put_u64(out, hello->cluster_id);
-    buf_put_u64(out, hello->from);
-    buf_put_u64(out, hello->to);
-    buf_put_u64(out, hello->incarnation);
-    buf_put_u64(out, hello->membership_index);
-    buf_put_u32(out, hello->priority);
-    buf_put_u32(out, (hello->unheard ? FLAG_UNHEARD : 0u) | (hello->lost ? FLAG_LOST : 0u));
-    buf_put_u64(out, hello->term);
-    buf_put_u64(out, hello->last_index);
-    buf_put_sized(out, hello->address);
-    frame_end(out, mark);
+    codec_u16(codec, &hello->protocol_min);
+    codec_u16(codec, &hello->protocol_max);
+    codec_enum(codec, &hello->purpose, PEER_PURPOSE_COUNT);
+    codec_u64(codec, &hello->cluster_id);
+    codec_u64(codec, &hello->from);
+    codec_u64(codec, &hello->to);
+    codec_u64(codec, &hello->incarnation);
+    codec_u64(codec, &hello->membership_index);
+    codec_u32(codec, &hello->priority);
+    codec_flags(codec, &hello->unheard, &hello->lost, NULL);
+    codec_u64(codec, &hello->term);
+    codec_u64(codec, &hello->last_index);
+    codec_sized(codec, &hello->address);
+    const bool joins = hello->purpose == PEER_JOIN;
+    const struct slice address = hello->address;
+    codec_require(codec, hello->protocol_min != 0 && hello->protocol_min <= hello->protocol_max);
+    codec_require(codec, hello->from != 0 && hello->from != hello->to);
+    codec_require(codec, joins == (hello->to == 0) && joins == (hello->cluster_id == 0));
+    codec_require(codec, address.size > 0 && address.size < ADDRESS_SIZE_MAX &&
+                             memchr(address.data, '\0', address.size) == NULL);
 }
 
-int peer_hello_decode(struct slice payload, struct peer_hello *ret_hello)
+DEFINE_MESSAGE(peer_hello, FRAME_PEER_HELLO)
+
+static void peer_welcome_fields(struct codec *codec, struct peer_welcome *welcome)
 {
-    struct reader reader = reader_of(payload);
-    struct peer_hello hello = {.protocol_min = reader_u16(&reader)};
-    hello.protocol_max = reader_u16(&reader);
-    uint32_t purpose = reader_u32(&reader);
-    hello.cluster_id = reader_u64(&reader);
-    hello.from = reader_u64(&reader);
-    hello.to = reader_u64(&reader);
-    hello.incarnation = reader_u64(&reader);
-    hello.membership_index = reader_u64(&reader);
-    hello.priority = reader_u32(&reader);
-    uint64_t flags = check_flags(&reader, reader_u32(&reader), FLAGS_HELLO);
-    hello.unheard = (flags & FLAG_UNHEARD) != 0;
-    hello.lost = (flags & FLAG_LOST) != 0;
-    hello.term = reader_u64(&reader);
-    hello.last_index = reader_u64(&reader);
-    hello.address = reader_sized(&reader);
-    if (!reader_finished(&reader) || purpose >= PEER_PURPOSE_COUNT) {
-        return KV_ERR_MALFORMED;
-    }
-    hello.purpose = (enum peer_purpose)purpose;
-    bool joins = purpose == PEER_JOIN;
-    if (hello.protocol_min == 0 || hello.protocol_min > hello.protocol_max || hello.from == 0 ||
-        joins != (hello.to == 0) || joins != (hello.cluster_id == 0) || hello.from == hello.to ||
-        hello.address.size == 0 || hello.address.size >= ADDRESS_SIZE_MAX ||
-        memchr(hello.address.data, '\0', hello.address.size) != NULL) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_hello = hello;
-    return 0;
+    codec_i32(codec, &welcome->status);
+    codec_u16(codec, &welcome->protocol);
+    codec_zeros(codec, 2);
+    codec_u64(codec, &welcome->cluster_id);
+    codec_u64(codec, &welcome->id);
+    codec_sized(codec, &welcome->text);
+    const int status = welcome->status;
+    codec_require(codec, status == 0 || status == KV_ERR_VERSION || status == KV_ERR_FOREIGN ||
+                             status == KV_ERR_REMOVED || status == KV_ERR_OUTDATED);
+    CODEC_CHECK(codec, (status == 0) == (welcome->protocol != 0));
+    CODEC_CHECK(codec, welcome->id != 0);
 }
 
-void peer_welcome_encode(const struct peer_welcome *welcome, struct buf *out)
-{
-    CHECK((welcome->status == 0) == (welcome->protocol != 0));
-    CHECK(welcome->id != 0);
-    size_t mark = frame_begin(out, FRAME_PEER_WELCOME);
-    buf_put_u32(out, (uint32_t)welcome->status);
-    buf_put_u16(out, welcome->protocol);
-    buf_put_u16(out, 0);
-    buf_put_u64(out, welcome->cluster_id);
-    buf_put_u64(out, welcome->id);
-    buf_put_sized(out, welcome->text);
-    frame_end(out, mark);
-}
-
-int peer_welcome_decode(struct slice payload, struct peer_welcome *ret_welcome)
-{
-    struct reader reader = reader_of(payload);
-    struct peer_welcome welcome = {.status = (int32_t)reader_u32(&reader)};
-    welcome.protocol = reader_u16(&reader);
-    uint16_t reserved = reader_u16(&reader);
-    welcome.cluster_id = reader_u64(&reader);
-    welcome.id = reader_u64(&reader);
-    welcome.text = reader_sized(&reader);
-    if (!reader_finished(&reader) || reserved != 0 || welcome.id == 0) {
-        return KV_ERR_MALFORMED;
-    }
-    if (welcome.status != 0 && welcome.status != KV_ERR_VERSION &&
-        welcome.status != KV_ERR_FOREIGN && welcome.status != KV_ERR_REMOVED &&
-        welcome.status != KV_ERR_OUTDATED) {
-        return KV_ERR_MALFORMED;
-    }
-    if ((welcome.status == 0) != (welcome.protocol != 0)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_welcome = welcome;
-    return 0;
-}
+DEFINE_MESSAGE(peer_welcome, FRAME_PEER_WELCOME)
 
 /* ---- snapshots ---- */
 
-void snapshot_offer_encode(const struct snapshot_offer *offer, struct buf *out)
+static void snapshot_offer_fields(struct codec *codec, struct snapshot_offer *offer)
 {
-    size_t mark = frame_begin(out, FRAME_SNAPSHOT_OFFER);
-    buf_put_u64(out, offer->from);
-    buf_put_u64(out, offer->to);
-    buf_put_u64(out, offer->term);
-    buf_put_u64(out, offer->index);
-    buf_put_u64(out, offer->index_term);
-    buf_put_u64(out, offer->size);
-    buf_put_u64(out, offer->salt);
-    buf_put_u64(out, offer->time_ms);
-    frame_end(out, mark);
+    codec_u64(codec, &offer->from);
+    codec_u64(codec, &offer->to);
+    codec_u64(codec, &offer->term);
+    codec_u64(codec, &offer->index);
+    codec_u64(codec, &offer->index_term);
+    codec_u64(codec, &offer->size);
+    codec_u64(codec, &offer->salt);
+    codec_u64(codec, &offer->time_ms);
+    codec_require(codec, offer->from != 0 && offer->to != 0 && offer->from != offer->to);
+    codec_require(codec, offer->index != 0 && offer->size != 0);
+    codec_require(codec, offer->index_term != 0 && offer->index_term <= offer->term);
 }
 
-int snapshot_offer_decode(struct slice payload, struct snapshot_offer *ret_offer)
+DEFINE_MESSAGE(snapshot_offer, FRAME_SNAPSHOT_OFFER)
+
+static void snapshot_bytes_fields(struct codec *codec, struct snapshot_bytes *piece)
 {
-    struct reader reader = reader_of(payload);
-    struct snapshot_offer offer = {.from = reader_u64(&reader)};
-    offer.to = reader_u64(&reader);
-    offer.term = reader_u64(&reader);
-    offer.index = reader_u64(&reader);
-    offer.index_term = reader_u64(&reader);
-    offer.size = reader_u64(&reader);
-    offer.salt = reader_u64(&reader);
-    offer.time_ms = reader_u64(&reader);
-    if (!reader_finished(&reader) || offer.from == 0 || offer.to == 0 || offer.from == offer.to ||
-        offer.index == 0 || offer.index_term == 0 || offer.index_term > offer.term ||
-        offer.size == 0) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_offer = offer;
-    return 0;
+    codec_u64(codec, &piece->offset);
+    codec_sized(codec, &piece->bytes);
+    CODEC_CHECK(codec, piece->bytes.size > 0);
+    codec_require(codec, piece->bytes.size <= UINT64_MAX - piece->offset);
 }
 
-void snapshot_bytes_encode(const struct snapshot_bytes *piece, struct buf *out)
+DEFINE_MESSAGE(snapshot_bytes, FRAME_SNAPSHOT_BYTES)
+
+static void snapshot_status_fields(struct codec *codec, struct snapshot_status *status)
 {
-    CHECK(piece->bytes.size > 0);
-    size_t mark = frame_begin(out, FRAME_SNAPSHOT_BYTES);
-    buf_put_u64(out, piece->offset);
-    buf_put_sized(out, piece->bytes);
-    frame_end(out, mark);
+    codec_enum(codec, &status->state, SNAPSHOT_STATE_COUNT);
+    codec_zeros(codec, 4);
+    codec_u64(codec, &status->offset);
+    codec_sized(codec, &status->text);
 }
 
-int snapshot_bytes_decode(struct slice payload, struct snapshot_bytes *ret_piece)
-{
-    struct reader reader = reader_of(payload);
-    struct snapshot_bytes piece = {.offset = reader_u64(&reader)};
-    piece.bytes = reader_sized(&reader);
-    if (!reader_finished(&reader) || piece.bytes.size == 0 ||
-        piece.bytes.size > UINT64_MAX - piece.offset) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_piece = piece;
-    return 0;
-}
-
-void snapshot_status_encode(const struct snapshot_status *status, struct buf *out)
-{
-    size_t mark = frame_begin(out, FRAME_SNAPSHOT_STATUS);
-    buf_put_u32(out, (uint32_t)status->state);
-    buf_put_u32(out, 0);
-    buf_put_u64(out, status->offset);
-    buf_put_sized(out, status->text);
-    frame_end(out, mark);
-}
-
-int snapshot_status_decode(struct slice payload, struct snapshot_status *ret_status)
-{
-    struct reader reader = reader_of(payload);
-    uint32_t state = reader_u32(&reader);
-    uint32_t reserved = reader_u32(&reader);
-    struct snapshot_status status = {.offset = reader_u64(&reader)};
-    status.text = reader_sized(&reader);
-    if (!reader_finished(&reader) || reserved != 0 || state >= SNAPSHOT_STATE_COUNT) {
-        return KV_ERR_MALFORMED;
-    }
-    status.state = (enum snapshot_state)state;
-    *ret_status = status;
-    return 0;
-}
+DEFINE_MESSAGE(snapshot_status, FRAME_SNAPSHOT_STATUS)
 
 /* ---- digests ---- */
 
-void state_digest_encode(const struct state_digest *digest, struct buf *out)
+static void state_digest_fields(struct codec *codec, struct state_digest *digest)
 {
-    CHECK(digest->index != 0);
-    size_t mark = frame_begin(out, FRAME_STATE_DIGEST);
-    buf_put_u64(out, digest->index);
-    buf_put_u64(out, digest->digest);
-    frame_end(out, mark);
+    codec_u64(codec, &digest->index);
+    codec_u64(codec, &digest->digest);
+    CODEC_CHECK(codec, digest->index != 0);
 }
 
-int state_digest_decode(struct slice payload, struct state_digest *ret_digest)
-{
-    struct reader reader = reader_of(payload);
-    struct state_digest digest = {.index = reader_u64(&reader)};
-    digest.digest = reader_u64(&reader);
-    if (!reader_finished(&reader) || digest.index == 0) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_digest = digest;
-    return 0;
-}
+DEFINE_MESSAGE(state_digest, FRAME_STATE_DIGEST)
 
 /* ---- clocks ---- */
 
-/* These two are for frames that consist of one number. */
-static void number_encode(uint8_t type, uint64_t number, struct buf *out)
-{
-    size_t mark = frame_begin(out, type);
-    buf_put_u64(out, number);
-    frame_end(out, mark);
-}
-
-static int number_decode(struct slice payload, uint64_t *ret_number)
-{
-    struct reader reader = reader_of(payload);
-    const uint64_t number = reader_u64(&reader);
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_number = number;
-    return 0;
-}
-
 void peer_clock_encode(uint64_t wall_ms, struct buf *out)
 {
-    number_encode(FRAME_CLOCK, wall_ms, out);
+    frame_encode_number(FRAME_CLOCK, wall_ms, out);
 }
 
 int peer_clock_decode(struct slice payload, uint64_t *ret_wall_ms)
 {
-    return number_decode(payload, ret_wall_ms);
+    return frame_decode_number(payload, ret_wall_ms);
 }
 
 void users_applied_encode(uint64_t index, struct buf *out)
 {
-    number_encode(FRAME_USERS_APPLIED, index, out);
+    frame_encode_number(FRAME_USERS_APPLIED, index, out);
 }
 
 int users_applied_decode(struct slice payload, uint64_t *ret_index)
 {
-    return number_decode(payload, ret_index);
+    return frame_decode_number(payload, ret_index);
 }
 
 /* ---- memory ---- */
 
-void peer_key_uses_encode(const struct peer_key_uses *uses, struct buf *out)
+static void peer_key_uses_fields(struct codec *codec, struct peer_key_uses *uses)
 {
-    size_t mark = frame_begin(out, FRAME_KEY_USES);
-    buf_put_u64(out, uses->table);
-    buf_put_u64(out, uses->held);
-    buf_put_sized(out, uses->entries);
-    frame_end(out, mark);
+    codec_u64(codec, &uses->table);
+    codec_u64(codec, &uses->held);
+    codec_sized(codec, &uses->entries);
+    codec_require(codec, uses->table != 0 && uses->entries.size % sizeof(uint64_t) == 0);
 }
 
-int peer_key_uses_decode(struct slice payload, struct peer_key_uses *ret_uses)
+DEFINE_MESSAGE(peer_key_uses, FRAME_KEY_USES)
+
+static void peer_memory_fields(struct codec *codec, struct peer_memory *memory)
 {
-    struct reader reader = reader_of(payload);
-    struct peer_key_uses uses = {.table = reader_u64(&reader)};
-    uses.held = reader_u64(&reader);
-    uses.entries = reader_sized(&reader);
-    if (!reader_finished(&reader) || uses.table == 0 || uses.entries.size % sizeof(uint64_t) != 0) {
-        return KV_ERR_MALFORMED;
+    codec_enum(codec, &memory->kind, PEER_MEMORY_KIND_COUNT);
+    codec_zeros(codec, 4); /* the kind is a u64 */
+    codec_u64(codec, &memory->size);
+    codec_u64(codec, &memory->available);
+    codec_u64(codec, &memory->state_max);
+    codec_require(codec, memory->available <= memory->size);
+    if (!codec_has_more(codec, memory->disk != PEER_DISK_HAS_SPACE || memory->system_free != 0)) {
+        return;
     }
-    *ret_uses = uses;
-    return 0;
+    uint8_t disk = (uint8_t)memory->disk;
+    codec_u8(codec, &disk);
+    memory->disk = (enum peer_disk)disk;
+    codec_require(codec, disk < PEER_DISK_COUNT);
+    if (codec_has_more(codec, memory->system_free != 0)) {
+        codec_u64(codec, &memory->system_free);
+        codec_require(codec, memory->system_free != 0);
+    } else {
+        codec_require(codec, disk != PEER_DISK_HAS_SPACE);
+    }
 }
 
-void peer_memory_encode(const struct peer_memory *memory, struct buf *out)
-{
-    size_t mark = frame_begin(out, FRAME_MEMORY);
-    buf_put_u64(out, memory->kind);
-    buf_put_u64(out, memory->size);
-    buf_put_u64(out, memory->available);
-    buf_put_u64(out, memory->state_max);
-    if (memory->disk != PEER_DISK_HAS_SPACE || memory->system_free != 0) {
-        buf_put_u8(out, (uint8_t)memory->disk);
-    }
-    if (memory->system_free != 0) {
-        buf_put_u64(out, memory->system_free);
-    }
-    frame_end(out, mark);
-}
-
-int peer_memory_decode(struct slice payload, struct peer_memory *ret_memory)
-{
-    struct reader reader = reader_of(payload);
-    const uint64_t kind = reader_u64(&reader);
-    struct peer_memory memory = {
-        .kind = (enum peer_memory_kind)kind,
-        .size = reader_u64(&reader),
-        .available = reader_u64(&reader),
-        .state_max = reader_u64(&reader),
-    };
-    if (!reader.failed && reader.left > 0) {
-        const uint8_t disk = reader_u8(&reader);
-        if ((disk == PEER_DISK_HAS_SPACE && reader.left == 0) || disk >= PEER_DISK_COUNT) {
-            return KV_ERR_MALFORMED;
-        }
-        memory.disk = (enum peer_disk)disk;
-    }
-    if (!reader.failed && reader.left >= sizeof(uint64_t)) {
-        memory.system_free = reader_u64(&reader);
-        reader.failed = memory.system_free == 0;
-    }
-    if (!reader_finished(&reader) || kind >= PEER_MEMORY_KIND_COUNT ||
-        memory.available > memory.size) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_memory = memory;
-    return 0;
-}
+DEFINE_MESSAGE(peer_memory, FRAME_MEMORY)
 
 /* ---- follower reads ---- */
 

@@ -7,6 +7,8 @@
  */
 #include "protocol/peer/pubsub.h"
 
+#include "protocol/native/message.h"
+
 enum { KIND_CONTINUED = 0x100, KIND_CONTINUES = 0x200 }; /* flags in the kind of a Publication */
 
 void subscription_change_encode(const struct subscription_change *change, struct buf *out)
@@ -27,16 +29,6 @@ bool subscription_change_next(struct reader *changes, struct subscription_change
     return !changes->failed;
 }
 
-void subscriptions_message_encode(const struct subscriptions_message *message, struct buf *out)
-{
-    size_t mark = frame_begin(out, FRAME_SUBSCRIPTIONS);
-    buf_put_u64(out, message->tag);
-    buf_put_u32(out, message->is_first);
-    buf_put_u32(out, message->count);
-    buf_append_slice(out, message->changes);
-    frame_end(out, mark);
-}
-
 /* Checks that there are exactly `count` changes. */
 static bool are_changes(struct slice changes, uint32_t count)
 {
@@ -51,20 +43,16 @@ static bool are_changes(struct slice changes, uint32_t count)
     return count == 0 && reader_finished(&reader);
 }
 
-int subscriptions_message_decode(struct slice payload, struct subscriptions_message *ret_message)
+static void subscriptions_message_fields(struct codec *codec, struct subscriptions_message *message)
 {
-    struct reader reader = reader_of(payload);
-    struct subscriptions_message message = {.tag = reader_u64(&reader)};
-    const uint32_t first = reader_u32(&reader);
-    message.is_first = first == 1;
-    message.count = reader_u32(&reader);
-    message.changes = reader_bytes(&reader, reader.left);
-    if (reader.failed || first > 1 || !are_changes(message.changes, message.count)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_message = message;
-    return 0;
+    codec_u64(codec, &message->tag);
+    codec_flags(codec, &message->is_first, NULL, NULL);
+    codec_u32(codec, &message->count);
+    codec_rest(codec, &message->changes);
+    codec_require(codec, are_changes(message->changes, message->count));
 }
+
+DEFINE_MESSAGE(subscriptions_message, FRAME_SUBSCRIPTIONS)
 
 void publication_encode(const struct publication *publication, struct buf *out)
 {
@@ -125,27 +113,14 @@ struct publication publication_split(struct publication *rest, size_t size)
     return part;
 }
 
-void pubsub_progress_encode(const struct pubsub_progress *progress, struct buf *out)
+static void pubsub_progress_fields(struct codec *codec, struct pubsub_progress *progress)
 {
-    size_t mark = frame_begin(out, FRAME_PUBSUB_PROGRESS);
-    buf_put_u64(out, progress->tag);
-    buf_put_u64(out, progress->position);
-    if (progress->applied != 0) {
-        buf_put_u64(out, progress->applied);
+    codec_u64(codec, &progress->tag);
+    codec_u64(codec, &progress->position);
+    if (codec_has_more(codec, progress->applied != 0)) {
+        codec_u64(codec, &progress->applied);
+        codec_require(codec, progress->applied != 0);
     }
-    frame_end(out, mark);
 }
 
-int pubsub_progress_decode(struct slice payload, struct pubsub_progress *ret_progress)
-{
-    struct reader reader = reader_of(payload);
-    struct pubsub_progress progress = {.tag = reader_u64(&reader)};
-    progress.position = reader_u64(&reader);
-    const bool has_applied = reader.left > 0;
-    progress.applied = has_applied ? reader_u64(&reader) : 0;
-    if (!reader_finished(&reader) || has_applied != (progress.applied != 0)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_progress = progress;
-    return 0;
-}
+DEFINE_MESSAGE(pubsub_progress, FRAME_PUBSUB_PROGRESS)

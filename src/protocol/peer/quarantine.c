@@ -8,6 +8,8 @@
  */
 #include "protocol/peer/quarantine.h"
 
+#include "protocol/native/message.h"
+
 void decision_encode(const struct decision *decision, struct buf *out)
 {
     buf_put_u32(out, decision->kind);
@@ -52,45 +54,20 @@ const char *decision_name(enum decision_kind kind)
     return names[kind];
 }
 
-void quarantine_report_encode(const struct quarantine_report *report, struct buf *out)
+static void quarantine_report_fields(struct codec *codec, struct quarantine_report *report)
 {
-    const size_t mark = frame_begin(out, FRAME_QUARANTINE_REPORT);
-    buf_put_u64(out, report->held_index);
-    buf_put_u64(out, report->applied_index);
-    buf_put_u64(out, report->finished_index);
-    buf_put_u64(out, report->hold_index);
-    buf_put_u32(out, report->doubts);
-    buf_put_u32(out, report->wants_snapshot);
-    buf_put_u32(out, (uint32_t)report->suspect_count);
+    codec_u64(codec, &report->held_index);
+    codec_u64(codec, &report->applied_index);
+    codec_u64(codec, &report->finished_index);
+    codec_u64(codec, &report->hold_index);
+    codec_u32(codec, &report->doubts);
+    codec_require(codec, (report->doubts & ~(uint32_t)DOUBTS_ALL) == 0);
+    codec_flags(codec, &report->wants_snapshot, NULL, NULL);
+    codec_count(codec, &report->suspect_count, SUSPECTS_MAX);
     for (size_t i = 0; i < report->suspect_count; i++) {
-        buf_put_u64(out, report->suspects[i].fingerprint);
-        buf_put_u32(out, report->suspects[i].left_ms);
+        codec_u64(codec, &report->suspects[i].fingerprint);
+        codec_u32(codec, &report->suspects[i].left_ms);
     }
-    frame_end(out, mark);
 }
 
-int quarantine_report_decode(struct slice payload, struct quarantine_report *ret_report)
-{
-    struct reader reader = reader_of(payload);
-    struct quarantine_report report = {.held_index = reader_u64(&reader)};
-    report.applied_index = reader_u64(&reader);
-    report.finished_index = reader_u64(&reader);
-    report.hold_index = reader_u64(&reader);
-    report.doubts = reader_u32(&reader);
-    const uint32_t flags = reader_u32(&reader);
-    report.wants_snapshot = flags != 0;
-    report.suspect_count = reader_u32(&reader);
-    if ((report.doubts & ~(uint32_t)DOUBTS_ALL) != 0 || flags > 1 ||
-        report.suspect_count > SUSPECTS_MAX) {
-        return KV_ERR_MALFORMED;
-    }
-    for (size_t i = 0; i < report.suspect_count; i++) {
-        report.suspects[i].fingerprint = reader_u64(&reader);
-        report.suspects[i].left_ms = reader_u32(&reader);
-    }
-    if (!reader_finished(&reader)) {
-        return KV_ERR_MALFORMED;
-    }
-    *ret_report = report;
-    return 0;
-}
+DEFINE_MESSAGE(quarantine_report, FRAME_QUARANTINE_REPORT)
