@@ -5,12 +5,9 @@
  */
 #include "base/edit_distance.h"
 
-enum { WORD_SIZE_MAX = 40 };
+#include "base/amounts.h"
 
-static size_t smaller(size_t a, size_t b)
-{
-    return a < b ? a : b;
-}
+enum { WORD_SIZE_MAX = 40 };
 
 size_t edit_distance(struct slice a, struct slice b)
 {
@@ -27,10 +24,10 @@ size_t edit_distance(struct slice a, struct slice b)
         row[0] = i;
         for (size_t j = 1; j <= b.size; j++) {
             size_t replaced = above[j - 1] + (a.data[i - 1] != b.data[j - 1]);
-            row[j] = smaller(smaller(above[j], row[j - 1]) + 1, replaced);
+            row[j] = least(least(above[j], row[j - 1]) + 1, replaced);
             if (i > 1 && j > 1 && a.data[i - 1] == b.data[j - 2] &&
                 a.data[i - 2] == b.data[j - 1]) {
-                row[j] = smaller(row[j], rows[(i - 2) % 3][j - 2] + 1);
+                row[j] = least(row[j], rows[(i - 2) % 3][j - 2] + 1);
             }
         }
     }

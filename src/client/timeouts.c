@@ -18,6 +18,8 @@
  */
 #include "client/client.h"
 
+#include "base/amounts.h"
+
 enum {
     AWAITS_CONNECTION = 1, /* smaller than any request id */
     AWAITS_LOGIN = 2,      /* smaller, too */
@@ -203,11 +205,6 @@ bool client_leader_is_silent(struct kvapp_client *client)
 
 /* ---- the check ---- */
 
-static uint64_t earlier(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 void client_check_timeouts(struct loop_user *user)
 {
     struct kvapp_client *client = CONTAINER_OF(user, struct kvapp_client, user);
@@ -216,16 +213,16 @@ void client_check_timeouts(struct loop_user *user)
     fail_expired(client, now_us);
     uint64_t next_us = UINT64_MAX;
     for (size_t i = 0; i < client->endpoint_count; i++) {
-        next_us = earlier(next_us, check_endpoint(&client->endpoints[i], now_us));
+        next_us = least(next_us, check_endpoint(&client->endpoints[i], now_us));
     }
     const struct pending_request *oldest = requests_oldest(&client->requests);
     if (oldest != NULL && oldest->deadline_us != 0) {
-        next_us = earlier(next_us, oldest->deadline_us);
+        next_us = least(next_us, oldest->deadline_us);
     }
     for (enum route_kind route = ROUTE_LEADER; route < ROUTES; route++) {
         if (client->resume_at_us[route] > now_us &&
             requests_next(&client->requests, route) != NULL) {
-            next_us = earlier(next_us, client->resume_at_us[route]);
+            next_us = least(next_us, client->resume_at_us[route]);
         }
     }
     if (next_us == UINT64_MAX) {

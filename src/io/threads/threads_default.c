@@ -1,5 +1,7 @@
 /* Decides how many network threads suit the machine and the limits of this process. */
 #include "io/posix.h"
+
+#include "base/amounts.h"
 #include "io/posix_groups.h"
 
 #include <sched.h>
@@ -12,11 +14,6 @@ enum {
     THREADS_MAX = 8,
     DESCRIPTORS_PER_THREAD = 128, /* so that the threads take a small share of a low `ulimit -n` */
 };
-
-static uint64_t smaller(uint64_t one, uint64_t other)
-{
-    return one < other ? one : other;
-}
 
 /* A group may use `quota` microseconds in each `period`. Version 2 has both in one file. */
 static void limit_by_group(void *context, int version, const char *directory)
@@ -32,14 +29,14 @@ static void limit_by_group(void *context, int version, const char *directory)
         period = strtoull(text + strcspn(text, " "), NULL, 10);
     }
     if (quota != UINT64_MAX && period != UINT64_MAX && period > 0) {
-        *cores = smaller(*cores, quota / period);
+        *cores = least(*cores, quota / period);
     }
 }
 
 size_t posix_threads_for(const char *root, uint64_t cores)
 {
     posix_groups_visit(root, "cpu", limit_by_group, &cores);
-    return cores < CORES_MIN ? 0 : smaller(cores / 2, THREADS_MAX);
+    return cores < CORES_MIN ? 0 : least(cores / 2, THREADS_MAX);
 }
 
 static bool memory_is_limited(void)
@@ -60,6 +57,6 @@ size_t io_threads_default(void)
     const long cores = sched_getaffinity(0, sizeof allowed, &allowed) == 0
                            ? CPU_COUNT(&allowed)
                            : sysconf(_SC_NPROCESSORS_ONLN);
-    return smaller(posix_threads_for("", cores < 1 ? 1 : (uint64_t)cores),
-                   io_descriptors_max() / DESCRIPTORS_PER_THREAD);
+    return least(posix_threads_for("", cores < 1 ? 1 : (uint64_t)cores),
+                 io_descriptors_max() / DESCRIPTORS_PER_THREAD);
 }
