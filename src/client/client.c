@@ -4,8 +4,6 @@
  */
 #include "client/client.h"
 
-#include "client/links/links.h"
-
 #include "base/memory.h"
 
 #include <stdio.h>
@@ -394,16 +392,6 @@ void client_wait(struct kvapp_client *client)
         client_explain(client, "interrupted");
         client_fail_all(client, KV_ERR_STOPPED);
     }
-}
-
-const char *client_server_address(struct kvapp_client *client)
-{
-    return client_leader_endpoint(client)->connection.address;
-}
-
-void client_select(struct kvapp_client *client, uint8_t database)
-{
-    client->database = database;
 }
 
 int client_call(struct kvapp_client *client, const struct command *command,

@@ -121,10 +121,6 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
         return;
     }
     connection->received_us = io_now_us(connection->io);
-    if (connection->events->on_bytes != NULL) {
-        connection->events->on_bytes(connection, bytes);
-        return;
-    }
     int err = frame_reader_push(&connection->in, bytes, on_frame, connection);
     if (err < 0) {
         close_invalid(connection, err);

@@ -24,8 +24,6 @@ struct connection_events {
     void (*on_opened)(struct connection *connection);
     /* Handles one frame, which is borrowed. Returns 0, or the error that closes the connection. */
     int (*on_frame)(struct connection *connection, const struct frame *frame);
-    /* Replaces `on_frame` for another protocol: handles the next bytes, which are borrowed. */
-    void (*on_bytes)(struct connection *connection, struct slice bytes);
     /* `out` is empty and can be filled again. */
     void (*on_sent)(struct connection *connection);
     /* The connection was closed or could not be opened. `close_reason` says why. */

@@ -25,7 +25,7 @@ struct loop {
     bool is_driven;
     pthread_t driver; /* the thread of the first turn */
     struct list marked;
-    struct list connections; /* the open ones of all clients and their links */
+    struct list connections; /* the open ones of all clients */
 };
 
 struct loop_user {

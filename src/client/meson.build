@@ -22,16 +22,11 @@ client_lib = static_library(
     'upload.c',
     'values.c',
     'words.c',
-    'links/etcd_keys.c',
-    'links/grpc_link.c',
-    'links/link.c',
-    'links/redis_link.c',
-    'links/redis_result.c',
     include_directories: inc,
-    dependencies: [base, commands, protocol, io, nghttp2],
+    dependencies: [base, commands, protocol, io],
 )
 client = declare_dependency(
     link_with: client_lib,
     include_directories: inc,
-    dependencies: [base, commands, protocol, io, nghttp2],
+    dependencies: [base, commands, protocol, io],
 )

@@ -459,3 +459,15 @@ void io_tls_offer_http2(struct io_tls *tls)
     const int err = SSL_CTX_set_alpn_protos(tls->context, (const uint8_t *)"\2h2", 3);
     CHECK(err == 0);
 }
+
+static int accept_any_certificate(X509_STORE_CTX *check, void *context)
+{
+    (void)check;
+    (void)context;
+    return 1;
+}
+
+void io_tls_skip_verification(struct io_tls *tls)
+{
+    SSL_CTX_set_cert_verify_callback(tls->context, accept_any_certificate, NULL);
+}

@@ -84,6 +84,9 @@ uint64_t io_tls_expires_ms(const struct io_tls *tls);
 bool io_tls_is_old(const struct io_tls *tls, uint64_t *ret_expires_ms, const char **ret_authority);
 /* Makes io_tls_connect offer "h2" by ALPN, as gRPC servers require, until io_tls_reload. */
 void io_tls_offer_http2(struct io_tls *tls);
+/* Makes io_tls_connect accept any certificate, until io_tls_reload. Only for a connection to this
+ * machine that carries no secrets. */
+void io_tls_skip_verification(struct io_tls *tls);
 /* Streams keep what they need. `tls` may be NULL. */
 void io_tls_free(struct io_tls *tls);
 

@@ -9,7 +9,6 @@ tools_lib = static_library(
     'backup/schedule.c',
     'backup/s3/exchange.c',
     'backup/s3/failure.c',
-    'backup/s3/proxy.c',
     'backup/s3/request.c',
     'backup/s3/s3.c',
     'backup/s3/settings.c',
@@ -31,6 +30,11 @@ tools_lib = static_library(
     'common/text_table.c',
     'config/config_check.c',
     'config/config_reload.c',
+    'connection/channel.c',
+    'connection/grpc_channel.c',
+    'connection/http_channel.c',
+    'connection/proxy.c',
+    'connection/resp_channel.c',
     'inspect/inspect.c',
     'inspect/inspect_directory.c',
     'inspect/inspect_entries.c',
@@ -39,7 +43,6 @@ tools_lib = static_library(
     'inspect/inspect_snapshots.c',
     'inspect/verify.c',
     'migrate/applier.c',
-    'migrate/channel.c',
     'migrate/copy.c',
     'migrate/follow.c',
     'migrate/hand_over.c',
@@ -50,7 +53,6 @@ tools_lib = static_library(
     'migrate/etcd/cut_over.c',
     'migrate/etcd/etcd.c',
     'migrate/etcd/follower.c',
-    'migrate/etcd/grpc_channel.c',
     'migrate/etcd/source.c',
     'migrate/etcd/users.c',
     'migrate/redis/check.c',
@@ -124,8 +126,20 @@ tools_lib = static_library(
     # Without the client library, which tests replace with a mock.
     dependencies: [base, commands, protocol, io, jansson, libedit, lz4, openssl],
 )
+# The links use the internals of the client library, so tests replace them with a mock, too.
+links_lib = static_library(
+    'links',
+    'connection/etcd_keys.c',
+    'connection/grpc_link.c',
+    'connection/link.c',
+    'connection/redis_link.c',
+    'connection/redis_result.c',
+    include_directories: inc,
+    implicit_include_directories: false,
+    dependencies: [client],
+)
 tools = declare_dependency(
-    link_with: tools_lib,
+    link_with: [tools_lib, links_lib],
     include_directories: inc,
     dependencies: [base, config, client, server, storage, kv, protocol, io, jansson, libedit, lz4, openssl],
 )

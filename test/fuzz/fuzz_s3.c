@@ -2,8 +2,8 @@
  */
 #include "base/assert.h"
 #include "protocol/http/http_response.h"
-#include "tools/backup/s3/proxy.h"
 #include "tools/backup/s3/xml.h"
+#include "tools/connection/proxy.h"
 
 #include <stdlib.h>
 

@@ -7,7 +7,7 @@ decoders = {
         '../../src/front/etcd/gateway/from_json.c', '../../src/front/etcd/gateway/schema.c',
         '../../src/front/etcd/gateway/to_json.c',
     ),
-    'fuzz_resp_reply': files('../../src/client/links/redis_result.c'),
+    'fuzz_resp_reply': files('../../src/tools/connection/redis_result.c'),
 }
 foreach name : [
     'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',

@@ -200,9 +200,11 @@ bool grpc_client_next(struct grpc_client *client, struct slice *ret_message)
         return false;
     }
     const struct slice rest = slice_of(body->data + client->taken, body->size - client->taken);
-    const enum grpc_found found = grpc_find_message(rest, MESSAGE_SIZE_MAX, ret_message);
+    struct slice message;
+    const enum grpc_found found = grpc_find_message(rest, MESSAGE_SIZE_MAX, &message);
     if (found == GRPC_FOUND_MESSAGE) {
-        client->taken += GRPC_PREFIX_SIZE + ret_message->size;
+        client->taken += GRPC_PREFIX_SIZE + message.size;
+        *ret_message = message;
     } else if (found != GRPC_FOUND_PART) {
         grpc_client_fail(client, GRPC_INTERNAL, slice_of_string("the response is not gRPC"));
     }

@@ -183,14 +183,26 @@ void request_add(struct buf *out, struct slice word)
     buf_append(out, "\r\n", 2);
 }
 
-void request_put(struct buf *out, const char *const *words)
+/* The caller adds `more` words. */
+static void put_words(struct buf *out, const char *const *words, size_t more)
 {
     size_t count = 0;
     while (words[count] != NULL) {
         count++;
     }
-    request_begin(out, count);
+    request_begin(out, count + more);
     for (size_t i = 0; i < count; i++) {
         request_add(out, slice_of_string(words[i]));
     }
+}
+
+void request_put(struct buf *out, const char *const *words)
+{
+    put_words(out, words, 0);
+}
+
+void request_put_key(struct buf *out, const char *const *words, struct slice key)
+{
+    put_words(out, words, 1);
+    request_add(out, key);
 }

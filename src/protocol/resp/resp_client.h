@@ -48,6 +48,8 @@ void request_begin(struct buf *out, size_t count);
 void request_add(struct buf *out, struct slice word);
 /* Appends a whole command. The list ends with NULL; WORDS builds one. */
 void request_put(struct buf *out, const char *const *words);
+/* The same, followed by a key, which may contain any bytes. */
+void request_put_key(struct buf *out, const char *const *words, struct slice key);
 #define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL})
 
 #endif

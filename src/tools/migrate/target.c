@@ -128,7 +128,7 @@ bool channel_find_change_stream(struct channel *channel, struct buf *name)
     if (is_read && reply.type == '$' && reply.text.size > 0) {
         buf_append_slice(name, reply.text);
         is_read = channel_demand(channel, WORDS("SELECT", "0"), &reply);
-        channel_request_key(channel, WORDS("TYPE"), buf_slice(name));
+        request_put_key(&channel->out, WORDS("TYPE"), buf_slice(name));
         is_read = is_read && channel_read(channel, &reply);
         if (!is_read || !slice_is_word(reply.text, "stream")) {
             buf_clear(name);

@@ -9,7 +9,7 @@
 #include "base/address_list.h"
 #include "state/commands/admin/follow.h"
 #include "tools/common/cli.h"
-#include "tools/migrate/channel.h"
+#include "tools/connection/resp_channel.h"
 
 struct target {
     struct channel channel;

@@ -14,17 +14,14 @@
 #include "server/options.h"
 #include "server/process/server.h"
 #include "server/server.h"
+#include "tools/connection/resp_channel.h"
 
-#include <netdb.h>
-#include <openssl/ssl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 enum { PROBE_YES = 0, PROBE_NO = 1, PROBE_USAGE = 2 };
-enum { ANSWER_SIZE = 4096, WAIT_S = 3, PORT_SIZE = 12 };
+enum { ANSWER_SIZE = 4096, TIMEOUT_MS = 3000, REASON_SIZE = 1024 };
 enum { COMMAND_SIZE = 64 * 1024, WORDS_MAX = 512 };
 
 static const char quit[] = "*1\r\n$4\r\nQUIT\r\n";
@@ -33,8 +30,7 @@ static const char quit_answer[] = "+OK\r\n";
 struct question {
     struct kvapp_node_options options;
     struct node_config config;
-    char host[ADDRESS_SIZE_MAX];
-    char port[PORT_SIZE];
+    char address[ADDRESS_SIZE_MAX];
     char request[128];
 };
 
@@ -89,19 +85,6 @@ static bool read_first_options(struct first_command *command, struct options *re
                          sizeof error) == 0;
 }
 
-/* Without HTTP, any answer at the port for clients shows that the server lives. QUIT needs no
- * login. */
-static void use_client_port(struct question *question)
-{
-    const char *address = question->config.client_listen;
-    const char *colon = strrchr(address, ':');
-    const int bracket = address[0] == '[';
-    (void)snprintf(question->host, sizeof question->host, "%.*s",
-                   (int)(colon - address) - 2 * bracket, address + bracket);
-    (void)snprintf(question->port, sizeof question->port, "%s", colon + 1);
-    memcpy(question->request, quit, sizeof quit);
-}
-
 /* Finds the address and the request from the options of the server. */
 static bool make_question(const struct options *options, const char *page,
                           struct question *question)
@@ -113,8 +96,12 @@ static bool make_question(const struct options *options, const char *page,
         (void)fprintf(stderr, "kvapp server: %s\n", error);
         return false;
     }
+    /* Without HTTP, any answer at the port for clients shows that the server lives. QUIT needs no
+     * login. */
     if (question->options.http_host == NULL && strcmp(page, "live") == 0) {
-        use_client_port(question);
+        (void)snprintf(question->address, sizeof question->address, "%s",
+                       question->config.client_listen);
+        memcpy(question->request, quit, sizeof quit);
         return true;
     }
     if (question->options.http_host == NULL) {
@@ -126,8 +113,7 @@ static bool make_question(const struct options *options, const char *page,
     const uint32_t port = question->options.http_port != 0
                               ? question->options.http_port
                               : (uint32_t)strtoul(listen, NULL, 10) + HTTP_PORT_OFFSET;
-    (void)snprintf(question->port, sizeof question->port, "%u", port);
-    (void)snprintf(question->host, sizeof question->host, "%s", question->config.monitoring_host);
+    address_join(slice_of_string(question->config.monitoring_host), port, question->address);
     (void)snprintf(question->request, sizeof question->request,
                    "GET /health/%s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", page);
     return true;
@@ -135,86 +121,49 @@ static bool make_question(const struct options *options, const char *page,
 
 /* ---- asking ---- */
 
-static int connect_to_host(const char *host, const char *port)
-{
-    const struct timeval wait = {.tv_sec = WAIT_S};
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM, .ai_flags = AI_NUMERICSERV};
-    struct addrinfo *found = NULL;
-    int file = -1;
-    if (getaddrinfo(host, port, &hints, &found) != 0) {
-        return -1;
-    }
-    for (const struct addrinfo *at = found; at != NULL && file < 0; at = at->ai_next) {
-        file = socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        (void)setsockopt(file, SOL_SOCKET, SO_RCVTIMEO, &wait, sizeof wait);
-        (void)setsockopt(file, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait);
-        if (file >= 0 && connect(file, at->ai_addr, at->ai_addrlen) != 0) {
-            (void)close(file);
-            file = -1;
-        }
-    }
-    freeaddrinfo(found);
-    return file;
-}
-
 /* "All addresses" means a loopback address here. That of IPv6 is missing in many containers. */
-static int connect_to(const struct question *question)
+static bool connect_to(struct channel *channel, const char *address)
 {
-    const int file = connect_to_host(question->host, question->port);
-    return file < 0 && strcmp(question->host, "::") == 0
-               ? connect_to_host("127.0.0.1", question->port)
-               : file;
+    if (channel_connect(channel, address)) {
+        return true;
+    }
+    char ipv4[ADDRESS_SIZE_MAX];
+    (void)snprintf(ipv4, sizeof ipv4, "127.0.0.1%s", strrchr(address, ':'));
+    return strncmp(address, "[::]:", 5) == 0 && channel_connect(channel, ipv4);
 }
 
-static size_t exchange_plain(int file, const char *request, char answer[ANSWER_SIZE])
+/* A server that requires certificates of clients takes its own one. If the probe cannot read that,
+ * it tries without. Naming a CA file only saves the time to load the system's CAs. */
+static struct io_tls *make_tls(struct io *io, const struct kvapp_node_options *options)
 {
-    size_t size = 0;
-    ssize_t got = send(file, request, strlen(request), MSG_NOSIGNAL);
-    while (got > 0 && size < ANSWER_SIZE - 1) {
-        got = read(file, answer + size, ANSWER_SIZE - 1 - size);
-        size += got > 0 ? (size_t)got : 0;
+    const struct io_tls_options own = {.certificate = options->tls_certificate,
+                                       .key = options->tls_key,
+                                       .authorities = options->tls_certificate};
+    char reason[REASON_SIZE];
+    struct io_tls *tls = NULL;
+    if (io_tls_new(io, &own, reason, sizeof reason, &tls) == 0 ||
+        io_tls_new(io, &(struct io_tls_options){0}, reason, sizeof reason, &tls) == 0) {
+        io_tls_skip_verification(tls);
     }
-    return size;
+    return tls;
 }
 
-/* A server that requires certificates of clients takes its own one. */
-static size_t exchange_tls(const struct kvapp_node_options *options, int file, const char *request,
-                           char answer[ANSWER_SIZE])
+/* Reads until the server closes the connection. Returns false if nobody accepts it. */
+static bool exchange(struct io *io, const struct question *question, bool by_tls,
+                     char answer[ANSWER_SIZE])
 {
-    const char *certificate = options->tls_certificate;
-    const char *key = options->tls_key == NULL ? certificate : options->tls_key;
-    SSL_CTX *context = SSL_CTX_new(TLS_client_method());
-    if (certificate != NULL) {
-        (void)SSL_CTX_use_certificate_chain_file(context, certificate);
-        (void)SSL_CTX_use_PrivateKey_file(context, key, SSL_FILETYPE_PEM);
+    struct io_tls *tls = by_tls ? make_tls(io, &question->options) : NULL;
+    struct channel channel = {.io = io, .tls = tls, .timeout_ms = TIMEOUT_MS};
+    const bool is_connected = connect_to(&channel, question->address);
+    const uint64_t since_us = io_clock_us(io);
+    buf_append_slice(&channel.out, slice_of_string(question->request));
+    for (bool reads = is_connected; reads && channel.in.size < ANSWER_SIZE;) {
+        reads = channel_wait(&channel, since_us);
     }
-    SSL *tls = SSL_new(context);
-    size_t size = 0;
-    size_t got = 0;
-    if (SSL_set_fd(tls, file) == 1 && SSL_connect(tls) == 1 &&
-        SSL_write(tls, request, (int)strlen(request)) > 0) {
-        while (size < ANSWER_SIZE - 1 &&
-               SSL_read_ex(tls, answer + size, ANSWER_SIZE - 1 - size, &got) == 1) {
-            size += got;
-        }
-    }
-    SSL_free(tls);
-    SSL_CTX_free(context);
-    return size;
-}
-
-/* Returns false if nobody accepts the connection. */
-static bool exchange(const struct question *question, bool by_tls, char answer[ANSWER_SIZE])
-{
-    const int file = connect_to(question);
-    if (file < 0) {
-        return false;
-    }
-    const size_t size = by_tls ? exchange_tls(&question->options, file, question->request, answer)
-                               : exchange_plain(file, question->request, answer);
-    (void)close(file);
-    answer[size] = '\0';
-    return true;
+    (void)snprintf(answer, ANSWER_SIZE, "%.*s", SHOWN(channel.in));
+    channel_close(&channel);
+    io_tls_free(tls);
+    return is_connected;
 }
 
 /* Whether the server has taken the request. It refuses a plain one if it requires TLS. */
@@ -224,7 +173,7 @@ static bool is_understood(const char *answer)
            strncmp(answer, "HTTP/1.1 503 ", 13) == 0;
 }
 
-static int ask(const struct options *options, const char *page)
+static int ask(struct io *io, const struct options *options, const char *page)
 {
     struct question question = {0};
     char answer[ANSWER_SIZE];
@@ -232,17 +181,14 @@ static int ask(const struct options *options, const char *page)
         return PROBE_USAGE;
     }
     const bool by_tls = question.options.tls == KVAPP_TLS_REQUIRE;
-    char address[ADDRESS_SIZE_MAX + PORT_SIZE + 4];
-    (void)snprintf(address, sizeof address,
-                   strchr(question.host, ':') != NULL ? "[%s]:%s" : "%s:%s", question.host,
-                   question.port);
-    if (!exchange(&question, by_tls, answer)) {
+    const char *address = question.address;
+    if (!exchange(io, &question, by_tls, answer)) {
         (void)fprintf(stderr, "no server answers at %s\n", address);
         return PROBE_NO;
     }
     /* CONFIG SET may have changed the option tls since the start. */
     char other[ANSWER_SIZE];
-    if (!is_understood(answer) && exchange(&question, !by_tls, other) && is_understood(other)) {
+    if (!is_understood(answer) && exchange(io, &question, !by_tls, other) && is_understood(other)) {
         memcpy(answer, other, sizeof other);
     }
     if (strcmp(answer, quit_answer) == 0) {
@@ -264,13 +210,20 @@ int probe_main(const struct options *options)
     static const char *const pages[] = {"live", "ready", "leader",
                                         "voter"}; /* as --probe names them */
     const char *page = pages[options_number(options, OPTION_PROBE)];
+    char reason[REASON_SIZE];
+    struct io *io = NULL;
+    if (io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &io) != 0) {
+        (void)fprintf(stderr, "kvapp server: %s\n", reason);
+        return PROBE_NO;
+    }
     struct first_command *command = memory_new(1, sizeof *command);
     struct options first;
     const bool asks_first = !has_own_options(options) && read_first_options(command, &first);
-    const int status = ask(asks_first ? &first : options, page);
+    const int status = ask(io, asks_first ? &first : options, page);
     if (asks_first) {
         options_done(&first);
     }
     free(command);
+    io_free(io);
     return status;
 }

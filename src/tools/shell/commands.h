@@ -5,9 +5,9 @@
 #ifndef TOOLS_SHELL_COMMANDS_H
 #define TOOLS_SHELL_COMMANDS_H
 
-#include "client/links/links.h"
 #include "config/options.h"
 #include "tools/common/cli.h"
+#include "tools/connection/links.h"
 #include "tools/shell/output.h"
 
 /* The state that all commands share. */

@@ -1,6 +1,6 @@
 /* The fake client has no servers, so its links reach none. test/e2e/test_keyspaces.py has real
  * ones. */
-#include "client/links/links.h"
+#include "tools/connection/links.h"
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 // NOLINTBEGIN(misc-unused-parameters)
@@ -26,7 +26,8 @@ struct redis_link *redis_link_new(struct kvapp_client *client, const char *membe
     return NULL;
 }
 
-size_t redis_link_own_connections(const struct redis_link *link)
+size_t redis_link_own_connections(const struct redis_link *link, const struct redis_link *other,
+                                  const struct grpc_link *etcd)
 {
     return 0;
 }

@@ -1,16 +1,15 @@
 /*
  * Each attempt has a connection of its own: a backup needs few requests, most of them large, and no
- * connection can go stale in the hour between two backups. The response is read while the body is
- * sent, because a server that refuses a request does not wait for the rest of it.
+ * connection can go stale in the hour between two backups.
  *
  *     connect ─► [CONNECT to a proxy ─► its response] ─► [TLS] ─► the request ─► its response
  */
 #include "tools/backup/s3/exchange.h"
 
 #include "base/version.h"
-#include "io/tls.h"
 #include "tools/backup/s3/failure.h"
 #include "tools/common/destination.h"
+#include "tools/connection/http_channel.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -18,10 +17,9 @@
 #include <unistd.h>
 
 enum {
-    NAP_US = 100 * 1000, /* how often to look for Ctrl-C */
-    CONNECT_S = 10,
-    BRIEF_S = 5,
-    SILENCE_S = 60, /* without a byte in either direction */
+    CONNECT_MS = 10 * 1000,
+    BRIEF_MS = 5 * 1000,
+    SILENCE_MS = 60 * 1000, /* without a byte in either direction */
     BLOCK_SIZE = 256 * 1024,
     TEXT_SIZE_MAX = 16 * 1024 * 1024,
 };
@@ -29,21 +27,11 @@ enum {
 struct attempt {
     struct s3 *s3;
     struct s3_request *request;
-    struct io_dial dial;
-    struct io_stream *stream; /* NULL: not connected */
-    struct io_send send;
-    struct io_receive receive;
-    struct io_close close;
-    struct buf out;    /* what is being sent */
+    struct channel channel;
     uint64_t sent;     /* bytes of the file */
     uint64_t received; /* bytes written to the file */
-    uint64_t deadline_us;
-    struct buf connect; /* the request to a proxy */
-    struct io_send connect_send;
-    struct http_response tunnel; /* the proxy's response */
     bool awaits_tunnel;
-    bool is_open; /* The io will call `dial` or `close`. */
-    bool has_failed;
+    bool is_explained; /* A callback has called s3_fail. */
 };
 
 /* ---- the body ---- */
@@ -113,54 +101,6 @@ static void put_head(const struct attempt *attempt, const struct s3_checksums *s
     buf_print(out, "user-agent: kvapp/" KVAPP_VERSION "\r\nconnection: close\r\n\r\n");
 }
 
-/* ---- the connection ---- */
-
-static bool is_over(const struct attempt *attempt)
-{
-    return attempt->has_failed || attempt->request->response.state >= RESPONSE_COMPLETE;
-}
-
-static void wait_up_to(struct attempt *attempt, uint64_t seconds)
-{
-    attempt->deadline_us =
-        io_clock_us(attempt->s3->io) + (attempt->request->is_brief ? BRIEF_S : seconds) * 1000000;
-}
-
-static void explain_tls(struct attempt *attempt)
-{
-    const char *cause = io_tls_error(attempt->stream);
-    const char *remedy = "";
-    if (strstr(cause, "not trust") != NULL) {
-        remedy = "; name its certificate in AWS_CA_BUNDLE";
-    } else if (strstr(cause, "not speak") != NULL) {
-        remedy = "; should AWS_ENDPOINT_URL begin with http://?";
-    }
-    const bool is_permanent = remedy[0] != '\0' || strstr(cause, "certificate") != NULL;
-    s3_fail(attempt->s3, is_permanent ? S3_REFUSED : S3_PASSING, "%s: %s%s",
-            attempt->s3->settings.address, cause, remedy);
-}
-
-static void lose_connection(struct attempt *attempt, int64_t result)
-{
-    struct s3 *s3 = attempt->s3;
-    if (is_over(attempt)) {
-        return;
-    }
-    attempt->has_failed = true;
-    if (result == IO_ERR_TLS) {
-        explain_tls(attempt);
-        return;
-    }
-    const char *cause =
-        result == 0 ? "the server closed the connection too early" : io_error_sentence(result);
-    if (attempt->awaits_tunnel) {
-        s3_fail(s3, S3_PASSING, "the proxy %s (HTTPS_PROXY): %s", s3->settings.proxy.address,
-                cause);
-    } else {
-        s3_fail(s3, S3_PASSING, "%s: %s", s3->settings.address, cause);
-    }
-}
-
 static void show_progress(const struct s3 *s3, uint64_t done, uint64_t size)
 {
     if (s3->progress != NULL) {
@@ -168,29 +108,19 @@ static void show_progress(const struct s3 *s3, uint64_t done, uint64_t size)
     }
 }
 
-static void send_out(struct attempt *attempt)
+static bool on_drained(struct channel *channel)
 {
-    attempt->send.parts[0] = (struct iovec){attempt->out.data, attempt->out.size};
-    attempt->send.part_count = 1;
-    io_send_start(attempt->s3->io, attempt->stream, &attempt->send);
-}
-
-/* After a failed send, on_received still gets the server's refusal, or the error. */
-static void on_sent(struct io_send *send, int64_t result)
-{
-    struct attempt *attempt = CONTAINER_OF(send, struct attempt, send);
+    struct attempt *attempt = CONTAINER_OF(channel, struct attempt, channel);
     const struct s3_request *request = attempt->request;
-    if (result < 0 || is_over(attempt) || attempt->sent == request->size) {
-        return;
-    }
-    wait_up_to(attempt, SILENCE_S);
-    buf_clear(&attempt->out);
-    attempt->has_failed = !read_block(attempt->s3, request, attempt->sent, &attempt->out);
-    if (!attempt->has_failed) {
-        attempt->sent += attempt->out.size;
+    if (attempt->sent < request->size) {
+        if (!read_block(attempt->s3, request, attempt->sent, &channel->out)) {
+            attempt->is_explained = true;
+            return false;
+        }
+        attempt->sent += channel->out.size;
         show_progress(attempt->s3, request->offset + attempt->sent, attempt->s3->upload_size);
-        send_out(attempt);
     }
+    return true;
 }
 
 static bool keep_piece(struct attempt *attempt, struct slice piece)
@@ -221,166 +151,120 @@ static bool keep_piece(struct attempt *attempt, struct slice piece)
     return true;
 }
 
-static void send_request(struct attempt *attempt)
+static bool on_body(struct channel *channel, struct slice chunk)
 {
-    struct s3 *s3 = attempt->s3;
-    if (s3->tls != NULL) {
-        io_tls_connect(s3->io, attempt->stream, s3->tls, s3->settings.host);
-    }
-    wait_up_to(attempt, SILENCE_S);
-    io_receive_start(s3->io, attempt->stream, &attempt->receive);
-    send_out(attempt);
+    struct attempt *attempt = CONTAINER_OF(channel, struct attempt, channel);
+    attempt->is_explained = !keep_piece(attempt, chunk);
+    return !attempt->is_explained;
 }
 
-static void on_received(struct io_receive *receive, struct slice bytes, int64_t result)
+/* ---- the connection ---- */
+
+static bool on_wait(struct channel *channel)
 {
-    struct attempt *attempt = CONTAINER_OF(receive, struct attempt, receive);
-    struct http_response *response = &attempt->request->response;
-    if (attempt->awaits_tunnel && attempt->tunnel.state >= RESPONSE_COMPLETE) {
-        return; /* the body of a refusal, or the end of the stream after it */
+    const struct s3 *s3 = CONTAINER_OF(channel, struct attempt, channel)->s3;
+    return s3->interrupted == NULL || !s3->interrupted();
+}
+
+static void explain_tls(struct attempt *attempt)
+{
+    const char *cause = io_tls_error(attempt->channel.stream);
+    const char *remedy = "";
+    if (strstr(cause, "not trust") != NULL) {
+        remedy = "; name its certificate in AWS_CA_BUNDLE";
+    } else if (strstr(cause, "not speak") != NULL) {
+        remedy = "; should AWS_ENDPOINT_URL begin with http://?";
     }
-    if (bytes.size == 0) {
-        if (result == 0) {
-            http_response_close(response);
+    const bool is_permanent = remedy[0] != '\0' || strstr(cause, "certificate") != NULL;
+    s3_fail(attempt->s3, is_permanent ? S3_REFUSED : S3_PASSING, "%s: %s%s",
+            attempt->s3->settings.address, cause, remedy);
+}
+
+/* Explains why the channel has failed. Returns false. */
+static bool explain(struct attempt *attempt)
+{
+    struct s3 *s3 = attempt->s3;
+    const enum channel_failure failure = attempt->channel.failure;
+    if (failure == CHANNEL_INTERRUPTED) {
+        return s3_fail(s3, S3_REFUSED, "interrupted");
+    }
+    if (failure == CHANNEL_TLS) {
+        explain_tls(attempt);
+        return false;
+    }
+    const char *cause = failure == CHANNEL_CLOSED    ? "the server closed the connection too early"
+                        : failure == CHANNEL_TIMEOUT ? io_error_sentence(-ETIMEDOUT)
+                                                     : channel_cause(&attempt->channel);
+    if (attempt->awaits_tunnel) {
+        return s3_fail(s3, S3_PASSING, "the proxy %s (HTTPS_PROXY): %s", s3->settings.proxy.address,
+                       cause);
+    }
+    return s3_fail(s3, S3_PASSING, "%s: %s", s3->settings.address, cause);
+}
+
+static bool open_tunnel(struct attempt *attempt)
+{
+    struct s3 *s3 = attempt->s3;
+    struct channel *channel = &attempt->channel;
+    struct http_response response = {.is_for_connect = true};
+    proxy_put_connect(&s3->settings.proxy, s3->settings.address, &channel->out);
+    const bool has_response = channel_exchange_http(channel, NULL, &response);
+    const bool is_accepted = response.state == RESPONSE_COMPLETE && response.status / 100 == 2;
+    if (has_response && !is_accepted) {
+        s3_fail_by_proxy(s3, &response);
+    }
+    http_response_done(&response);
+    if (!is_accepted) {
+        return has_response ? false : explain(attempt);
+    }
+    /* TLS must not start while a send is in flight. */
+    const uint64_t since_us = io_clock_us(s3->io);
+    while (!channel_is_up(channel) || !channel_is_drained(channel)) {
+        if (!channel_wait(channel, since_us)) {
+            return explain(attempt);
         }
-        lose_connection(attempt, result);
-        return;
     }
-    wait_up_to(attempt, SILENCE_S);
-    struct reader reader = reader_of(bytes);
-    while (attempt->awaits_tunnel && attempt->tunnel.state < RESPONSE_COMPLETE && reader.left > 0) {
-        (void)http_response_next(&attempt->tunnel, &reader);
+    attempt->awaits_tunnel = false;
+    return true;
+}
+
+static bool run(struct attempt *attempt, const struct s3_checksums *sums)
+{
+    static const struct http_bodies bodies = {on_drained, on_body};
+    const struct s3 *s3 = attempt->s3;
+    const struct s3_settings *settings = &s3->settings;
+    struct s3_request *request = attempt->request;
+    struct channel *channel = &attempt->channel;
+    attempt->awaits_tunnel = proxy_is_for(&settings->proxy, settings->address);
+    channel->timeout_ms = request->is_brief ? BRIEF_MS : CONNECT_MS;
+    if (!channel_connect(channel,
+                         attempt->awaits_tunnel ? settings->proxy.address : settings->address)) {
+        return explain(attempt);
     }
-    while (!attempt->awaits_tunnel && !is_over(attempt) && reader.left > 0) {
-        const struct slice piece = http_response_next(response, &reader);
-        attempt->has_failed = piece.size > 0 && !keep_piece(attempt, piece);
+    channel->timeout_ms = request->is_brief ? BRIEF_MS : SILENCE_MS;
+    if (attempt->awaits_tunnel && !open_tunnel(attempt)) {
+        return false;
     }
-}
-
-/* ---- proxies ---- */
-
-static void on_connect_sent(struct io_send *send, int64_t result)
-{
-    struct attempt *attempt = CONTAINER_OF(send, struct attempt, connect_send);
-    buf_clear(&attempt->connect);
-    if (result < 0) {
-        lose_connection(attempt, result);
+    if (s3->tls != NULL) {
+        channel_start_tls(channel, s3->tls, settings->host);
     }
-}
-
-static void ask_for_tunnel(struct attempt *attempt)
-{
-    struct s3 *s3 = attempt->s3;
-    proxy_put_connect(&s3->settings.proxy, s3->settings.address, &attempt->connect);
-    attempt->connect_send = (struct io_send){
-        .on_done = on_connect_sent,
-        .parts = {{attempt->connect.data, attempt->connect.size}},
-        .part_count = 1,
-    };
-    wait_up_to(attempt, SILENCE_S);
-    io_receive_start(s3->io, attempt->stream, &attempt->receive);
-    io_send_start(s3->io, attempt->stream, &attempt->connect_send);
-}
-
-/* TLS must not start while a send is in flight. */
-static bool has_tunnel_response(const struct attempt *attempt)
-{
-    return attempt->awaits_tunnel && attempt->tunnel.state >= RESPONSE_COMPLETE &&
-           attempt->connect.size == 0;
-}
-
-static void enter_tunnel(struct attempt *attempt)
-{
-    if (attempt->tunnel.state == RESPONSE_COMPLETE && attempt->tunnel.status / 100 == 2) {
-        attempt->awaits_tunnel = false;
-        send_request(attempt);
-    } else {
-        attempt->has_failed = true;
-        s3_fail_by_proxy(attempt->s3, &attempt->tunnel);
+    channel->ignores_send_errors = true;
+    put_head(attempt, sums, &channel->out);
+    buf_append_slice(&channel->out, request->text);
+    if (!channel_exchange_http(channel, &bodies, &request->response)) {
+        return attempt->is_explained ? false : explain(attempt);
     }
-}
-
-/* ---- the attempt ---- */
-
-static void on_connected(struct io_dial *dial, struct io_stream *stream, int64_t result)
-{
-    struct attempt *attempt = CONTAINER_OF(dial, struct attempt, dial);
-    attempt->stream = stream;
-    attempt->is_open = false;
-    if (stream == NULL) {
-        lose_connection(attempt, result);
-    } else if (!attempt->has_failed && attempt->awaits_tunnel) {
-        ask_for_tunnel(attempt);
-    } else if (!attempt->has_failed) {
-        send_request(attempt);
-    }
-}
-
-static void on_closed(struct io_close *close)
-{
-    CONTAINER_OF(close, struct attempt, close)->is_open = false;
-}
-
-static void run_turn(struct s3 *s3)
-{
-    const int err = io_run(s3->io, io_clock_us(s3->io) + NAP_US);
-    CHECK(err == 0);
-}
-
-static void wait_until_closed(struct attempt *attempt)
-{
-    while (attempt->is_open) {
-        run_turn(attempt->s3);
-    }
+    return request->response.state == RESPONSE_COMPLETE ||
+           s3_fail(attempt->s3, S3_REFUSED, "%s does not answer in HTTP: see AWS_ENDPOINT_URL",
+                   settings->address);
 }
 
 bool s3_exchange_run(struct s3 *s3, struct s3_request *request, const struct s3_checksums *sums)
 {
-    const struct s3_settings *settings = &s3->settings;
     struct attempt attempt = {
-        .s3 = s3,
-        .request = request,
-        .dial.on_done = on_connected,
-        .send.on_done = on_sent,
-        .receive.on_done = on_received,
-        .close.on_done = on_closed,
-        .tunnel.is_for_connect = true,
-        .awaits_tunnel = proxy_is_for(&settings->proxy, settings->address),
-        .is_open = true,
-    };
-    put_head(&attempt, sums, &attempt.out);
-    buf_append_slice(&attempt.out, request->text);
-    wait_up_to(&attempt, CONNECT_S);
-    io_dial_start(s3->io, &attempt.dial,
-                  attempt.awaits_tunnel ? settings->proxy.address : settings->address);
-    while (!is_over(&attempt)) {
-        if (s3->interrupted != NULL && s3->interrupted()) {
-            attempt.has_failed = true;
-            s3_fail(s3, S3_REFUSED, "interrupted");
-        } else if (io_clock_us(s3->io) > attempt.deadline_us) {
-            lose_connection(&attempt, -ETIMEDOUT);
-        } else if (has_tunnel_response(&attempt)) {
-            enter_tunnel(&attempt);
-        } else {
-            run_turn(s3);
-        }
-    }
-    if (attempt.is_open) {
-        io_dial_cancel(s3->io, &attempt.dial);
-        wait_until_closed(&attempt);
-    }
-    if (attempt.stream != NULL) {
-        attempt.is_open = true;
-        io_stream_close(s3->io, attempt.stream, &attempt.close);
-        wait_until_closed(&attempt);
-    }
-    buf_done(&attempt.out);
-    buf_done(&attempt.connect);
-    http_response_done(&attempt.tunnel);
+        .s3 = s3, .request = request, .channel = {.io = s3->io, .on_wait = on_wait}};
+    const bool is_complete = run(&attempt, sums);
+    channel_close(&attempt.channel);
     *buf_reserve(&request->answer, 1) = 0;
-    if (request->response.state == RESPONSE_MALFORMED) {
-        s3_fail(s3, S3_REFUSED, "%s does not answer in HTTP: see AWS_ENDPOINT_URL",
-                s3->settings.address);
-    }
-    return !attempt.has_failed && request->response.state == RESPONSE_COMPLETE;
+    return is_complete;
 }

@@ -6,7 +6,7 @@
 #ifndef TOOLS_BACKUP_S3_SETTINGS_H
 #define TOOLS_BACKUP_S3_SETTINGS_H
 
-#include "tools/backup/s3/proxy.h"
+#include "tools/connection/proxy.h"
 
 enum s3_setting {
     S3_KEY_ID,

@@ -27,7 +27,7 @@ enum { PAGE_KVS = 2, PAGE_MORE, PAGE_COUNT };
 enum { WATCH_CREATE = 1, CREATE_START_REVISION = 3 };
 enum { WATCH_CANCELED = 4, WATCH_COMPACTED, WATCH_REASON, WATCH_EVENTS = 11 };
 enum { LEASE_ID = 1, LEASE_GRANTED_TTL = 4, LEASES_LISTED = 2 };
-enum { ASKED_NAME = 1, ASKED_PASSWORD, LOGIN_TOKEN = 2, STATUS_ENABLED = 2 };
+enum { ASKED_NAME = 1, STATUS_ENABLED = 2 };
 enum { ALARM_ACTION = 1, ALARM_MEMBER_ID, ALARM_TYPE, ALARMS_LISTED = 2, LISTED_MEMBER_ID = 1 };
 enum { ALARM_ACTIVATE = 1, ALARM_DEACTIVATE = 2, ALARM_CORRUPT = 2 };
 
@@ -55,33 +55,62 @@ bool etcd_source_has_compacted(const struct etcd_source *source)
 
 /* ---- connecting ---- */
 
+/* Returns whether the call has succeeded. Otherwise sets source->failure. */
+static bool check(struct etcd_source *source, struct grpc_channel *grpc, enum grpc_outcome outcome)
+{
+    const struct grpc_client *client = &grpc->client;
+    struct etcd_failure *failure = &source->failure;
+    if (outcome == GRPC_CALL_MALFORMED) {
+        (void)channel_fail(&grpc->channel,
+                           "the response is not gRPC; check the port, and whether it "
+                           "needs etcd:// or etcds://");
+    }
+    if (outcome == GRPC_CALL_FAILED) {
+        (void)snprintf(failure->text, sizeof failure->text, "%s", client->error);
+        failure->is_temporary = client->code == GRPC_OK || client->code == GRPC_DEADLINE_EXCEEDED ||
+                                client->code == GRPC_UNAVAILABLE ||
+                                client->code == GRPC_UNAUTHENTICATED ||
+                                strstr(client->error, "auth store is old") != NULL ||
+                                strstr(client->error, "too many requests") != NULL;
+    } else if (outcome != GRPC_CALL_OK) {
+        (void)snprintf(failure->text, sizeof failure->text, "%s", grpc->channel.error);
+        failure->is_temporary = !grpc->channel.is_refused;
+    }
+    return outcome == GRPC_CALL_OK;
+}
+
+static bool connect_peer(struct etcd_source *source, struct grpc_channel *grpc)
+{
+    const struct etcd_peer *peer = &source->peer;
+    channel_close(&grpc->channel);
+    grpc->channel =
+        (struct channel){.io = peer->io, .tls = peer->tls, .timeout_ms = peer->timeout_ms};
+    grpc_reset(grpc, peer->address);
+    return channel_connect(&grpc->channel, peer->address) || check(source, grpc, GRPC_CALL_LOST);
+}
+
 static bool call_once(struct etcd_source *source, const char *method, struct slice message)
 {
-    const struct grpc_request request = {
-        .method = method, .token = buf_slice(&source->token), .message = message};
-    return grpc_call(&source->calls, &request, &source->response);
+    if (!check(source, &source->calls, grpc_call(&source->calls, method, message))) {
+        return false;
+    }
+    buf_clear(&source->response);
+    buf_append_slice(&source->response, source->calls.response);
+    return true;
 }
 
 static bool log_in(struct etcd_source *source)
 {
-    struct buf request = {0};
-    protobuf_put_bytes(&request, ASKED_NAME, slice_of_string(source->user));
-    protobuf_put_bytes(&request, ASKED_PASSWORD, slice_of_string(source->password));
-    buf_clear(&source->token);
-    const bool is_done = call_once(source, "Auth/Authenticate", buf_slice(&request));
-    buf_done(&request);
-    if (!is_done) {
-        return has_failed_with(source, ETCD_ERR_AUTH_NOT_ENABLED);
-    }
-    buf_append_slice(&source->token, protobuf_bytes(buf_slice(&source->response), LOGIN_TOKEN));
-    return true;
+    return check(source, &source->calls,
+                 grpc_log_in(&source->calls, source->user, source->password));
 }
 
 /* Frees the request. Renews an expired token, because a copy can outlast a JWT. */
 static bool call(struct etcd_source *source, const char *method, struct buf *request)
 {
     bool is_done = call_once(source, method, buf_slice(request));
-    if (!is_done && source->token.size > 0 && source->calls.client.code == GRPC_UNAUTHENTICATED) {
+    if (!is_done && source->calls.token.size > 0 &&
+        source->calls.client.code == GRPC_UNAUTHENTICATED) {
         is_done = log_in(source) && call_once(source, method, buf_slice(request));
     }
     buf_done(request);
@@ -91,8 +120,8 @@ static bool call(struct etcd_source *source, const char *method, struct buf *req
 static bool connect_member(struct etcd_source *source)
 {
     source->peer.address = source->members->at[source->member].address;
-    return grpc_connect(&source->calls, &source->peer, &source->failure) &&
-           (source->user == NULL || log_in(source)) && etcd_source_probe(source, 0);
+    return connect_peer(source, &source->calls) && (source->user == NULL || log_in(source)) &&
+           etcd_source_probe(source, 0);
 }
 
 bool etcd_source_connect(struct etcd_source *source)
@@ -110,19 +139,25 @@ void etcd_source_disconnect(struct etcd_source *source)
 {
     grpc_close(&source->calls);
     grpc_close(&source->watch);
-    buf_done(&source->token);
     buf_done(&source->response);
     free(source->ttls);
     source->ttls = NULL;
 }
 
-bool etcd_source_probe(struct etcd_source *source, int64_t revision)
+/* Counts the keys from the smallest one up to `end`. An empty `end` means only that key. */
+static bool call_count(struct etcd_source *source, struct slice end, int64_t revision)
 {
     struct buf request = {0};
     protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
+    protobuf_put_bytes(&request, RANGE_END, end);
     protobuf_put_number(&request, RANGE_REVISION, (uint64_t)revision);
     protobuf_put_number(&request, RANGE_COUNT_ONLY, true);
-    if (!call(source, "KV/Range", &request)) {
+    return call(source, "KV/Range", &request);
+}
+
+bool etcd_source_probe(struct etcd_source *source, int64_t revision)
+{
+    if (!call_count(source, slice_of(NULL, 0), revision)) {
         return false;
     }
     const struct slice header = protobuf_bytes(buf_slice(&source->response), FIELD_HEADER);
@@ -133,12 +168,7 @@ bool etcd_source_probe(struct etcd_source *source, int64_t revision)
 
 bool etcd_source_count(struct etcd_source *source, int64_t revision, uint64_t *ret_count)
 {
-    struct buf request = {0};
-    protobuf_put_bytes(&request, RANGE_KEY, ZERO_BYTE);
-    protobuf_put_bytes(&request, RANGE_END, ZERO_BYTE);
-    protobuf_put_number(&request, RANGE_REVISION, (uint64_t)revision);
-    protobuf_put_number(&request, RANGE_COUNT_ONLY, true);
-    if (!call(source, "KV/Range", &request)) {
+    if (!call_count(source, ZERO_BYTE, revision)) {
         return false;
     }
     *ret_count = protobuf_number(buf_slice(&source->response), PAGE_COUNT);
@@ -244,7 +274,7 @@ void etcd_scan_done(struct etcd_scan *scan)
 /* Does not ask for fragments, because etcd takes quadratic time to split a response. */
 bool etcd_source_watch(struct etcd_source *source, int64_t revision)
 {
-    if (!grpc_connect(&source->watch, &source->peer, &source->failure)) {
+    if (!connect_peer(source, &source->watch)) {
         return false;
     }
     source->events = (struct reader){0};
@@ -256,7 +286,7 @@ bool etcd_source_watch(struct etcd_source *source, int64_t revision)
     protobuf_end(&request, begin);
     grpc_client_start(&source->watch.client,
                       &(struct grpc_request){.method = "Watch/Watch",
-                                             .token = buf_slice(&source->token),
+                                             .token = buf_slice(&source->calls.token),
                                              .message = buf_slice(&request),
                                              .is_stream = true});
     buf_done(&request);
@@ -268,8 +298,9 @@ static bool fail_canceled(struct etcd_source *source, struct slice response)
     const struct slice reason = protobuf_number(response, WATCH_COMPACTED) != 0
                                     ? slice_of_string(etcd_error_text(ETCD_ERR_COMPACTED))
                                     : protobuf_bytes(response, WATCH_REASON);
-    (void)grpc_fail(&source->watch, GRPC_UNAVAILABLE,
-                    reason.size > 0 ? reason : slice_of_string("the watch was canceled"));
+    grpc_client_fail(&source->watch.client, GRPC_UNAVAILABLE,
+                     reason.size > 0 ? reason : slice_of_string("the watch was canceled"));
+    (void)check(source, &source->watch, GRPC_CALL_FAILED);
     source->failure.is_temporary = !has_failed_with(source, ETCD_ERR_PERMISSION_DENIED);
     return false;
 }
@@ -279,10 +310,10 @@ bool etcd_source_next_event(struct etcd_source *source, bool waits, struct slice
     if (next_repeated(&source->events, WATCH_EVENTS, ret_event)) {
         return true;
     }
-    struct slice response;
-    if (!grpc_receive(&source->watch, waits, &response)) {
+    if (!check(source, &source->watch, grpc_receive(&source->watch, waits))) {
         return false;
     }
+    const struct slice response = source->watch.response;
     if (protobuf_number(response, WATCH_CANCELED) != 0) {
         return fail_canceled(source, response);
     }
@@ -353,7 +384,7 @@ static void put_described(const struct etcd_source *source, uint32_t field, stru
     for (struct slice listed; next_repeated(&reader, AUTH_LISTED, &listed);) {
         protobuf_put_message(out, AUTH_LISTED, listed);
     }
-    if (field == IMPORT_USER && source->token.size > 0 &&
+    if (field == IMPORT_USER && source->calls.token.size > 0 &&
         slice_equal(name, slice_of_string(source->user))) {
         char hash[PASSWORD_HASH_SIZE + 1];
         password_hash(slice_of_string(source->password), hash);
@@ -390,7 +421,7 @@ static bool put_whether_enabled(struct etcd_source *source, struct buf *out)
         return true;
     }
     /* etcd 3.4 lacks that call, so infer the status from the error for an empty login. */
-    const bool is_enabled = source->token.size > 0 ||
+    const bool is_enabled = source->calls.token.size > 0 ||
                             call(source, "Auth/Authenticate", &(struct buf){0}) ||
                             has_failed_with(source, ETCD_ERR_AUTH_FAILED);
     protobuf_put_number(out, IMPORT_ENABLES_AUTH, is_enabled);

@@ -6,18 +6,29 @@
 #define TOOLS_MIGRATE_ETCD_SOURCE_H
 
 #include "base/address_list.h"
-#include "tools/migrate/etcd/grpc_channel.h"
+#include "tools/connection/grpc_channel.h"
+
+struct etcd_peer {
+    struct io *io;
+    const struct io_tls *tls; /* NULL: plain TCP */
+    const char *address;
+    uint32_t timeout_ms;
+};
+
+struct etcd_failure {
+    char text[640];
+    bool is_temporary; /* A new connection may succeed. */
+};
 
 struct etcd_source {
-    struct grpc_peer peer;
+    struct etcd_peer peer;
     const struct address_list *members; /* `peer` has the address of one */
     size_t member;
     const char *user; /* NULL: no login */
     const char *password;
-    struct grpc_failure failure;
+    struct etcd_failure failure;
     struct grpc_channel calls;
     struct grpc_channel watch; /* separate, so that unread events block no call */
-    struct buf token;
     struct buf response;
     uint64_t cluster_id;
     int64_t revision; /* etcd's newest revision at the last probe */

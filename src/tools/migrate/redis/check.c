@@ -126,7 +126,7 @@ static bool look_closer(struct check *check, const struct noted_key *key)
 {
     struct response dump;
     if (key->is_sampled) {
-        channel_request_key(check->scan.channel, WORDS("DUMP"), key->name);
+        request_put_key(&check->scan.channel->out, WORDS("DUMP"), key->name);
         if (!channel_read(check->scan.channel, &dump)) {
             return false;
         }
@@ -141,8 +141,8 @@ static bool on_page(struct scan *scan, struct response keys)
     struct check *check = CONTAINER_OF(scan, struct check, scan);
     for (struct response rest = keys; rest.text.size > 0;) {
         const struct slice key = response_next(&rest).text;
-        channel_request_key(scan->channel, WORDS("TYPE"), key);
-        channel_request_key(scan->channel, WORDS("MEMORY", "USAGE"), key);
+        request_put_key(&scan->channel->out, WORDS("TYPE"), key);
+        request_put_key(&scan->channel->out, WORDS("MEMORY", "USAGE"), key);
     }
     struct buf noted = {0};
     bool is_read = true;

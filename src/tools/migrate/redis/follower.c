@@ -1,4 +1,5 @@
 #include "tools/migrate/redis/follower.h"
+#include "tools/common/interrupt.h"
 
 #include <string.h>
 
@@ -69,7 +70,7 @@ static bool on_wait(struct channel *channel)
     if (asked_us != 0 && io_now_us(channel->io) > asked_us + PSYNC_REPLY_US) {
         follower->base.applier.phase = LINK_PHASE_COPYING;
     }
-    return follower_poll(follower);
+    return !interrupt_pending() && follower_poll(follower);
 }
 
 /* ---- the steps of follow.h ---- */

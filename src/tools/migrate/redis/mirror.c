@@ -1,5 +1,6 @@
 #include "tools/migrate/redis/mirror.h"
 
+#include "tools/common/interrupt.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/scan.h"
 #include "tools/migrate/redis/silent_changes.h"
@@ -84,9 +85,9 @@ static void request_key(struct channel *channel, const struct changed_key *key)
     char database[24];
     (void)snprintf(database, sizeof database, "%" PRIu64, key->database);
     request_put(&channel->out, WORDS("SELECT", database));
-    channel_request_key(channel, WORDS("DUMP"), key->name);
-    channel_request_key(channel, WORDS("PEXPIRETIME"), key->name);
-    channel_request_key(channel, WORDS("PTTL"), key->name);
+    request_put_key(&channel->out, WORDS("DUMP"), key->name);
+    request_put_key(&channel->out, WORDS("PEXPIRETIME"), key->name);
+    request_put_key(&channel->out, WORDS("PTTL"), key->name);
 }
 
 static bool read_success(struct mirror *mirror, struct response *ret_reply)
@@ -394,12 +395,14 @@ static const struct follow_steps steps = {connect_source, copy, follow_events, p
 /* The link must not look abandoned while the source is slow to respond. */
 static bool on_events_wait(struct channel *channel)
 {
-    return applier_poll(&CONTAINER_OF(channel, struct mirror, events)->base.applier);
+    return !interrupt_pending() &&
+           applier_poll(&CONTAINER_OF(channel, struct mirror, events)->base.applier);
 }
 
 static bool on_dumps_wait(struct channel *channel)
 {
-    return applier_poll(&CONTAINER_OF(channel, struct mirror, dumps)->base.applier);
+    return !interrupt_pending() &&
+           applier_poll(&CONTAINER_OF(channel, struct mirror, dumps)->base.applier);
 }
 
 enum link_end mirror_run(struct source *source, bool may_replace)

@@ -2,7 +2,7 @@
 #ifndef TOOLS_MIGRATE_REDIS_SCAN_H
 #define TOOLS_MIGRATE_REDIS_SCAN_H
 
-#include "tools/migrate/channel.h"
+#include "tools/connection/resp_channel.h"
 
 /* The caller embeds this struct. */
 struct scan {

@@ -5,7 +5,7 @@
 #ifndef TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H
 #define TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H
 
-#include "tools/migrate/channel.h"
+#include "tools/connection/resp_channel.h"
 
 /* How often the source has executed such commands. */
 struct silent_counts {

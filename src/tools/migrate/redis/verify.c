@@ -83,8 +83,8 @@ static bool read_states(struct verification *verification, enum reading reading)
     const uint64_t now_ms = io_wall_ms(channel->io);
     bool is_read = select_database(verification, channel);
     for (size_t i = 0; i < verification->suspect_count; i++) {
-        channel_request_key(channel, WORDS("DUMP"), verification->suspects[i].key);
-        channel_request_key(channel, WORDS("PEXPIRETIME"), verification->suspects[i].key);
+        request_put_key(&channel->out, WORDS("DUMP"), verification->suspects[i].key);
+        request_put_key(&channel->out, WORDS("PEXPIRETIME"), verification->suspects[i].key);
     }
     for (size_t i = 0; is_read && i < verification->suspect_count; i++) {
         is_read = read_state(channel, now_ms, &verification->suspects[i].states[reading]);
@@ -197,7 +197,7 @@ static bool on_cluster_page(struct scan *scan, struct response keys)
         return shard_fail(verification->shard);
     }
     for (size_t i = 0; i < verification->suspect_count; i++) {
-        channel_request_key(channel, WORDS("EXISTS"), verification->suspects[i].key);
+        request_put_key(&channel->out, WORDS("EXISTS"), verification->suspects[i].key);
     }
     for (size_t i = 0; i < verification->suspect_count; i++) {
         if (!channel_read(channel, &reply)) {

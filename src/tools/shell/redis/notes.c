@@ -1,6 +1,6 @@
 #include "tools/shell/redis/notes.h"
 
-#include "client/links/links.h"
+#include "tools/connection/links.h"
 #include "tools/shell/keyspace/keyspace.h"
 
 #include "base/number.h"

@@ -2,7 +2,7 @@
 #ifndef TOOLS_SHELL_STATUS_INFO_H
 #define TOOLS_SHELL_STATUS_INFO_H
 
-#include "client/links/links.h"
+#include "tools/connection/links.h"
 
 /* `sections` are separated by spaces. The reply is valid until the link's next call. */
 bool info_ask(struct redis_link *link, const char *sections, struct kvapp_reply *ret_info);

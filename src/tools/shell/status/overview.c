@@ -65,7 +65,8 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
     if (info_ask(link, "clients memory stats etcd migration", &info)) {
         overview->has_info = true;
         for (size_t i = 0; i < OVERVIEW_NUMBERS; i++) {
-            const uint64_t own = i == OVERVIEW_CLIENTS ? redis_link_own_connections(link) : 0;
+            const uint64_t own =
+                i == OVERVIEW_CLIENTS ? redis_link_own_connections(link, cli->redis, cli->etcd) : 0;
             const uint64_t number = minus(info_number(&info, rows[i].field), own);
             if (i < OVERVIEW_SUMS) {
                 overview->numbers[i] += number;

@@ -1,6 +1,6 @@
 /* The calls for keys, as messages of etcd's rpc.proto. */
 #include "base/protobuf.h"
-#include "client/links/grpc_link.h"
+#include "tools/connection/grpc_link.h"
 
 /* Field numbers. Every request for keys begins with KEY, and every response with HEADER. */
 enum { KEY = 1, RANGE_END = 2, RANGE_LIMIT = 3, RANGE_SERIALIZABLE = 7, RANGE_KEYS_ONLY = 8 };

@@ -1,4 +1,4 @@
-#include "client/links/redis_result.h"
+#include "tools/connection/redis_result.h"
 
 #include "base/number.h"
 #include "protocol/resp/resp_client.h"

@@ -1,9 +1,10 @@
 #include "base/memory.h"
-#include "client/links/link.h"
-#include "client/links/links.h"
-#include "client/links/redis_result.h"
 #include "protocol/resp/resp_client.h"
 #include "state/commands/reply_value.h"
+#include "tools/connection/grpc_link.h"
+#include "tools/connection/link.h"
+#include "tools/connection/links.h"
+#include "tools/connection/redis_result.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,21 +12,21 @@
 enum { ELECTION_POLL_MS = 50 };
 
 struct redis_link {
-    struct link link;
-    uint8_t database; /* that the connection has selected */
-    uint64_t missing; /* see redis_result_convert */
+    struct channel channel;
+    char server[ADDRESS_SIZE_MAX]; /* the only address to use; empty: any server's */
+    uint8_t database;              /* that the connection has selected */
     struct buf result;
 };
 
 struct redis_link *redis_link_new(struct kvapp_client *client, const char *member, uint32_t wait_ms)
 {
     struct redis_link *redis = memory_new(1, sizeof *redis);
-    link_init(&redis->link, client);
+    redis->channel = link_channel(client);
     if (member != NULL) {
-        (void)address_add_port(member, client->port_offset, redis->link.server);
+        (void)address_add_port(member, client->port_offset, redis->server);
     }
-    if (wait_ms != 0 && (uint64_t)wait_ms * 1000 < client->timeout_us) {
-        redis->link.timeout_us = (uint64_t)wait_ms * 1000;
+    if (wait_ms != 0 && wait_ms < redis->channel.timeout_ms) {
+        redis->channel.timeout_ms = wait_ms;
     }
     return redis;
 }
@@ -33,29 +34,33 @@ struct redis_link *redis_link_new(struct kvapp_client *client, const char *membe
 void redis_link_free(struct redis_link *redis)
 {
     if (redis != NULL) {
-        link_close(&redis->link);
+        channel_close(&redis->channel);
         buf_done(&redis->result);
         free(redis);
     }
 }
 
-size_t redis_link_own_connections(const struct redis_link *redis)
+static bool is_same_address(const struct io_address *a, const struct io_address *b)
 {
-    const struct io_address *server = &redis->link.connection.peer;
-    const struct list *all = &redis->link.client->loop->connections;
-    size_t count = 0;
-    for (struct list *at = all->next; at != all; at = at->next) {
-        const struct io_address *peer = &CONTAINER_OF(at, struct connection, link)->peer;
-        count +=
-            slice_equal(slice_of(peer->bytes, peer->size), slice_of(server->bytes, server->size));
-    }
-    return count;
+    return slice_equal(slice_of(a->bytes, a->size), slice_of(b->bytes, b->size));
 }
 
-static int take_reply(struct link *link)
+size_t redis_link_own_connections(const struct redis_link *redis, const struct redis_link *other,
+                                  const struct grpc_link *etcd)
 {
-    struct redis_link *redis = CONTAINER_OF(link, struct redis_link, link);
-    return redis_result_convert(&link->in, &redis->missing, &redis->result);
+    const struct io_address *server = io_stream_address(redis->channel.stream);
+    const struct channel *links[] = {&redis->channel, other == NULL ? NULL : &other->channel,
+                                     etcd == NULL ? NULL : grpc_link_channel(etcd)};
+    const struct list *all = &link_client(&redis->channel)->loop->connections;
+    size_t count = 0;
+    for (size_t i = 0; i < sizeof links / sizeof links[0]; i++) {
+        count += links[i] != NULL && channel_is_up(links[i]) &&
+                 is_same_address(io_stream_address(links[i]->stream), server);
+    }
+    for (struct list *at = all->next; at != all; at = at->next) {
+        count += is_same_address(&CONTAINER_OF(at, struct connection, link)->peer, server);
+    }
+    return count;
 }
 
 /* Returns the status for the result, and explains an error. */
@@ -84,7 +89,7 @@ static int check_result(struct redis_link *redis)
         return 0;
     }
     const size_t skipped = slice_has_prefix(value.bytes, slice_of_string("ERR ")) ? 4 : 0;
-    client_explain(redis->link.client, "%.*s", (int)(value.bytes.size - skipped),
+    client_explain(link_client(&redis->channel), "%.*s", (int)(value.bytes.size - skipped),
                    (const char *)value.bytes.data + skipped);
     for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
         if (slice_has_prefix(value.bytes, slice_of_string(codes[i].code))) {
@@ -96,13 +101,22 @@ static int check_result(struct redis_link *redis)
 
 static int exchange(struct redis_link *redis, const struct slice *words, size_t count)
 {
-    request_begin(&redis->link.out, count);
+    struct channel *channel = &redis->channel;
+    request_begin(&channel->out, count);
     for (size_t i = 0; i < count; i++) {
-        request_add(&redis->link.out, words[i]);
+        request_add(&channel->out, words[i]);
     }
-    redis->missing = 1;
     buf_clear(&redis->result);
-    return link_wait(&redis->link, take_reply);
+    const uint64_t since_us = io_clock_us(channel->io);
+    uint64_t missing = 1;
+    int status;
+    while ((status = redis_result_convert(&channel->in, &missing, &redis->result)) ==
+           KV_ERR_INCOMPLETE) {
+        if (!channel_wait(channel, since_us)) {
+            return link_fail(channel);
+        }
+    }
+    return status == 0 ? 0 : link_fail_malformed(channel);
 }
 
 /* For commands that only change the connection. */
@@ -112,10 +126,10 @@ static int prepare(struct redis_link *redis, const struct slice *words, size_t c
     return status != 0 ? status : check_result(redis);
 }
 
-static int greet(struct link *link)
+static int greet(struct channel *channel)
 {
-    struct redis_link *redis = CONTAINER_OF(link, struct redis_link, link);
-    const struct access *access = link->client->access;
+    struct redis_link *redis = CONTAINER_OF(channel, struct redis_link, channel);
+    const struct access *access = link_client(channel)->access;
     const bool has_user = access->user[0] != '\0';
     const struct slice words[] = {
         slice_of_string("HELLO"), slice_of_string("3"), slice_of_string("AUTH"),
@@ -124,14 +138,14 @@ static int greet(struct link *link)
     const bool has_login = has_user || access->password[0] != '\0';
     const int status = prepare(redis, words, has_login ? 5 : 2);
     if (status == KV_ERR_LOGIN && !has_login) { /* The server's text explains HELLO's syntax. */
-        client_explain(link->client, "%s requires a login", link->connection.address);
+        client_explain(link_client(channel), "%s requires a login", channel->address);
     }
     return status == KV_ERR_INVALID ? KV_ERR_CONNECTION : status; /* The server refuses it. */
 }
 
-static int open_database(struct redis_link *redis, uint8_t database)
+static int open_database(struct redis_link *redis, const char *server, uint8_t database)
 {
-    int status = link_open(&redis->link, greet);
+    int status = link_open(&redis->channel, server, greet);
     if (status == 0 && database != redis->database) {
         char number[4];
         (void)snprintf(number, sizeof number, "%u", database);
@@ -154,7 +168,7 @@ static int execute(struct redis_link *redis, bool is_write, const struct slice *
     }
     status = check_result(redis);
     if (status == KV_ERR_NO_LEADER) {
-        link_close(&redis->link); /* The server may be cut off from the others. */
+        channel_close(&redis->channel); /* The server may be cut off from the others. */
     }
     return status;
 }
@@ -172,7 +186,7 @@ static int finish(const struct redis_link *redis, int status, struct kvapp_reply
 int redis_link_call(struct redis_link *redis, uint8_t database, const struct slice *words,
                     size_t count, struct kvapp_reply *ret_reply)
 {
-    const int status = open_database(redis, database);
+    const int status = open_database(redis, redis->server, database);
     return finish(redis, status != 0 ? status : execute(redis, false, words, count), ret_reply);
 }
 
@@ -203,21 +217,19 @@ static int find_leader(struct kvapp_client *client)
 
 static int open_target(struct redis_link *redis, enum redis_target target, uint8_t database)
 {
-    struct link *link = &redis->link;
-    CHECK(link->server[0] == '\0');
-    int status = target == REDIS_TO_LEADER ? find_leader(link->client) : 0;
+    struct kvapp_client *client = link_client(&redis->channel);
+    char server[ADDRESS_SIZE_MAX] = "";
+    CHECK(redis->server[0] == '\0');
+    const int status = target == REDIS_TO_LEADER ? find_leader(client) : 0;
     if (status == 0 && target != REDIS_TO_ANY) {
-        const struct endpoint *endpoint = target == REDIS_TO_LEADER
-                                              ? client_leader_endpoint(link->client)
-                                              : &link->client->endpoints[0];
-        (void)snprintf(link->server, sizeof link->server, "%s", endpoint->connection.address);
-        if (strcmp(link->connection.address, link->server) != 0) {
-            link_close(link);
+        const struct endpoint *endpoint =
+            target == REDIS_TO_LEADER ? client_leader_endpoint(client) : &client->endpoints[0];
+        memcpy(server, endpoint->connection.address, sizeof server);
+        if (strcmp(redis->channel.address, server) != 0) {
+            channel_close(&redis->channel);
         }
     }
-    status = status != 0 ? status : open_database(redis, database);
-    link->server[0] = '\0';
-    return status;
+    return status != 0 ? status : open_database(redis, server, database);
 }
 
 int redis_link_call_at(struct redis_link *redis, enum redis_target target, uint8_t database,

@@ -8,11 +8,14 @@
  * A write is never sent twice, so its lost reply is KV_ERR_OUTCOME_UNKNOWN. The data of a reply are
  * valid until the link's next call.
  */
-#ifndef CLIENT_LINKS_LINKS_H
-#define CLIENT_LINKS_LINKS_H
+#ifndef TOOLS_CONNECTION_LINKS_H
+#define TOOLS_CONNECTION_LINKS_H
 
 #include "base/bytes.h"
 #include "kvapp/client.h"
+
+struct redis_link;
+struct grpc_link;
 
 /* Selects the database for kvapp_call and for the waiting calls for keys and ranges. */
 void client_select(struct kvapp_client *client, uint8_t database);
@@ -21,8 +24,6 @@ void client_select(struct kvapp_client *client, uint8_t database);
 const char *client_server_address(struct kvapp_client *client);
 
 /* ---- Redis ---- */
-
-struct redis_link;
 
 /* `member` is the peer address of the only server to use, or NULL for any server. `wait_ms`
  * replaces the client's timeout if it is shorter and not 0. */
@@ -35,9 +36,10 @@ void redis_link_free(struct redis_link *link); /* Takes NULL. */
 int redis_link_call(struct redis_link *link, uint8_t database, const struct slice *words,
                     size_t count, struct kvapp_reply *ret_reply);
 
-/* Counts the open connections to the link's server from all clients and links that share its event
- * loop, including the link itself. */
-size_t redis_link_own_connections(const struct redis_link *link);
+/* After a successful call, counts this process's connections to the link's server: those of all
+ * clients that share its event loop, the link itself, and two more links, which may be NULL. */
+size_t redis_link_own_connections(const struct redis_link *link, const struct redis_link *other,
+                                  const struct grpc_link *etcd);
 
 enum redis_target {
     REDIS_TO_ANY,
@@ -50,8 +52,6 @@ int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply);
 
 /* ---- etcd: each call replies like its namesake in kvapp/client.h ---- */
-
-struct grpc_link;
 
 struct grpc_link *grpc_link_new(struct kvapp_client *client);
 void grpc_link_free(struct grpc_link *link); /* Takes NULL. */

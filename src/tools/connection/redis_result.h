@@ -1,7 +1,7 @@
 /* Converts a RESP3 reply, as it arrives, into a call's result (state/commands/reply_value.h). Pure.
  */
-#ifndef CLIENT_LINKS_REDIS_RESULT_H
-#define CLIENT_LINKS_REDIS_RESULT_H
+#ifndef TOOLS_CONNECTION_REDIS_RESULT_H
+#define TOOLS_CONNECTION_REDIS_RESULT_H
 
 #include "base/bytes.h"
 

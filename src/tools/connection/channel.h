@@ -1,31 +1,48 @@
 /*
- * A RESP connection with blocking calls. Waiting runs the io, so the other channels of that io
- * continue to send and receive. Ctrl-C ends every wait. After a failure, `error` says why, and all
- * calls fail until the channel is opened again.
+ * The blocking connection of all tools: connecting, TLS, timeouts and Ctrl-C. resp_channel.h,
+ * grpc_channel.h and http_channel.h add the protocols.
+ *
+ * Waiting runs the io, so the other channels of that io continue to send and receive. After a
+ * failure, `error` says why, and all calls fail until the channel is connected again. Bytes that
+ * arrived before the failure remain in `in`.
  */
-#ifndef TOOLS_MIGRATE_CHANNEL_H
-#define TOOLS_MIGRATE_CHANNEL_H
+#ifndef TOOLS_CONNECTION_CHANNEL_H
+#define TOOLS_CONNECTION_CHANNEL_H
 
 #include "io/tls.h"
-#include "protocol/resp/resp_client.h"
+
+/* For owners that word their own messages. */
+enum channel_failure {
+    CHANNEL_OTHER,  /* none, an error of the system, or channel_fail */
+    CHANNEL_CLOSED, /* by the server */
+    CHANNEL_TLS,
+    CHANNEL_TIMEOUT,
+    CHANNEL_INTERRUPTED,
+};
 
 struct channel {
     /* The owner sets these fields, and zeroes the others. */
     struct io *io;
     const struct io_tls *tls; /* NULL: plain TCP */
-    const char *user;         /* NULL or empty: none */
+    const char *user;         /* for channel_open; NULL or empty: none */
     const char *password;     /* the same */
     uint32_t timeout_ms;      /* the longest silence while a reply is due */
+    bool ignores_send_errors; /* The server may reply and close before it has read the request. */
     /* If set, gets the received bytes instead of `in`. */
     void (*on_bytes)(struct channel *channel, struct slice bytes);
-    /* If set, is called several times per second during a wait, which fails if it returns false. */
+    /* If set, replaces the check for Ctrl-C. It is called several times per second during a wait,
+     * which fails if it returns false. */
     bool (*on_wait)(struct channel *channel);
+    /* If set, replaces io_run, for an io that belongs to another event loop. */
+    void (*run_turn)(struct channel *channel);
+    void *context; /* for these callbacks */
 
     struct buf out; /* Append requests here. channel_flush and all waits send them. */
     struct buf in;
     size_t taken; /* bytes of `in` that were decoded */
     char address[ADDRESS_SIZE_MAX];
     char error[512];
+    enum channel_failure failure;
     bool is_refused;    /* TLS, the login or a command was refused; do not retry. */
     uint64_t active_us; /* when bytes last arrived or left */
 
@@ -39,10 +56,10 @@ struct channel {
     bool awaits_io; /* The io will call `dial` or `close`. */
 };
 
-/* Closes the previous connection, connects to host:port and logs in. */
-bool channel_open(struct channel *channel, const char *address);
-/* The same without a login, for other protocols than RESP. */
+/* Closes the previous connection, and connects to host:port. Does not await the TLS handshake. */
 bool channel_connect(struct channel *channel, const char *address);
+/* Starts TLS on a channel that is up and drained. The certificate must be valid for `host`. */
+void channel_start_tls(struct channel *channel, const struct io_tls *tls, const char *host);
 /* Also frees the buffers. `error` remains. */
 void channel_close(struct channel *channel);
 
@@ -51,30 +68,23 @@ static inline bool channel_is_up(const struct channel *channel)
     return channel->stream != NULL && channel->error[0] == '\0';
 }
 
+/* Whether all requests have been sent. */
+static inline bool channel_is_drained(const struct channel *channel)
+{
+    return channel->out.size == 0 && channel->sending.size == 0;
+}
+
 /* Records the first error, prefixed with the address. Returns false. */
 bool channel_fail(struct channel *channel, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Appends a request that consists of `words` and a key, which may contain any bytes. */
-void channel_request_key(struct channel *channel, const char *const *words, struct slice key);
+/* Returns `error` without the address. The channel must have failed. */
+const char *channel_cause(const struct channel *channel);
 
 void channel_flush(struct channel *channel);
 
 /* Runs one turn of the io. Fails if the channel has been silent for too long since `since_us`. */
 bool channel_wait(struct channel *channel, uint64_t since_us);
-
-/* Returns the next reply if it has arrived. A reply is valid until the io runs again. */
-bool channel_poll(struct channel *channel, struct response *ret_reply);
-/* Waits for the next reply. An error reply is not a failure. */
-bool channel_read(struct channel *channel, struct response *ret_reply);
-/* Sends a command, as in channel_call(channel, WORDS("GET", "a"), &reply), and reads a reply. */
-bool channel_call(struct channel *channel, const char *const *words, struct response *ret_reply);
-/* The same, but an error reply is a failure. Retries transient errors until the timeout, so the
- * request must be idempotent. */
-bool channel_demand(struct channel *channel, const char *const *words, struct response *ret_reply);
-
-/* Whether the error is caused by a failover or a restart, so that a retry can succeed. */
-bool error_is_transient(const struct response *reply);
 
 /* Runs the io for this long. Returns false after Ctrl-C. */
 bool channel_sleep(struct io *io, uint32_t ms);

@@ -1,4 +1,4 @@
-#include "tools/backup/s3/proxy.h"
+#include "tools/connection/proxy.h"
 
 #include "base/address_list.h"
 #include "base/number.h"

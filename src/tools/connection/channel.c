@@ -1,14 +1,13 @@
-#include "tools/migrate/channel.h"
+#include "tools/connection/channel.h"
 
+#include "protocol/resp/resp_client.h"
 #include "tools/common/interrupt.h"
 
 #include <inttypes.h>
-
 #include <stdio.h>
 
 enum { NAP_US = 100 * 1000 };         /* how often to check for Ctrl-C */
 enum { SEND_SIZE_MAX = 1024 * 1024 }; /* so that a long upload counts as activity */
-enum { RETRY_MS = 50 };
 
 bool channel_fail(struct channel *channel, const char *format, ...)
 {
@@ -25,14 +24,29 @@ bool channel_fail(struct channel *channel, const char *format, ...)
     return false;
 }
 
+const char *channel_cause(const struct channel *channel)
+{
+    CHECK(channel->error[0] != '\0');
+    return channel->error + strlen(channel->address) + strlen(": ");
+}
+
+static bool fail_as(struct channel *channel, enum channel_failure failure, const char *cause)
+{
+    if (channel->error[0] == '\0') {
+        channel->failure = failure;
+    }
+    return channel_fail(channel, "%s", cause);
+}
+
 static void lose_connection(struct channel *channel, int64_t result)
 {
     if (result == IO_ERR_TLS) {
         channel->is_refused = strstr(io_tls_error(channel->stream), "certificate") != NULL;
-        (void)channel_fail(channel, "%s", io_tls_error(channel->stream));
+        (void)fail_as(channel, CHANNEL_TLS, io_tls_error(channel->stream));
+    } else if (result == 0) {
+        (void)fail_as(channel, CHANNEL_CLOSED, "the connection was closed");
     } else {
-        (void)channel_fail(channel, "%s",
-                           result == 0 ? "the connection was closed" : io_error_sentence(result));
+        (void)fail_as(channel, CHANNEL_OTHER, io_error_sentence(result));
     }
 }
 
@@ -50,7 +64,7 @@ static void send_chunk(struct channel *channel)
 static void on_sent(struct io_send *send, int64_t result)
 {
     struct channel *channel = CONTAINER_OF(send, struct channel, send);
-    if (!channel_is_up(channel)) {
+    if (!channel_is_up(channel) || (result < 0 && channel->ignores_send_errors)) {
         return;
     }
     if (result < 0) {
@@ -65,19 +79,6 @@ static void on_sent(struct io_send *send, int64_t result)
         buf_clear(&channel->sending);
         channel_flush(channel);
     }
-}
-
-void channel_request_key(struct channel *channel, const char *const *words, struct slice key)
-{
-    size_t count = 0;
-    while (words[count] != NULL) {
-        count++;
-    }
-    request_begin(&channel->out, count + 1);
-    for (size_t i = 0; i < count; i++) {
-        request_add(&channel->out, slice_of_string(words[i]));
-    }
-    request_add(&channel->out, key);
 }
 
 void channel_flush(struct channel *channel)
@@ -110,92 +111,40 @@ static void on_received(struct io_receive *receive, struct slice bytes, int64_t 
     }
 }
 
-static void run_turn(struct io *io, uint64_t wait_us)
+/* ---- waiting ---- */
+
+static void run_io(struct io *io, uint64_t wait_us)
 {
     const int err = io_run(io, io_clock_us(io) + (wait_us < NAP_US ? wait_us : NAP_US));
     CHECK(err == 0);
 }
 
+static void run_turn(struct channel *channel)
+{
+    if (channel->run_turn != NULL) {
+        channel->run_turn(channel);
+    } else {
+        run_io(channel->io, NAP_US);
+    }
+}
+
 bool channel_wait(struct channel *channel, uint64_t since_us)
 {
-    if (interrupt_pending() || (channel->on_wait != NULL && !channel->on_wait(channel))) {
-        return channel_fail(channel, "interrupted");
+    if (channel->on_wait != NULL ? !channel->on_wait(channel) : interrupt_pending()) {
+        return fail_as(channel, CHANNEL_INTERRUPTED, "interrupted");
     }
     if (channel->error[0] != '\0' || (channel->stream == NULL && !channel->awaits_io)) {
         return channel_fail(channel, "not connected");
     }
     channel_flush(channel);
-    run_turn(channel->io, NAP_US);
+    run_turn(channel);
     const uint64_t last_us = channel->active_us > since_us ? channel->active_us : since_us;
-    return io_now_us(channel->io) < last_us + channel->timeout_ms * 1000ULL ||
-           channel_fail(channel, "no response for %u ms", channel->timeout_ms);
-}
-
-bool channel_poll(struct channel *channel, struct response *ret_reply)
-{
-    if (channel->taken == channel->in.size) {
-        return false;
+    if (io_now_us(channel->io) < last_us + channel->timeout_ms * 1000ULL) {
+        return true;
     }
-    struct slice rest =
-        slice_of(channel->in.data + channel->taken, channel->in.size - channel->taken);
-    const int err = response_decode(&rest, ret_reply);
-    if (err == KV_ERR_MALFORMED) {
-        return channel_fail(channel, "the reply is not in the Redis protocol; check the port");
-    }
-    channel->taken = channel->in.size - rest.size;
-    return err == 0;
-}
-
-bool channel_read(struct channel *channel, struct response *ret_reply)
-{
-    const uint64_t since_us = io_clock_us(channel->io);
-    while (!channel_poll(channel, ret_reply)) {
-        if (!channel_wait(channel, since_us)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-bool channel_call(struct channel *channel, const char *const *words, struct response *ret_reply)
-{
-    if (!channel_is_up(channel)) {
-        (void)channel_fail(channel, "not connected");
-        return false;
-    }
-    request_put(&channel->out, words);
-    return channel_read(channel, ret_reply);
-}
-
-bool error_is_transient(const struct response *reply)
-{
-    static const char *const codes[] = {"TRYAGAIN", "CLUSTERDOWN", "LOADING", "UNKNOWN", "MOVED"};
-    for (size_t i = 0; i < sizeof codes / sizeof codes[0]; i++) {
-        if (response_is_error(reply, codes[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool channel_demand(struct channel *channel, const char *const *words, struct response *ret_reply)
-{
-    const uint64_t until_us = io_clock_us(channel->io) + channel->timeout_ms * 1000ULL;
-    for (;;) {
-        if (!channel_call(channel, words, ret_reply)) {
-            return false;
-        }
-        if (!error_is_transient(ret_reply) || io_clock_us(channel->io) >= until_us) {
-            break;
-        }
-        if (!channel_sleep(channel->io, RETRY_MS)) {
-            return channel_fail(channel, "interrupted");
-        }
-    }
-    channel->is_refused =
-        response_is_error(ret_reply, "NOPERM") || response_is_error(ret_reply, "ERR");
-    return ret_reply->type != '-' ||
-           channel_fail(channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
+    char cause[48];
+    (void)snprintf(cause, sizeof cause, "no response for %u ms", channel->timeout_ms);
+    return fail_as(channel, CHANNEL_TIMEOUT, cause);
 }
 
 bool channel_sleep(struct io *io, uint32_t ms)
@@ -203,7 +152,7 @@ bool channel_sleep(struct io *io, uint32_t ms)
     const uint64_t until_us = io_clock_us(io) + ms * 1000ULL;
     for (uint64_t now_us = io_clock_us(io); now_us < until_us && !interrupt_pending();
          now_us = io_clock_us(io)) {
-        run_turn(io, until_us - now_us);
+        run_io(io, until_us - now_us);
     }
     return !interrupt_pending();
 }
@@ -228,7 +177,7 @@ static void on_closed(struct io_close *close)
 static void await_io(struct channel *channel)
 {
     while (channel->awaits_io) {
-        run_turn(channel->io, NAP_US);
+        run_turn(channel);
     }
 }
 
@@ -251,46 +200,10 @@ void channel_close(struct channel *channel)
     channel->taken = 0;
 }
 
-void address_join(struct slice host, int64_t port, char ret_address[ADDRESS_SIZE_MAX])
+void channel_start_tls(struct channel *channel, const struct io_tls *tls, const char *host)
 {
-    const bool is_ipv6 = host.size > 0 && memchr(host.data, ':', host.size) != NULL;
-    (void)snprintf(ret_address, ADDRESS_SIZE_MAX, "%s%.*s%s:%" PRId64, is_ipv6 ? "[" : "",
-                   SHOWN(host), is_ipv6 ? "]" : "", port);
-}
-
-void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
-                           const char **ret_port)
-{
-    const char *colon = strrchr(address, ':');
-    const int brackets = address[0] == '[';
-    CHECK(colon != NULL);
-    (void)snprintf(ret_host, ADDRESS_SIZE_MAX, "%.*s", (int)(colon - address) - 2 * brackets,
-                   address + brackets);
-    *ret_port = colon + 1;
-}
-
-static bool log_in(struct channel *channel)
-{
-    const bool has_user = channel->user != NULL && channel->user[0] != '\0';
-    const char *password = channel->password == NULL ? "" : channel->password;
-    const char *const *request = has_user              ? WORDS("AUTH", channel->user, password)
-                                 : password[0] != '\0' ? WORDS("AUTH", password)
-                                                       : WORDS("PING");
-    struct response reply = {0};
-    if (!channel_call(channel, request, &reply)) {
-        return false;
-    }
-    if (reply.type != '-' || response_is_error(&reply, "NOPERM") ||
-        response_is_error(&reply, "LOADING")) {
-        return true;
-    }
-    channel->is_refused = response_is_error(&reply, "WRONGPASS") ||
-                          response_is_error(&reply, "NOAUTH") ||
-                          response_is_error(&reply, "DENIED");
-    /* An "unknown command" error would quote the password. */
-    struct slice sentence = reply.text;
-    sentence = text_split(&sentence, '\'');
-    return channel_fail(channel, "%.*s", SHOWN(sentence));
+    io_tls_connect(channel->io, channel->stream, tls, host);
+    io_receive_start(channel->io, channel->stream, &channel->receive);
 }
 
 bool channel_connect(struct channel *channel, const char *address)
@@ -299,6 +212,7 @@ bool channel_connect(struct channel *channel, const char *address)
     channel_close(channel);
     (void)snprintf(channel->address, sizeof channel->address, "%s", address);
     channel->error[0] = '\0';
+    channel->failure = CHANNEL_OTHER;
     channel->is_refused = false;
     channel->dial = (struct io_dial){.on_done = on_connected};
     channel->send = (struct io_send){.on_done = on_sent};
@@ -315,13 +229,29 @@ bool channel_connect(struct channel *channel, const char *address)
         char host[ADDRESS_SIZE_MAX];
         const char *port;
         address_host_and_port(address, host, &port);
-        io_tls_connect(channel->io, channel->stream, channel->tls, host);
+        channel_start_tls(channel, channel->tls, host);
+    } else {
+        io_receive_start(channel->io, channel->stream, &channel->receive);
     }
-    io_receive_start(channel->io, channel->stream, &channel->receive);
     return true;
 }
 
-bool channel_open(struct channel *channel, const char *address)
+/* ---- addresses ---- */
+
+void address_join(struct slice host, int64_t port, char ret_address[ADDRESS_SIZE_MAX])
 {
-    return channel_connect(channel, address) && log_in(channel);
+    const bool is_ipv6 = host.size > 0 && memchr(host.data, ':', host.size) != NULL;
+    (void)snprintf(ret_address, ADDRESS_SIZE_MAX, "%s%.*s%s:%" PRId64, is_ipv6 ? "[" : "",
+                   SHOWN(host), is_ipv6 ? "]" : "", port);
+}
+
+void address_host_and_port(const char *address, char ret_host[ADDRESS_SIZE_MAX],
+                           const char **ret_port)
+{
+    const char *colon = strrchr(address, ':');
+    const int brackets = address[0] == '[';
+    CHECK(colon != NULL);
+    (void)snprintf(ret_host, ADDRESS_SIZE_MAX, "%.*s", (int)(colon - address) - 2 * brackets,
+                   address + brackets);
+    *ret_port = colon + 1;
 }

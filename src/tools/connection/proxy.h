@@ -1,6 +1,6 @@
 /* An HTTP proxy that tunnels TLS connections, as HTTPS_PROXY and NO_PROXY describe it. Pure. */
-#ifndef TOOLS_BACKUP_S3_PROXY_H
-#define TOOLS_BACKUP_S3_PROXY_H
+#ifndef TOOLS_CONNECTION_PROXY_H
+#define TOOLS_CONNECTION_PROXY_H
 
 #include "base/bytes.h"
 #include "base/limits.h"
