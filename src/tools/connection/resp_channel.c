@@ -1,5 +1,8 @@
 #include "tools/connection/resp_channel.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 enum { RETRY_MS = 50 };
 
 static bool log_in(struct channel *channel)
@@ -96,4 +99,11 @@ bool channel_demand(struct channel *channel, const char *const *words, struct re
         response_is_error(ret_reply, "NOPERM") || response_is_error(ret_reply, "ERR");
     return ret_reply->type != '-' ||
            channel_fail(channel, "%s failed: %.*s", words[0], SHOWN(ret_reply->text));
+}
+
+struct decimal decimal(uint64_t number)
+{
+    struct decimal result;
+    (void)snprintf(result.text, sizeof result.text, "%" PRIu64, number);
+    return result;
 }

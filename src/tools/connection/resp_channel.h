@@ -5,6 +5,13 @@
 #include "protocol/resp/resp_client.h"
 #include "tools/connection/channel.h"
 
+struct decimal {
+    char text[24];
+};
+
+/* Formats a number for WORDS. The result of the call lives until the end of the statement. */
+struct decimal decimal(uint64_t number);
+
 /* Closes the previous connection, connects to host:port and logs in. */
 bool channel_open(struct channel *channel, const char *address);
 

@@ -49,7 +49,7 @@ bool completion_names_file(const char *placeholder)
 
 /* ---- values of options ---- */
 
-static void print_choices(FILE *out, const char *choices)
+void completion_print_choices(FILE *out, const char *choices)
 {
     for (; *choices != '\0'; choices++) {
         (void)fputc(*choices == '|' ? ' ' : *choices, out);
@@ -64,7 +64,7 @@ static void print_values(FILE *out)
         if (option->type == OPTION_ENUM) {
             (void)fprintf(out, "    --%s)\n        mapfile -t COMPREPLY < <(compgen -W '",
                           option->name);
-            print_choices(out, option->choices);
+            completion_print_choices(out, option->choices);
             (void)fputs("' -- \"$current\") ;;\n", out);
         } else if (option->value_name != NULL && completion_names_file(option->value_name)) {
             (void)fprintf(out, "    --%s) compopt -o default ;;\n", option->name);

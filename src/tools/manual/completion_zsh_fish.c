@@ -20,13 +20,6 @@ static void print_summary(FILE *out, const char *text, const char *special)
     }
 }
 
-static void print_choices(FILE *out, const char *choices)
-{
-    for (; *choices != '\0'; choices++) {
-        (void)fputc(*choices == '|' ? ' ' : *choices, out);
-    }
-}
-
 /* ---- zsh ---- */
 
 static const char zsh_special[] = ":[]\\";
@@ -44,7 +37,7 @@ static void print_zsh_options(FILE *out, unsigned owners, enum option_owner owne
         (void)fputc(']', out);
         if (option->type == OPTION_ENUM) {
             (void)fprintf(out, ":%s:(", option->value_name);
-            print_choices(out, option->choices);
+            completion_print_choices(out, option->choices);
             (void)fputc(')', out);
         } else if (option->value_name != NULL) {
             const bool is_file = completion_names_file(option->value_name);
@@ -101,7 +94,7 @@ static void print_fish_option(FILE *out, const char *condition, const struct opt
     (void)fprintf(out, "complete -c kvapp -n '%s' -l %s", condition, option->name);
     if (option->type == OPTION_ENUM) {
         (void)fputs(" -x -a '", out);
-        print_choices(out, option->choices);
+        completion_print_choices(out, option->choices);
         (void)fputc('\'', out);
     } else if (option->value_name != NULL) {
         (void)fputs(completion_names_file(option->value_name) ? " -r -F" : " -x", out);

@@ -17,7 +17,7 @@ enum {
     SHOWN_SIZE_MAX = 100,
 };
 
-void applier_init(struct applier *applier, struct target *target, const struct target_link *link)
+void applier_init(struct applier *applier, struct target *target, const struct source_link *link)
 {
     *applier = (struct applier){.target = target,
                                 .link = link,
@@ -80,9 +80,7 @@ struct buf *applier_add_in(struct applier *applier, uint64_t database)
                            database);
     }
     if (applier->select_count == 0 || applier->database != database) {
-        char number[24];
-        (void)snprintf(number, sizeof number, "%" PRIu64, database);
-        request_put(applier_add(applier), WORDS("SELECT", number));
+        request_put(applier_add(applier), WORDS("SELECT", decimal(database).text));
         applier->database = database;
         applier->select_count++;
     }
@@ -130,12 +128,12 @@ static void commit_first(struct applier *applier)
 }
 
 /* Drops the transactions up to the stored position, and sends the others again. */
-static bool resend(struct applier *applier, const struct target_link *stored)
+static bool resend(struct applier *applier, const struct source_link *stored)
 {
-    if (stored->epoch[0] == '\0') {
+    if (stored->epoch == 0) {
         return applier_end(applier, LINK_REMOVED);
     }
-    if (strcmp(stored->epoch, applier->link->epoch) != 0) {
+    if (stored->epoch != applier->link->epoch) {
         return applier_end(applier, LINK_TAKEN_OVER);
     }
     if (stored->error[0] != '\0') {
@@ -165,7 +163,7 @@ static bool resend(struct applier *applier, const struct target_link *stored)
 static bool recover(struct applier *applier)
 {
     struct channel *channel = &applier->target->channel;
-    struct target_link stored = *applier->link;
+    struct source_link stored = *applier->link;
     if (runs(applier) && channel->error[0] != '\0') {
         migrate_say("Reconnecting to the cluster (%s)", channel->error);
     }
@@ -351,27 +349,26 @@ static bool is_report_due(const struct applier *applier)
  * the note is that of the last contact with the source. */
 static size_t put_note(struct applier *applier, struct buf *out)
 {
-    const struct target_link *link = applier->link;
+    const struct source_link *link = applier->link;
     const bool is_repeated = applier_is_in(applier, applier->noted_phase);
-    char lag[24];
     applier->noted_us = io_now_us(applier->target->channel.io);
     applier->noted_phase = applier->phase;
     if (is_repeated && applier_is_in(applier, LINK_PHASE_CONNECTING)) {
         return 0;
     }
-    (void)snprintf(lag, sizeof lag, "%" PRIu64, applier->lag);
-    request_put(out, WORDS("KV.FOLLOW", "NOTE", link->name, link->epoch, applier->phase, lag));
+    request_put(out, WORDS("KV.FOLLOW", "NOTE", link->name, decimal(link->epoch).text,
+                           applier->phase, decimal(applier->lag).text));
     return 1;
 }
 
 static void send_transaction(struct applier *applier, const char *position, struct slice commands,
                              size_t count)
 {
-    const struct target_link *link = applier->link;
+    const struct source_link *link = applier->link;
     struct channel *channel = &applier->target->channel;
     struct flight *flight = flight_at(applier, applier->flight_count);
     request_put(&flight->request, WORDS("MULTI"));
-    request_put(&flight->request, WORDS("KV.FOLLOW", "AT", link->name, link->epoch,
+    request_put(&flight->request, WORDS("KV.FOLLOW", "AT", link->name, decimal(link->epoch).text,
                                         last_position(applier), position));
     flight->count = count + 3 + (is_report_due(applier) ? put_note(applier, &flight->request) : 0);
     buf_append_slice(&flight->request, commands);

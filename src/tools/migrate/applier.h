@@ -29,14 +29,14 @@ enum { APPLIER_WINDOW = 16 };
 
 struct applier {
     struct target *target;
-    const struct target_link *link;
+    const struct source_link *link;
     const atomic_bool *stops; /* NULL: only Ctrl-C interrupts */
     bool gives_up;            /* An outage of the cluster ends the link after the timeout. */
     /* If set, gets the submitted transactions instead of the cluster. */
     bool (*divert)(struct applier *applier, const char *position);
     enum link_end end;
-    char committed[TARGET_TEXT_SIZE]; /* the position */
-    const char *phase;                /* for the next note; NULL: no notes */
+    char committed[LINK_TEXT_SIZE]; /* the position */
+    const char *phase;              /* for the next note; NULL: no notes */
     uint64_t lag;
 
     /* The transaction that is being built. */
@@ -50,7 +50,7 @@ struct applier {
     struct flight {
         struct buf request;
         size_t count; /* of commands, with MULTI and EXEC */
-        char position[TARGET_TEXT_SIZE];
+        char position[LINK_TEXT_SIZE];
     } flights[APPLIER_WINDOW];
     size_t first;
     size_t flight_count;
@@ -62,7 +62,7 @@ struct applier {
     uint32_t timeout_ms;
 };
 
-void applier_init(struct applier *applier, struct target *target, const struct target_link *link);
+void applier_init(struct applier *applier, struct target *target, const struct source_link *link);
 void applier_done(struct applier *applier);
 
 static inline bool applier_is_in(const struct applier *applier, const char *phase)

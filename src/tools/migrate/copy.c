@@ -38,7 +38,7 @@ static bool clear(struct link_follower *follower)
         !applier_drain(applier) || !await_group(follower)) {
         return false;
     }
-    if (!applier->link->is_etcd && follow_is_first(follower)) {
+    if (applier->link->keyspace != FOLLOWED_ETCD && follow_is_first(follower)) {
         request_put(applier_add(applier), WORDS("FLUSHALL"));
         request_put(applier_add(applier), WORDS("FUNCTION", "FLUSH"));
     }
@@ -52,7 +52,7 @@ static bool clear(struct link_follower *follower)
 struct staged_head {
     size_t count;
     size_t size;
-    char position[TARGET_TEXT_SIZE];
+    char position[LINK_TEXT_SIZE];
 };
 
 static bool fail_file(struct link_follower *follower, int number)
@@ -152,8 +152,9 @@ static bool copy_staged(struct link_follower *follower, uint64_t old_count, char
 static bool count_old_keys(struct link_follower *follower, uint64_t *ret_count)
 {
     struct applier *applier = &follower->applier;
-    while (applier_drain(applier) &&
-           !target_count_keys(applier->target, applier->link->is_etcd, ret_count)) {
+    while (
+        applier_drain(applier) &&
+        !target_count_keys(applier->target, applier->link->keyspace == FOLLOWED_ETCD, ret_count)) {
         if (applier->target->channel.is_refused) {
             return applier_fail(applier, "the cluster: %s", applier->target->channel.error);
         }
@@ -165,7 +166,7 @@ static bool count_old_keys(struct link_follower *follower, uint64_t *ret_count)
 bool follow_copy(struct link_follower *follower)
 {
     struct applier *applier = &follower->applier;
-    char position[TARGET_TEXT_SIZE];
+    char position[LINK_TEXT_SIZE];
     uint64_t old_count = 0;
     applier->phase = LINK_PHASE_COPYING;
     follower->key_count = 0;

@@ -16,13 +16,13 @@ uint32_t retry_pause_ms(uint32_t last_ms, uint64_t followed_us, bool has_copied)
                            has_copied ? COPY_PAUSE_MS_MAX : PAUSE_MS_MAX);
 }
 
-bool follow_check_link(const struct target_link *link)
+bool follow_check_link(const struct source_link *link)
 {
     if (strcmp(link->phase, LINK_PHASE_DIVERGED) == 0) {
         return migrate_fail("after the forced rollback, the cluster may have writes that the "
                             "source lacks; back them up, and start again with --replace");
     }
-    return !target_link_is_broken(link) ||
+    return !link_is_broken(link) ||
            migrate_fail("a write of the source has failed%s%s, so the copy differs; fix the cause, "
                         "and start again with --replace",
                         link->error[0] == '\0' ? "" : ": ", link->error);

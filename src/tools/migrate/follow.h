@@ -29,7 +29,7 @@ struct follow_steps {
     enum source_offer (*connect)(struct link_follower *follower);
     /* Submits all data with partial positions, and counts the keys. The transactions may be staged
      * in a file, so the applier's committed position may not advance. */
-    bool (*copy)(struct link_follower *follower, char ret_position[TARGET_TEXT_SIZE]);
+    bool (*copy)(struct link_follower *follower, char ret_position[LINK_TEXT_SIZE]);
     /* Submits changes until the connection is lost or the link ends. */
     void (*stream)(struct link_follower *follower);
     /* Returns why the last step has ended, or NULL if it has said so. */
@@ -72,7 +72,7 @@ static inline bool follow_is_first(const struct link_follower *follower)
 }
 
 /* Whether an existing link can continue. If not, prints why. */
-bool follow_check_link(const struct target_link *link);
+bool follow_check_link(const struct source_link *link);
 
 /* Connects, and copies if necessary. Returns whether the source's changes can be applied now. */
 bool follow_begin(struct link_follower *follower);

@@ -59,17 +59,18 @@ bool hand_over_abandon(struct hand_over *hand_over)
 static bool stop_links(struct hand_over *hand_over)
 {
     struct target *target = &hand_over->migration->target;
-    struct target_link *links;
+    struct source_link *links;
     struct response reply;
     size_t count;
-    if (!target_list(target, !hand_over->link->is_etcd, &links, &count)) {
+    const bool is_etcd = hand_over->link->keyspace == FOLLOWED_ETCD;
+    if (!target_list(target, !is_etcd, &links, &count)) {
         return false;
     }
     free(links);
     if (count == 0 || hand_over->includes_etcd) {
         return target_demand(target, WORDS("KV.FOLLOW", "STOP"), &reply);
     }
-    if (!target_list(target, hand_over->link->is_etcd, &links, &count)) {
+    if (!target_list(target, is_etcd, &links, &count)) {
         return false;
     }
     bool is_stopped = true;
@@ -83,7 +84,7 @@ static bool stop_links(struct hand_over *hand_over)
 static bool remove_links(struct hand_over *hand_over)
 {
     struct target *target = &hand_over->migration->target;
-    struct target_link link = *hand_over->link;
+    struct source_link link = *hand_over->link;
     struct response reply;
     const char *const *finish = WORDS("KV.FOLLOW", "FINISH", link.name, hand_over->intent,
                                       hand_over->includes_etcd ? "ALL" : NULL);
@@ -97,7 +98,7 @@ static bool remove_links(struct hand_over *hand_over)
                             "still refuses them. Repeat --cut-over",
                             target->channel.error, hand_over->name);
     }
-    return link.epoch[0] == '\0' ||
+    return link.epoch == 0 ||
            migrate_fail("a new copy has begun, or another cut-over or a rollback has taken over") ||
            hand_over_abandon(hand_over);
 }
@@ -120,14 +121,15 @@ bool hand_over_run(struct hand_over *hand_over)
 static bool fence_cluster(struct hand_over *hand_over, bool *ret_has_diverged)
 {
     struct target *target = &hand_over->migration->target;
-    struct target_link *link = hand_over->link;
-    struct target_link of_etcd = {.name = ETCD_LINK, .is_etcd = true, .source = FENCE_SOURCE};
+    struct source_link *link = hand_over->link;
+    struct source_link of_etcd = {
+        .name = ETCD_LINK, .keyspace = FOLLOWED_ETCD, .source = FENCE_SOURCE};
     struct response reply;
     if (!target_find(target, link)) {
         return false;
     }
     /* The cluster still follows, so it has no writes of its own, unless a cut-over races us. */
-    if (link->epoch[0] != '\0' && link->position[0] != '\0') {
+    if (link->epoch != 0 && link->position[0] != '\0') {
         if (withdraw(hand_over)) {
             *ret_has_diverged = false;
             return true;

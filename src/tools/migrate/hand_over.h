@@ -37,7 +37,7 @@ struct hand_over {
     void *source;
     const char *name; /* of the source, for messages */
     struct migration *migration;
-    struct target_link *link; /* The other links of its keyspace go with it, */
+    struct source_link *link; /* The other links of its keyspace go with it, */
     bool includes_etcd;       /* and so does the etcd link of a standby site. */
     char intent[24];          /* empty: none is recorded, as below feature level 9 */
 };

@@ -138,9 +138,9 @@ void migration_close(struct migration *migration)
     io_free(migration->io);
 }
 
-bool migration_start_link(struct migration *migration, struct target_link *link, bool resets)
+bool migration_start_link(struct migration *migration, struct source_link *link, bool resets)
 {
-    (void)snprintf(link->source, sizeof link->source, "%.*s", TARGET_TEXT_SIZE - 1,
+    (void)snprintf(link->source, sizeof link->source, "%.*s", LINK_TEXT_SIZE - 1,
                    migration->url.shown);
     return target_start(&migration->target, link, resets);
 }

@@ -35,7 +35,7 @@ bool migration_open(struct migration *migration);
 void migration_close(struct migration *migration);
 
 /* As target_start, with the migration's URL as the link's source. */
-bool migration_start_link(struct migration *migration, struct target_link *link, bool resets);
+bool migration_start_link(struct migration *migration, struct source_link *link, bool resets);
 
 /* Prints a line of progress or a result to standard output. */
 void migrate_say(const char *format, ...) __attribute__((format(printf, 1, 2)));

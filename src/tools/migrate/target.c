@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "base/number.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 enum { RETRY_MS = 50 };
@@ -201,16 +200,18 @@ uint64_t cluster_id_in_info(struct slice info)
 
 /* ---- links ---- */
 
-static void copy_field(struct response map, const char *name, char text[TARGET_TEXT_SIZE])
+static void copy_field(struct response map, const char *name, char text[LINK_TEXT_SIZE])
 {
     const struct slice value = response_field(map, name).text;
-    (void)snprintf(text, TARGET_TEXT_SIZE, "%.*s", SHOWN(value));
+    (void)snprintf(text, LINK_TEXT_SIZE, "%.*s", SHOWN(value));
 }
 
-static struct target_link link_of(struct response map)
+static struct source_link link_of(struct response map)
 {
-    struct target_link link = {
-        .is_etcd = slice_is_word(response_field(map, "keyspace").text, "etcd"),
+    const bool is_etcd = slice_is_word(response_field(map, "keyspace").text, "etcd");
+    struct source_link link = {
+        .keyspace = is_etcd ? FOLLOWED_ETCD : FOLLOWED_REDIS,
+        .epoch = (uint64_t)response_field(map, "epoch").number,
         .lag = (uint64_t)response_field(map, "lag").number,
         .noted_ms = (uint64_t)response_field(map, "noted-at").number,
     };
@@ -219,11 +220,10 @@ static struct target_link link_of(struct response map)
     copy_field(map, "position", link.position);
     copy_field(map, "phase", link.phase);
     copy_field(map, "error", link.error);
-    (void)snprintf(link.epoch, sizeof link.epoch, "%" PRId64, response_field(map, "epoch").number);
     return link;
 }
 
-bool target_list(struct target *target, bool is_etcd, struct target_link **ret_links,
+bool target_list(struct target *target, bool is_etcd, struct source_link **ret_links,
                  size_t *ret_count)
 {
     struct response reply;
@@ -232,8 +232,8 @@ bool target_list(struct target *target, bool is_etcd, struct target_link **ret_l
     }
     struct buf links = {0};
     for (struct response map = response_next(&reply); map.type != 0; map = response_next(&reply)) {
-        const struct target_link link = link_of(map);
-        if (link.is_etcd == is_etcd) {
+        const struct source_link link = link_of(map);
+        if ((link.keyspace == FOLLOWED_ETCD) == is_etcd) {
             buf_append(&links, &link, sizeof link);
         }
     }
@@ -246,14 +246,14 @@ bool target_list(struct target *target, bool is_etcd, struct target_link **ret_l
     return true;
 }
 
-bool target_find(struct target *target, struct target_link *link)
+bool target_find(struct target *target, struct source_link *link)
 {
-    struct target_link *links;
+    struct source_link *links;
     size_t count;
-    if (!target_list(target, link->is_etcd, &links, &count)) {
+    if (!target_list(target, link->keyspace == FOLLOWED_ETCD, &links, &count)) {
         return false;
     }
-    link->epoch[0] = '\0';
+    link->epoch = 0;
     for (size_t i = 0; i < count; i++) {
         if (strcmp(links[i].name, link->name) == 0) {
             *link = links[i];
@@ -263,31 +263,31 @@ bool target_find(struct target *target, struct target_link *link)
     return true;
 }
 
-bool target_start(struct target *target, struct target_link *link, bool resets)
+bool target_start(struct target *target, struct source_link *link, bool resets)
 {
     struct response reply;
-    char epoch[sizeof link->epoch];
     if (!target_demand(target,
-                       WORDS("KV.FOLLOW", "START", link->name, link->is_etcd ? "ETCD" : "REDIS",
-                             link->source, resets ? "RESET" : NULL),
+                       WORDS("KV.FOLLOW", "START", link->name,
+                             link->keyspace == FOLLOWED_ETCD ? "ETCD" : "REDIS", link->source,
+                             resets ? "RESET" : NULL),
                        &reply)) {
         return false;
     }
-    (void)snprintf(epoch, sizeof epoch, "%" PRId64, reply.number);
+    const uint64_t epoch = (uint64_t)reply.number;
     if (!target_find(target, link)) {
         return false;
     }
-    memcpy(link->epoch, epoch, sizeof epoch); /* A later takeover must fence this program off. */
+    link->epoch = epoch; /* A later takeover must fence this program off. */
     return true;
 }
 
-bool target_note(struct target *target, const struct target_link *link, const char *phase,
+bool target_note(struct target *target, const struct source_link *link, const char *phase,
                  uint64_t lag, struct response *ret_reply)
 {
-    char number[24];
-    (void)snprintf(number, sizeof number, "%" PRIu64, lag);
-    return target_call(target, WORDS("KV.FOLLOW", "NOTE", link->name, link->epoch, phase, number),
-                       ret_reply);
+    return target_call(
+        target,
+        WORDS("KV.FOLLOW", "NOTE", link->name, decimal(link->epoch).text, phase, decimal(lag).text),
+        ret_reply);
 }
 
 bool target_record(struct target *target, const char *link, const char *name, uint64_t number,
@@ -295,14 +295,13 @@ bool target_record(struct target *target, const char *link, const char *name, ui
 {
     struct target_abilities abilities;
     struct response reply;
-    char value[24];
-    (void)snprintf(value, sizeof value, "%" PRIu64, number);
     if (!target_read_abilities(target, &abilities)) {
         return false;
     }
     *ret_is_stored = abilities.has_level_9;
     return !abilities.has_level_9 ||
-           target_demand(target, WORDS("KV.FOLLOW", "RECORD", link, name, value), &reply);
+           target_demand(target, WORDS("KV.FOLLOW", "RECORD", link, name, decimal(number).text),
+                         &reply);
 }
 
 bool target_stop(struct target *target, const char *name)

@@ -8,6 +8,7 @@
 
 #include "base/address_list.h"
 #include "state/commands/admin/follow.h"
+#include "state/values/links.h"
 #include "tools/common/cli.h"
 #include "tools/connection/resp_channel.h"
 
@@ -73,37 +74,18 @@ uint64_t key_count_in_info(struct slice info);
 /* Returns the cluster id from the text of a kvapp server's INFO. */
 uint64_t cluster_id_in_info(struct slice info);
 
-enum { TARGET_TEXT_SIZE = 256 };
-
-struct target_link {
-    char name[TARGET_TEXT_SIZE];
-    bool is_etcd;
-    char source[TARGET_TEXT_SIZE];
-    char epoch[24]; /* in decimal, as commands need it */
-    char position[TARGET_TEXT_SIZE];
-    char phase[TARGET_TEXT_SIZE];
-    uint64_t lag;
-    uint64_t noted_ms;
-    char error[TARGET_TEXT_SIZE];
-};
-
-static inline bool target_link_is_broken(const struct target_link *link)
-{
-    return link->error[0] != '\0' || strcmp(link->phase, LINK_PHASE_FAILED) == 0;
-}
-
 /* Lists the links of one keyspace. The caller frees *ret_links. */
-bool target_list(struct target *target, bool is_etcd, struct target_link **ret_links,
+bool target_list(struct target *target, bool is_etcd, struct source_link **ret_links,
                  size_t *ret_count);
 
-/* Reloads the link called link->name. If it does not exist, link->epoch becomes empty. */
-bool target_find(struct target *target, struct target_link *link);
+/* Reloads the link called link->name. If it does not exist, link->epoch becomes 0. */
+bool target_find(struct target *target, struct source_link *link);
 
 /* Creates or takes over the link with this name, keyspace and source, and fills in the rest. */
-bool target_start(struct target *target, struct target_link *link, bool resets);
+bool target_start(struct target *target, struct source_link *link, bool resets);
 
 /* The reply is OK, or an error: NOLINK after a cut-over, FENCED after a takeover. */
-bool target_note(struct target *target, const struct target_link *link, const char *phase,
+bool target_note(struct target *target, const struct source_link *link, const char *phase,
                  uint64_t lag, struct response *ret_reply);
 
 /* Stores a record. Below feature level 9, succeeds without storing anything. */

@@ -65,7 +65,7 @@ static bool check_memory(struct etcd_follower *follower, struct survey *survey)
         !target_demand(target, WORDS("INFO", "memory"), &info)) {
         return etcd_follower_lose_target(follower);
     }
-    const bool is_first_copy = follower->link.epoch[0] == '\0' && !follower->migration->replaces;
+    const bool is_first_copy = follower->link.epoch == 0 && !follower->migration->replaces;
     const uint64_t room =
         abilities.free_memory +
         (is_first_copy ? 0 : response_info_number(info.text, "used_memory_dataset"));

@@ -1,6 +1,5 @@
 #include "tools/migrate/etcd/cut_over.h"
 
-#include "base/number.h"
 #include "base/protobuf.h"
 #include "state/etcd/import.h"
 #include "state/etcd/messages.h"
@@ -10,9 +9,7 @@
 /* The link's epoch numbers the fence, so each cut-over has its own. */
 static uint64_t fence_number(const struct etcd_follower *follower)
 {
-    uint64_t epoch = 0;
-    (void)number_parse_digits(slice_of_string(follower->link.epoch), &epoch);
-    return epoch;
+    return follower->link.epoch;
 }
 
 /* Adds a struct cut_over_receipt to the next transaction. */
@@ -199,7 +196,7 @@ bool etcd_cut_over(struct etcd_follower *follower)
     if (!target_find(&follower->migration->target, &follower->link)) {
         return etcd_follower_lose_target(follower);
     }
-    if (follower->link.epoch[0] == '\0') {
+    if (follower->link.epoch == 0) {
         return confirm_earlier(follower);
     }
     struct cut_over cut_over = {.follower = follower};

@@ -81,7 +81,7 @@ bool etcd_run(struct migration *migration, bool (*step)(struct etcd_follower *fo
                    .members = &url->servers,
                    .user = url->user[0] != '\0' ? url->user : NULL,
                    .password = url->password},
-        .link = {.name = ETCD_LINK, .is_etcd = true},
+        .link = {.name = ETCD_LINK, .keyspace = FOLLOWED_ETCD},
     };
     applier_init(&follower.base.applier, &migration->target, &follower.link);
     follower.base.applier.stops = stops;

@@ -125,15 +125,15 @@ void etcd_follower_queue(struct etcd_follower *follower, const char *action, str
     }
 }
 
-static int format_position(const struct etcd_follower *follower, char ret_text[TARGET_TEXT_SIZE])
+static int format_position(const struct etcd_follower *follower, char ret_text[LINK_TEXT_SIZE])
 {
-    return snprintf(ret_text, TARGET_TEXT_SIZE, "%" PRIx64 " %" PRId64, follower->source.cluster_id,
+    return snprintf(ret_text, LINK_TEXT_SIZE, "%" PRIx64 " %" PRId64, follower->source.cluster_id,
                     follower->revision);
 }
 
 static bool submit(struct etcd_follower *follower, bool is_partial)
 {
-    char position[TARGET_TEXT_SIZE];
+    char position[LINK_TEXT_SIZE];
     const size_t size = (size_t)format_position(follower, position);
     if (is_partial) {
         (void)snprintf(position + size, sizeof position - size, " %" PRIu64,
@@ -202,7 +202,7 @@ static bool check_keyspace(struct etcd_follower *follower, bool may_have_data)
 bool etcd_follower_check_target(struct etcd_follower *follower)
 {
     const bool replaces = follower->migration->replaces;
-    const struct target_link *link = &follower->link;
+    const struct source_link *link = &follower->link;
     if (!target_find(&follower->migration->target, &follower->link)) {
         return etcd_follower_lose_target(follower);
     }
@@ -215,14 +215,14 @@ bool etcd_follower_check_target(struct etcd_follower *follower)
     if (!replaces && !follow_check_link(link)) {
         return etcd_follower_fail(follower, SETBACK_PRINTED, "the link cannot continue");
     }
-    return check_keyspace(follower, replaces || link->epoch[0] != '\0');
+    return check_keyspace(follower, replaces || link->epoch != 0);
 }
 
 bool etcd_follower_start(struct etcd_follower *follower)
 {
     struct migration *migration = follower->migration;
-    struct target_link *link = &follower->link;
-    const bool is_new = link->epoch[0] == '\0';
+    struct source_link *link = &follower->link;
+    const bool is_new = link->epoch == 0;
     if (!migration_start_link(migration, link, migration->replaces)) {
         return etcd_follower_lose_target(follower);
     }
@@ -231,9 +231,9 @@ bool etcd_follower_start(struct etcd_follower *follower)
         (void)target_stop(&migration->target, link->name);
         return false;
     }
-    (void)snprintf(follower->nothing_copied, TARGET_TEXT_SIZE, "%" PRIx64 " 0 0",
+    (void)snprintf(follower->nothing_copied, LINK_TEXT_SIZE, "%" PRIx64 " 0 0",
                    follower->source.cluster_id);
-    memcpy(follower->base.applier.committed, link->position, TARGET_TEXT_SIZE);
+    memcpy(follower->base.applier.committed, link->position, LINK_TEXT_SIZE);
     follower->base.steps = &steps;
     follower->base.name = "etcd";
     follower->base.nothing_copied = follower->nothing_copied;
@@ -496,10 +496,9 @@ bool etcd_follower_await(struct etcd_follower *follower)
         }
         const struct position position = position_of(follower, follower->link.position);
         follower->revision = position.revision;
-        memcpy(follower->base.applier.committed, follower->link.position, TARGET_TEXT_SIZE);
-        if (follower->link.epoch[0] != '\0' && follower->link.error[0] == '\0' &&
-            position.is_of_source && position.is_complete &&
-            position.revision >= follower->source.revision) {
+        memcpy(follower->base.applier.committed, follower->link.position, LINK_TEXT_SIZE);
+        if (follower->link.epoch != 0 && follower->link.error[0] == '\0' && position.is_of_source &&
+            position.is_complete && position.revision >= follower->source.revision) {
             return true;
         }
     } while (now_us(follower) < until_us && channel_sleep(target->channel.io, POLL_MS));
@@ -536,7 +535,7 @@ static enum source_offer connect_step(struct link_follower *base)
                                                                                     : OFFER_NOTHING;
 }
 
-static bool copy_step(struct link_follower *base, char ret_position[TARGET_TEXT_SIZE])
+static bool copy_step(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
 {
     const bool is_copied = copy(follower_of(base)) || end_if_final(follower_of(base));
     (void)format_position(follower_of(base), ret_position);

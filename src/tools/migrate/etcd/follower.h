@@ -28,8 +28,8 @@ struct etcd_follower {
     struct link_follower base;
     struct migration *migration;
     struct etcd_source source;
-    struct target_link link;
-    char nothing_copied[TARGET_TEXT_SIZE];
+    struct source_link link;
+    char nothing_copied[LINK_TEXT_SIZE];
     enum setback setback;
     char problem[768];
 

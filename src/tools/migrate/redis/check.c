@@ -322,7 +322,7 @@ static bool check_rollback(struct source *source)
     struct shard *shard = &source->shards[0];
     struct response reply;
     bool has_sentinels = false;
-    if (source->is_cluster || source->uses_scan) {
+    if (source_is_one_way(source, source->uses_scan)) {
         migrate_say("The cut-over will be one-way, so a rollback loses the writes after it.");
         return true;
     }

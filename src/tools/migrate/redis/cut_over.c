@@ -26,8 +26,8 @@ static bool await_complete_copy(struct source *source)
     do {
         bool is_complete = true;
         for (size_t i = 0; i < source->count; i++) {
-            const struct target_link *link = &source->shards[i].link;
-            if (link->epoch[0] == '\0' || source->link_count != source->count) {
+            const struct source_link *link = &source->shards[i].link;
+            if (link->epoch == 0 || source->link_count != source->count) {
                 return migrate_fail("the cluster follows a source with other shards");
             }
             if (!follow_check_link(link)) {
@@ -309,15 +309,14 @@ static bool fail_over(struct source *source, struct feed *stand_in)
     struct response reply;
     struct hand_over hand_over = source_hand_over(source);
     char host[ADDRESS_SIZE_MAX];
-    char timeout[24];
     const char *port;
     address_host_and_port(stand_in->stands_in_for, host, &port);
-    (void)snprintf(timeout, sizeof timeout, "%u", shard->channel.timeout_ms);
+    const struct decimal timeout = decimal(shard->channel.timeout_ms);
     if (!hand_over_record_intent(&hand_over)) {
         return false;
     }
     if (!fence_raise_for_restart(source, shard) ||
-        !shard_call(shard, WORDS("FAILOVER", "TO", host, port, "TIMEOUT", timeout), &reply)) {
+        !shard_call(shard, WORDS("FAILOVER", "TO", host, port, "TIMEOUT", timeout.text), &reply)) {
         return hand_over_abandon(&hand_over);
     }
     if (response_is_error(&reply, "ERR unknown command")) {
@@ -334,6 +333,11 @@ static bool fail_over(struct source *source, struct feed *stand_in)
 }
 
 /* ---- choosing a way ---- */
+
+bool source_is_one_way(const struct source *source, bool uses_scan)
+{
+    return source->is_cluster || source->is_kvapp || uses_scan;
+}
 
 static bool is_failing_over_to_cluster(const struct source *source, struct slice info)
 {
@@ -404,7 +408,7 @@ bool source_cut_over(struct source *source)
                     shard->address);
         return cut_over_one_way(source);
     }
-    if (source->is_cluster || source->is_kvapp || mirror_token(shard->link.position) != NULL ||
+    if (source_is_one_way(source, mirror_token(shard->link.position) != NULL) ||
         options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
         return cut_over_one_way(source);
     }

@@ -20,9 +20,7 @@ enum {
 static void send_ack(struct feed *feed)
 {
     if (channel_is_up(&feed->channel) && feed->channel.on_bytes != NULL && !feed->awaits_rdb) {
-        char offset[24];
-        (void)snprintf(offset, sizeof offset, "%" PRIu64, feed->acknowledged);
-        request_put(&feed->channel.out, WORDS("REPLCONF", "ACK", offset));
+        request_put(&feed->channel.out, WORDS("REPLCONF", "ACK", decimal(feed->acknowledged).text));
         channel_flush(&feed->channel);
     }
 }
@@ -264,10 +262,9 @@ enum feed_start feed_connect(struct feed *feed, const char *address)
         return channel->is_refused ? FEED_REFUSED : FEED_UNAVAILABLE;
     }
     const bool resumes = feed->received.id[0] != '\0' && !feed->awaits_rdb;
-    char next[24];
-    (void)snprintf(next, sizeof next, "%" PRIu64, feed->received.offset + 1);
+    const struct decimal next = decimal(feed->received.offset + 1);
     request_put(&channel->out,
-                WORDS(feed->psync, resumes ? feed->received.id : "?", resumes ? next : "-1"));
+                WORDS(feed->psync, resumes ? feed->received.id : "?", resumes ? next.text : "-1"));
     feed->asked_us = io_now_us(channel->io);
     struct slice line;
     if (!read_line(feed, &line)) {

@@ -33,9 +33,8 @@ static bool read_setting(struct channel *server, bool *ret_is_usable, uint64_t *
 static bool write_setting(struct channel *server, uint64_t replicas)
 {
     struct response reply;
-    char text[24];
-    (void)snprintf(text, sizeof text, "%" PRIu64, replicas);
-    return channel_call(server, WORDS("CONFIG", "SET", SETTING, text), &reply) && reply.type == '+';
+    return channel_call(server, WORDS("CONFIG", "SET", SETTING, decimal(replicas).text), &reply) &&
+           reply.type == '+';
 }
 
 static bool raise_setting(struct channel *server)

@@ -1,4 +1,5 @@
 #include "tools/migrate/redis/follower.h"
+
 #include "tools/common/interrupt.h"
 
 #include <string.h>
@@ -91,7 +92,7 @@ static void choose_next_server(struct follower *follower)
 /* A cut-over compares the committed id with the source's, so a new id is committed immediately. */
 static enum source_offer resume(struct follower *follower)
 {
-    char text[TARGET_TEXT_SIZE];
+    char text[LINK_TEXT_SIZE];
     memcpy(follower->position.id, follower->feed.received.id, sizeof follower->position.id);
     position_format(&follower->position, text);
     migrate_say("%s: resuming at offset %" PRIu64, follower->base.name,
@@ -145,7 +146,7 @@ static enum source_offer connect_source(struct link_follower *base)
     }
 }
 
-static bool copy(struct link_follower *base, char ret_position[TARGET_TEXT_SIZE])
+static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
 {
     struct follower *follower = follower_of(base);
     const struct position old = position_parse(base->applier.committed);

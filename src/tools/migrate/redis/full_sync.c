@@ -22,7 +22,7 @@ struct copy {
 
 static bool submit(struct follower *follower)
 {
-    char position[TARGET_TEXT_SIZE];
+    char position[LINK_TEXT_SIZE];
     (void)snprintf(position, sizeof position, "copy %" PRIu64 " %s", ++follower->copy_count,
                    follower->position.id);
     return applier_submit(&follower->base.applier, position);

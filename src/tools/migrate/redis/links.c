@@ -48,8 +48,8 @@ static bool check_history(struct source *source, struct shard *shard)
 static bool check_resumable(struct source *source)
 {
     for (size_t i = 0; i < source->count; i++) {
-        const struct target_link *link = &source->shards[i].link;
-        if (link->epoch[0] == '\0' || source->link_count != source->count) {
+        const struct source_link *link = &source->shards[i].link;
+        if (link->epoch == 0 || source->link_count != source->count) {
             return migrate_fail("the cluster follows a source with other shards; start again with "
                                 "--replace");
         }
@@ -74,7 +74,7 @@ static bool may_start(struct source *source)
 static bool stop_other_links(struct source *source)
 {
     struct target *target = &source->migration->target;
-    struct target_link *links;
+    struct source_link *links;
     size_t count;
     if (!target_list(target, false, &links, &count)) {
         return false;

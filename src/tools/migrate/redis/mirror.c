@@ -64,16 +64,16 @@ bool mirror_is_possible(struct source *source)
            migrate_fail("--scan needs events: set notify-keyspace-events to EA at the source");
 }
 
-static void next_position(struct mirror *mirror, char ret_position[TARGET_TEXT_SIZE])
+static void next_position(struct mirror *mirror, char ret_position[LINK_TEXT_SIZE])
 {
-    (void)snprintf(ret_position, TARGET_TEXT_SIZE, "%s %" PRIu64 " %s %s",
+    (void)snprintf(ret_position, LINK_TEXT_SIZE, "%s %" PRIu64 " %s %s",
                    mirror->is_scanned ? "scan" : "copy", ++mirror->transaction_count,
                    mirror->history.id, mirror->token);
 }
 
 static bool submit(struct mirror *mirror)
 {
-    char position[TARGET_TEXT_SIZE];
+    char position[LINK_TEXT_SIZE];
     next_position(mirror, position);
     return applier_submit(&mirror->base.applier, position);
 }
@@ -82,9 +82,7 @@ static bool submit(struct mirror *mirror)
 
 static void request_key(struct channel *channel, const struct changed_key *key)
 {
-    char database[24];
-    (void)snprintf(database, sizeof database, "%" PRIu64, key->database);
-    request_put(&channel->out, WORDS("SELECT", database));
+    request_put(&channel->out, WORDS("SELECT", decimal(key->database).text));
     request_put_key(&channel->out, WORDS("DUMP"), key->name);
     request_put_key(&channel->out, WORDS("PEXPIRETIME"), key->name);
     request_put_key(&channel->out, WORDS("PTTL"), key->name);
@@ -344,7 +342,7 @@ static enum source_offer connect_source(struct link_follower *base)
     return OFFER_COPY;
 }
 
-static bool copy(struct link_follower *base, char ret_position[TARGET_TEXT_SIZE])
+static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
 {
     struct mirror *mirror = mirror_of(base);
     struct response info;

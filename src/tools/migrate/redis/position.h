@@ -41,10 +41,10 @@ static inline struct position position_parse(const char *text)
     return position;
 }
 
-static inline void position_format(const struct position *position, char text[TARGET_TEXT_SIZE])
+static inline void position_format(const struct position *position, char text[LINK_TEXT_SIZE])
 {
-    (void)snprintf(text, TARGET_TEXT_SIZE, "%s %" PRIu64 " %" PRIu64, position->id,
-                   position->offset, position->database);
+    (void)snprintf(text, LINK_TEXT_SIZE, "%s %" PRIu64 " %" PRIu64, position->id, position->offset,
+                   position->database);
 }
 
 #endif

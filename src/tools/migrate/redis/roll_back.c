@@ -38,7 +38,7 @@ static bool check_replica(struct source *source)
             shard->address);
     }
     /* An interrupted rollback leaves a link without a position. */
-    const bool is_own_link = shard->link.epoch[0] != '\0' && shard->link.position[0] == '\0';
+    const bool is_own_link = shard->link.epoch != 0 && shard->link.position[0] == '\0';
     return source->link_count == (is_own_link ? 1 : 0) ||
            migrate_fail("the cluster follows a source; cut over first");
 }
@@ -84,7 +84,7 @@ static bool store_position(struct source *source)
     if (first == 0 || !position_set_id(&start, info_field(info.text, "master_replid"))) {
         return true; /* Without a position, following starts with a full sync. */
     }
-    char text[TARGET_TEXT_SIZE];
+    char text[LINK_TEXT_SIZE];
     struct applier applier;
     start.offset = first - 1;
     position_format(&start, text);

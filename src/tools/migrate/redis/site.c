@@ -28,13 +28,13 @@ bool site_uses_etcd(struct slice info)
 static bool find_use(struct target *target, struct slice info, enum etcd_use *ret_use)
 {
     const bool is_used = site_uses_etcd(info);
-    struct target_link link = {.name = ETCD_LINK, .is_etcd = true};
+    struct source_link link = {.name = ETCD_LINK, .keyspace = FOLLOWED_ETCD};
     struct target_keyspace own;
     if (!target_find(target, &link) || !target_read_etcd(target, &own)) {
         return false;
     }
     const bool has_data = own.keys + own.users_and_roles > 0;
-    const bool has_link = link.epoch[0] != '\0';
+    const bool has_link = link.epoch != 0;
     const bool is_of_site =
         strcmp(link.source, FENCE_SOURCE) == 0 ||
         slice_has_prefix(slice_of_string(link.source), slice_of_string("redis"));
@@ -145,7 +145,7 @@ static bool read_users_digest(struct channel *channel, uint64_t *ret_digest)
 static bool is_followed(struct target *target, struct shard *shard)
 {
     struct response info;
-    if (!target_find(target, &shard->link) || shard->link.epoch[0] == '\0') {
+    if (!target_find(target, &shard->link) || shard->link.epoch == 0) {
         return false;
     }
     const struct position at = position_parse(shard->link.position);

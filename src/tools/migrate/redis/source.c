@@ -80,11 +80,11 @@ static bool set_goal(struct shard *shard, struct goal *goal)
     return true;
 }
 
-static bool has_reached(const struct target_link *link, const struct goal *goal)
+static bool has_reached(const struct source_link *link, const struct goal *goal)
 {
     const struct position at = position_parse(link->position);
     const char *token = mirror_token(link->position);
-    if (target_link_is_broken(link)) {
+    if (link_is_broken(link)) {
         return false;
     }
     if (goal->token[0] != '\0') {
@@ -106,7 +106,7 @@ bool shard_await_cluster(struct source *source, struct shard *shard)
         if (!target_find(&migration->target, &shard->link)) {
             return migrate_fail_at_target(migration);
         }
-        if (shard->link.epoch[0] == '\0') {
+        if (shard->link.epoch == 0) {
             return migrate_fail("the cluster no longer follows %s", shard->address);
         }
         if (has_reached(&shard->link, &goal)) {
@@ -233,7 +233,8 @@ bool shard_visit_replicas(struct source *source, struct shard *shard,
 struct shard shard_of(const struct migration *migration, const char *address, const char *name)
 {
     struct shard shard = {.channel =
-                              source_channel(migration, migration->connection.options.timeout_ms)};
+                              source_channel(migration, migration->connection.options.timeout_ms),
+                          .link.keyspace = FOLLOWED_REDIS};
     (void)snprintf(shard.address, sizeof shard.address, "%s", address);
     (void)snprintf(shard.link.name, sizeof shard.link.name, "%s", name);
     return shard;
@@ -316,13 +317,13 @@ bool source_rediscover(struct source *source)
 
 bool source_load_links(struct source *source)
 {
-    struct target_link *links;
+    struct source_link *links;
     if (!target_list(&source->migration->target, false, &links, &source->link_count)) {
         return migrate_fail_at_target(source->migration);
     }
     for (size_t i = 0; i < source->count; i++) {
-        struct target_link *link = &source->shards[i].link;
-        link->epoch[0] = '\0';
+        struct source_link *link = &source->shards[i].link;
+        link->epoch = 0;
         for (size_t j = 0; j < source->link_count; j++) {
             if (strcmp(links[j].name, link->name) == 0) {
                 *link = links[j];

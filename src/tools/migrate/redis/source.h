@@ -15,7 +15,7 @@ enum fence { FENCE_NONE, FENCE_BY_PAUSE, FENCE_BY_SETTING, FENCE_BY_SAVED_SETTIN
 struct shard {
     char address[ADDRESS_SIZE_MAX];
     struct channel channel;      /* for ordinary commands; opened on demand */
-    struct target_link link;     /* Its epoch is empty if the cluster does not follow the shard. */
+    struct source_link link;     /* Its epoch is 0 if the cluster does not follow the shard. */
     char last_token[TOKEN_SIZE]; /* --scan: was published when writes were paused; may be empty */
     struct buf replicas;         /* addresses, from the first time that any were listed */
     enum fence fence;
@@ -115,6 +115,9 @@ void source_disconnect_subscribers(struct source *source);
 
 /* functions.c: prints the libraries that differ. */
 bool source_compare_functions(struct source *source, uint64_t *ret_different_count);
+
+/* Whether this kind of source cannot become a replica of the cluster at the cut-over. */
+bool source_is_one_way(const struct source *source, bool uses_scan);
 
 /* Returns false, with a warning, if the source is too old to be a reliable replica of kvapp. */
 bool source_check_rollback_version(const struct source *source);

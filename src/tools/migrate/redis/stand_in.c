@@ -19,10 +19,10 @@ bool stand_in_connect(struct feed *feed, struct source *source, const char *serv
 
 void stand_in_acknowledge(struct feed *feed, struct source *source)
 {
-    struct target_link link = source->shards[0].link;
+    struct source_link link = source->shards[0].link;
     if (target_find(&source->migration->target, &link) && link.error[0] == '\0') {
         const struct position committed = position_parse(link.position);
-        if (link.epoch[0] != '\0' && strcmp(committed.id, feed->received.id) == 0) {
+        if (link.epoch != 0 && strcmp(committed.id, feed->received.id) == 0) {
             feed_acknowledge(feed, committed.offset);
         }
     }

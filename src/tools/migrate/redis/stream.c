@@ -229,7 +229,7 @@ static void add_unit(struct follower *follower, struct slice unit)
 
 static bool submit(struct follower *follower)
 {
-    char position[TARGET_TEXT_SIZE];
+    char position[LINK_TEXT_SIZE];
     position_format(&follower->position, position);
     return applier_submit(&follower->base.applier, position);
 }

@@ -140,7 +140,7 @@ static const char *describe(const struct key_state *source, const struct key_sta
 
 static bool compare_suspects(struct verification *verification)
 {
-    const bool is_followed = verification->shard->link.epoch[0] != '\0';
+    const bool is_followed = verification->shard->link.epoch != 0;
     for (int round = 0; round < ROUNDS && verification->suspect_count > 0; round++) {
         if (!compare_round(verification, round > 0 && is_followed)) {
             return false;
@@ -227,7 +227,7 @@ static bool verify_shard(struct verification *verification)
     struct shard *shard = verification->shard;
     struct response reply;
     if (!shard_call(shard, WORDS("PING"), &reply) ||
-        (shard->link.epoch[0] != '\0' && !shard_await_all(verification->source, shard))) {
+        (shard->link.epoch != 0 && !shard_await_all(verification->source, shard))) {
         return false;
     }
     verification->scan = (struct scan){.channel = &shard->channel, .on_page = on_source_page};
