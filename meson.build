@@ -73,7 +73,8 @@ library_objects = [scripts_lib.extract_objects(scripts_sources)]
 foreach part : [
     base_lib, raft_lib, access_lib, tree_lib, values_lib, rdb_lib, commands_lib, kv_lib, io_lib,
     storage_lib, protocol_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
-    etcd_lib, front_redis_lib, front_etcd_lib, option_table_lib, server_lib, client_lib,
+    etcd_lib, front_redis_lib, front_etcd_lib, front_statistics_lib, option_table_lib, server_lib,
+    client_lib,
 ]
     library_objects += part.extract_all_objects(recursive: false)
 endforeach

@@ -17,7 +17,8 @@ foreach name, room : {
     'commands': commands, 'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'protocol': protocol,
     'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
-    'etcd': etcd, 'front_etcd': front_etcd, 'sim': sim, 'viewer': viewer,
+    'etcd': etcd, 'front_etcd': front_etcd, 'front_statistics': front_statistics,
+    'sim': sim, 'viewer': viewer,
 }
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
 endforeach

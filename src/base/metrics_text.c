@@ -18,6 +18,7 @@
 #include "base/bytes.h"
 
 #include <stdbool.h>
+#include <stdlib.h>
 
 /* ---- text ---- */
 
@@ -108,18 +109,6 @@ void metric_seconds(struct buf *out, const char *name, const struct metric_label
     put_text(out, "\n");
 }
 
-void metric_gauge(struct buf *out, const char *name, const char *help, uint64_t value)
-{
-    metric_head(out, name, "gauge", help);
-    metric_value(out, name, NULL, value);
-}
-
-void metric_counter(struct buf *out, const char *name, const char *help, uint64_t value)
-{
-    metric_head(out, name, "counter", help);
-    metric_value(out, name, NULL, value);
-}
-
 /* ---- histograms ---- */
 
 /* The bounds of buckets: the one at place i is for the values below 2^(bits + i). */
@@ -181,11 +170,14 @@ static void put_count(struct buf *out, const char *name, const struct metric_lab
 void metric_durations(struct buf *out, const char *name, const struct metric_label *labels,
                       const struct histogram *histogram)
 {
+    struct histogram *empty = histogram == NULL ? histogram_new(HISTOGRAM_COARSE) : NULL;
+    histogram = histogram == NULL ? empty : histogram;
     put_buckets(out, name, labels, histogram, &duration_bounds);
     put_series(out, name, "_sum", labels);
     put_seconds(out, histogram->sum);
     put_text(out, "\n");
     put_count(out, name, labels, histogram->count);
+    free(empty);
 }
 
 void metric_sizes(struct buf *out, const char *name, const struct metric_label *labels,

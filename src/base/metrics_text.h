@@ -26,12 +26,9 @@ void metric_value(struct buf *out, const char *name, const struct metric_label *
 void metric_seconds(struct buf *out, const char *name, const struct metric_label *labels,
                     uint64_t value_us);
 
-/* Append a metric that has one series without labels. */
-void metric_gauge(struct buf *out, const char *name, const char *help, uint64_t value);
-void metric_counter(struct buf *out, const char *name, const char *help, uint64_t value);
-
 /* Append the buckets, the sum and the count of a histogram. Values of metric_durations are
- * microseconds, and those of metric_sizes are numbers of things. */
+ * microseconds, and those of metric_sizes are numbers of things. metric_durations treats NULL as
+ * empty, because alerts need a series before it has a value. */
 void metric_durations(struct buf *out, const char *name, const struct metric_label *labels,
                       const struct histogram *histogram);
 void metric_sizes(struct buf *out, const char *name, const struct metric_label *labels,

@@ -74,11 +74,9 @@ struct protocol {
      * and frees those of them that are not in use (client_buffers.h). Both may be NULL. */
     size_t (*memory)(const struct client_connection *connection);
     void (*shrink)(struct client_connection *connection);
-    /* Appends the durations of all requests to the page /metrics: metrics_write_requests. The HTTP
-     * port has none. */
-    void (*write_metrics)(struct front *front, struct buf *out);
-    /* Appends the fields of the protocol's own section of INFO. Only gRPC has one. */
-    void (*write_info)(struct front *front, struct buf *out);
+    /* Appends the durations of all requests to the page /metrics: statistics_write_requests. The
+     * HTTP port has none. */
+    void (*write_metrics)(struct front *front, const char *metric, struct buf *out);
     /* Appends the protocol's own panels (http/panels.h), once the keys are loaded. May be NULL. */
     void (*put_panels)(struct front *front, struct buf *out);
     /* Appends the number of requests of each command, and how long they took, as entries of

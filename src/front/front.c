@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "front/activity.h"
 #include "front/web/history.h"
+#include "io/process.h"
 
 #include <stdlib.h>
 
@@ -15,6 +16,15 @@ void port_add_protocol(struct port *port, const struct protocol *protocol)
     }
     CHECK(count < PROTOCOLS_MAX);
     port->protocols[count] = protocol;
+}
+
+struct io_process front_process(const struct front *front)
+{
+    struct io_process process = {0};
+    if (front->process != NULL) {
+        front->process(&process);
+    }
+    return process;
 }
 
 struct command_counts front_count_commands(const struct front *front)
@@ -43,6 +53,7 @@ void front_free(struct front *front)
     audit_done(&front->audit);
     activity_free(front->activity);
     history_free(front->history);
+    buf_done(&front->counters_at_reset);
     free(front->recent_reads);
     free(front->clients);
     free(front->http);

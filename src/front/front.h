@@ -93,6 +93,8 @@ struct front {
     struct audit audit;
     struct activity *activity; /* NULL: nobody looks at what clients do */
     struct history *history;   /* NULL before the first turn */
+    const struct statistics_table *statistics;
+    struct buf counters_at_reset; /* what CONFIG RESETSTAT has noted: statistics/statistics.c */
     struct users *users;
     struct native_stats native_stats;
     struct backup backups[BACKUPS_MAX];
@@ -117,6 +119,9 @@ static inline size_t port_client_count(const struct port *port)
 {
     return port->count - port->spares.count;
 }
+
+/* Returns zeros in the simulator, where the process is not this server. */
+struct io_process front_process(const struct front *front);
 
 /* Returns how many commands of all protocols have read and written keys since the start. */
 struct command_counts front_count_commands(const struct front *front);

@@ -13,6 +13,7 @@ front_lib = static_library(
     'native/config.c',
     'native/native.c',
     'native/native_stats.c',
+    'statistics/statistics.c',
     'users/login.c',
     'users/login_etcd.c',
     'users/login_native.c',
@@ -23,7 +24,6 @@ front_lib = static_library(
     'web/http_host.c',
     'web/http_pages.c',
     'web/http_status.c',
-    'web/metrics.c',
     'web/panels.c',
     'web/browse/admission.c',
     'web/browse/browse.c',
@@ -62,9 +62,7 @@ front_redis_lib = static_library(
     'redis/connection_requests.c',
     'redis/execute.c',
     'redis/features.c',
-    'redis/info_cluster.c',
-    'redis/info_server.c',
-    'redis/info_stats.c',
+    'redis/info_lines.c',
     'redis/login_redis.c',
     'redis/members.c',
     'redis/pipeline_batch.c',
@@ -144,7 +142,7 @@ front_etcd_lib = static_library(
     'etcd/cluster/cluster_service.c',
     'etcd/cluster/health.c',
     'etcd/cluster/maintenance_service.c',
-    'etcd/cluster/metrics.c',
+    'etcd/cluster/panel.c',
     'etcd/cluster/snapshot_service.c',
     'etcd/gateway/exchange.c',
     'etcd/gateway/from_json.c',
@@ -174,3 +172,13 @@ front_etcd_lib = static_library(
                    zlib],
 )
 front_etcd = declare_dependency(link_with: front_etcd_lib, include_directories: inc)
+
+# The table of statistics, which reads from all fronts. Its renderers are in front_lib.
+front_statistics_lib = static_library(
+    'front_statistics',
+    'statistics/series.c',
+    'statistics/table.c',
+    include_directories: inc,
+    dependencies: [base, front, front_redis, front_etcd, node, kv, etcd, io],
+)
+front_statistics = declare_dependency(link_with: front_statistics_lib, include_directories: inc)

@@ -29,7 +29,6 @@ node_lib = static_library(
     'user_changes.c',
     'write_delay.c',
     'write_phases.c',
-    'interface/metrics.c',
     'interface/migration.c',
     'interface/snapshot_reader.c',
     'interface/submit.c',

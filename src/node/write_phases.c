@@ -11,17 +11,6 @@ struct write_batch {
     uint64_t ended_us[WRITE_PHASES]; /* 0: the phase has not ended */
 };
 
-const char *write_phase_name(enum write_phase phase)
-{
-    static const char *const names[WRITE_PHASES] = {
-        [WRITE_PHASE_QUEUE] = "queue",
-        [WRITE_PHASE_DISK] = "disk",
-        [WRITE_PHASE_REPLICATION] = "replication",
-        [WRITE_PHASE_APPLY] = "apply",
-    };
-    return names[phase];
-}
-
 void write_phases_done(struct write_phases *phases)
 {
     for (size_t i = 0; i < WRITE_PHASES; i++) {

@@ -78,7 +78,4 @@ static inline void write_phases_acknowledged(struct write_phases *phases,
 bool write_phases_look_up(const struct write_phases *phases, uint64_t index,
                           struct timeline *timeline);
 
-/* "queue", "disk", "replication" or "apply". */
-const char *write_phase_name(enum write_phase phase);
-
 #endif

@@ -6,6 +6,7 @@
 #include "front/front.h"
 #include "front/native/native.h"
 #include "front/redis/connection.h"
+#include "front/statistics/statistics.h"
 #include "front/web/history.h"
 #include "front/web/http_cluster.h"
 #include "io/process.h"
@@ -289,6 +290,7 @@ static void init_rooms(struct kvapp_node *node)
     node->shared.io = node->io;
     node->shared.peers = node->peers;
     node->front = front_new(&(struct front){.node = node,
+                                            .statistics = &statistics_table,
                                             .io = node->io,
                                             .config = &node->config,
                                             .options = &node->options,

@@ -20,8 +20,10 @@ static void a_counter_has_a_head_and_a_value(void **state)
 {
     (void)state;
     struct buf page = {0};
-    metric_counter(&page, "puts_total", "All puts.", UINT64_MAX);
-    metric_gauge(&page, "keys", "Stored keys.", 0);
+    metric_head(&page, "puts_total", "counter", "All puts.");
+    metric_value(&page, "puts_total", NULL, UINT64_MAX);
+    metric_head(&page, "keys", "gauge", "Stored keys.");
+    metric_value(&page, "keys", NULL, 0);
     expect_text(&page, "# HELP puts_total All puts.\n"
                        "# TYPE puts_total counter\n"
                        "puts_total 18446744073709551615\n"

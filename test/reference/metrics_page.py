@@ -14,7 +14,7 @@ import resp
 from certificates import Authority
 from cluster import HOST, Cluster, Environment, Server
 
-SOURCE = pathlib.Path(__file__).resolve().parents[2] / "src"
+TABLE = pathlib.Path(__file__).resolve().parents[2] / "src/front/statistics/table.c"
 # The page lists the values of these labels. Those of other labels depend on the cluster.
 ENUMERATED_LABELS = ("event", "of", "phase", "problem", "protocol", "result")
 
@@ -106,11 +106,10 @@ def missing_from(metrics: dict[str, Metric], wanted: set[str]) -> list[str]:
 
 
 def names_in_source() -> set[str]:
-    """The string literals that look like metrics, in files that write some. A few are labels."""
-    prefixes = "|".join(prefix for _, prefixes, _ in SECTIONS for prefix in prefixes)
-    texts = [path.read_text(encoding="utf-8") for path in SOURCE.rglob("*.c")]
-    return {name for text in texts if "base/metrics_text.h" in text
-            for name in re.findall(r'"((?:%s)\w+)"' % prefixes, text)}
+    """The metrics of the table's rows, in which a type follows the name."""
+    names = re.findall(r'"(\w+)",\s+[A-Z]+,', TABLE.read_text(encoding="utf-8"))
+    assert names, "%s has no rows" % TABLE
+    return set(names)
 
 
 def all_metrics(env: Environment, cluster: Cluster) -> dict[str, Metric]:

@@ -55,21 +55,24 @@ ARROWS = {
     "peers": ["node", "state/scripts/script.h", "storage", "state/commands", "protocol", "io"],
     "front/web/pages": [],
     "front": FOR_FRONTS + ["front/web/pages", "state/redis", "state/access", "state/commands",
-                           "protocol", "io", "front/web/browse/browse.h", "config/option_table.h"],
+                           "protocol", "io", "front/web/browse/browse.h", "config/option_table.h",
+                           "front/statistics/statistics.h"],
     "front/web/browse": FOR_FRONTS + [
         "front", "front/web/pages", "state/redis", "state/access", "state/etcd/auth.h", "protocol",
         "state/etcd/keyspace.h", "state/etcd/versions.h", "state/tree", "state/values", "io"],
     "front/redis": FOR_FRONTS + ["front", "state/scripts", "state/redis", "state/values/events.h",
                                  "state/commands", "state/access", "protocol", "io",
-                                 "config/option_table.h"],
+                                 "config/option_table.h", "front/statistics/statistics.h"],
     "front/etcd": FOR_FRONTS + ["front", "state/etcd", "state/machine", "storage/snapshot_format.h",
-                                "state/tree", "state/commands", "state/access", "protocol", "io"],
+                                "state/tree", "state/commands", "state/access", "protocol", "io",
+                                "front/statistics/statistics.h"],
+    "front/statistics": FOR_FRONTS + ["front", "front/redis", "front/etcd", "state/etcd", "io"],
     "config": ["state/commands/call.h", "state/commands/admin/settings.h", "kvapp/node.h",
                "state/etcd/request.h"],
     "server": ["front/etcd", "front/redis", "front", "peers", "node", "io", "state/etcd/request.h",
                "state/commands/call.h", "state/commands/reply_value.h", "state/tree/tree_memory.h",
                "state/commands/admin/settings.h", "protocol/http/browser_ports.h",
-               "config/option_table.h"],
+               "config/option_table.h", "front/statistics/statistics.h"],
     "server/process": ["server", "config", "node", "storage", "state/commands", "state/access",
                        "tools", "client", "io/crash.h", "io/io.h", "io/tls.h"],
     "client": ["state/access/user.h", "protocol", "state/commands", "io"],
@@ -104,7 +107,7 @@ SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")
 
 # Files over FILE_LINES_MAX, each with the reason.
-LONG_FILES: dict[str, str] = {}
+LONG_FILES = {"src/front/statistics/table.c": "one table"}
 
 # The rows of the table of options. They are included twice, so they have no include guard.
 OPTION_ROWS = ("src/config/server_options.h", "src/config/tool_options.h")

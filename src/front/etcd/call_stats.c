@@ -4,7 +4,7 @@
 #include "base/metrics_text.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
-#include "front/web/metrics.h"
+#include "front/statistics/statistics.h"
 #include "protocol/native/activity.h"
 
 #include <stdio.h>
@@ -85,19 +85,18 @@ static const struct metric_label *labels_of(const struct method_stats *stats, co
     return code == NULL ? room + 1 : room;
 }
 
-static void write_counter(struct buf *out, const char *metric, const struct method_stats *stats,
-                          const char *code, uint64_t value)
+void call_stats_write_started(struct front *front, const char *metric, struct buf *out)
 {
     struct metric_label room[LABELS_SIZE];
-    metric_value(out, metric, labels_of(stats, code, room), value);
+    for (const struct method_stats *at = front->etcd->stats.first; at != NULL; at = at->next) {
+        metric_value(out, metric, labels_of(at, NULL, room), at->started);
+    }
 }
 
-void call_stats_write_durations(const struct call_stats *stats, struct buf *out)
+void call_stats_write_durations(struct front *front, const char *metric, struct buf *out)
 {
-    static const char name[] = "grpc_server_handling_seconds";
     struct histogram *all = histogram_new(HISTOGRAM_COARSE);
-    metric_head(out, name, "histogram", "Latency of etcd calls, excluding streams.");
-    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+    for (const struct method_stats *at = front->etcd->stats.first; at != NULL; at = at->next) {
         struct metric_label room[LABELS_SIZE];
         histogram_clear(all);
         for (size_t i = 0; i < 2; i++) {
@@ -106,13 +105,13 @@ void call_stats_write_durations(const struct call_stats *stats, struct buf *out)
             }
         }
         if (all->count > 0) {
-            metric_durations(out, name, labels_of(at, NULL, room), all);
+            metric_durations(out, metric, labels_of(at, NULL, room), all);
         }
     }
     free(all);
 }
 
-void call_stats_write_counters(const struct call_stats *stats, struct buf *out)
+void call_stats_write_handled(struct front *front, const char *metric, struct buf *out)
 {
     static const char *const codes[CALL_STATUSES] = {
         "OK",
@@ -133,18 +132,11 @@ void call_stats_write_counters(const struct call_stats *stats, struct buf *out)
         "DataLoss",
         "Unauthenticated",
     };
-    static const char started[] = "grpc_server_started_total";
-    static const char handled[] = "grpc_server_handled_total";
-    metric_head(out, started, "counter",
-                "etcd calls started, including those through the JSON gateway.");
-    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
-        write_counter(out, started, at, NULL, at->started);
-    }
-    metric_head(out, handled, "counter", "etcd calls completed.");
-    for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
+    struct metric_label room[LABELS_SIZE];
+    for (const struct method_stats *at = front->etcd->stats.first; at != NULL; at = at->next) {
         for (size_t code = 0; code < CALL_STATUSES; code++) {
             if (code == CALL_OK || at->ended[code] > 0) {
-                write_counter(out, handled, at, codes[code], at->ended[code]);
+                metric_value(out, metric, labels_of(at, codes[code], room), at->ended[code]);
             }
         }
     }
@@ -152,13 +144,13 @@ void call_stats_write_counters(const struct call_stats *stats, struct buf *out)
 
 /* ---- as the requests of other protocols ---- */
 
-void call_stats_write(struct front *front, struct buf *out)
+void call_stats_write(struct front *front, const char *metric, struct buf *out)
 {
     const struct call_stats *stats = &front->etcd->stats;
     for (const struct method_stats *at = stats->first; at != NULL; at = at->next) {
         for (size_t i = 0; i < 2; i++) {
             if (at->durations[i] != NULL) {
-                metrics_write_requests(out, "etcd", at->name, i == 1, at->durations[i]);
+                statistics_write_requests(out, metric, "etcd", at->name, i == 1, at->durations[i]);
             }
         }
     }

@@ -23,12 +23,13 @@ void call_stats_done(struct call_stats *stats);
 struct method_stats *call_stats_begin(struct call_stats *stats, const struct etcd_method *method);
 void call_stats_end(struct method_stats *stats, unsigned code, uint64_t duration_us);
 
-/* Append the metrics of gRPC to the page /metrics, under the names that etcd has for them. */
-void call_stats_write_counters(const struct call_stats *stats, struct buf *out);
-void call_stats_write_durations(const struct call_stats *stats, struct buf *out);
+/* The `series` of gRPC's metrics (front/statistics/table.c), with the labels that etcd has. */
+void call_stats_write_started(struct front *front, const char *metric, struct buf *out);
+void call_stats_write_handled(struct front *front, const char *metric, struct buf *out);
+void call_stats_write_durations(struct front *front, const char *metric, struct buf *out);
 
 /* See write_metrics, put_commands and count_commands in front/connections.h. */
-void call_stats_write(struct front *front, struct buf *out);
+void call_stats_write(struct front *front, const char *metric, struct buf *out);
 uint32_t call_stats_put(const struct front *front, struct buf *out);
 void call_stats_count(const struct front *front, struct command_counts *counts);
 

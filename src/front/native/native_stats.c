@@ -1,7 +1,7 @@
 #include "front/native/native_stats.h"
 
 #include "front/front.h"
-#include "front/web/metrics.h"
+#include "front/statistics/statistics.h"
 #include "protocol/native/activity.h"
 
 #include <stdlib.h>
@@ -60,16 +60,16 @@ void native_stats_end_turn(struct front *front)
     stats->answered_count = 0;
 }
 
-void native_stats_write(struct front *front, struct buf *out)
+void native_stats_write(struct front *front, const char *metric, struct buf *out)
 {
     for (size_t i = 0; i < NATIVE_OPERATIONS; i++) {
         const char *name = operation_name((enum operation)i);
         struct histogram *const *durations = front->native_stats.durations[i];
         if (durations[0] != NULL) {
-            metrics_write_requests(out, "native", name, false, durations[0]);
+            statistics_write_requests(out, metric, "native", name, false, durations[0]);
         }
         if (durations[1] != NULL) {
-            metrics_write_requests(out, "native", name, true, durations[1]);
+            statistics_write_requests(out, metric, "native", name, true, durations[1]);
         }
     }
 }

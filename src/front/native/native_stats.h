@@ -42,7 +42,7 @@ void native_stats_add(struct front *front, uint64_t operation, uint64_t started_
 void native_stats_end_turn(struct front *front);
 
 /* Appends the durations to the page /metrics. */
-void native_stats_write(struct front *front, struct buf *out);
+void native_stats_write(struct front *front, const char *metric, struct buf *out);
 
 /* See put_commands and count_commands in front/connections.h. */
 uint32_t native_stats_put(const struct front *front, struct buf *out);

@@ -2,11 +2,33 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
+#include "io/process.h"
 #include "node/health.h"
 
 #include "base/memory.h"
 
 #include <malloc.h>
+
+void memory_use(const struct front *front, struct memory_use *ret_use)
+{
+    const struct io_process process = front_process(front);
+    struct io_memory memory;
+    io_memory(front->io, &memory);
+    const uint64_t dataset = kv_memory(view_keys(front->node));
+    const uint64_t reusable =
+        memory_reusable(front->memory, process.memory, dataset + front->memory->beside_state);
+    *ret_use = (struct memory_use){
+        .used = process.memory > reusable + dataset ? process.memory - reusable : dataset,
+        .dataset = dataset,
+        .resident = process.memory,
+        .peak = process.memory_peak,
+    };
+    for (size_t i = 0; i < memory.limit_count; i++) {
+        if (memory.limits[i].kind == IO_MEMORY_MACHINE) {
+            ret_use->machine = memory.limits[i].size;
+        }
+    }
+}
 
 static void put_number(const struct resp_writer *writer, const char *name, uint64_t value)
 {

@@ -2,10 +2,9 @@
 #include "front/redis/connection.h"
 
 #include "base/json.h"
-#include "base/metrics_text.h"
 #include "front/front.h"
 #include "front/redis/replication/replication.h"
-#include "front/web/metrics.h"
+#include "front/statistics/statistics.h"
 #include "protocol/native/activity.h"
 
 #include <stdlib.h>
@@ -19,7 +18,7 @@ static void merge(struct histogram *histogram, const struct histogram *other)
     }
 }
 
-void redis_write_metrics(struct front *front, struct buf *out)
+void redis_write_metrics(struct front *front, const char *metric, struct buf *out)
 {
     const struct command_stats_table *table = &front->redis->command_stats;
     struct histogram *durations = histogram_new(HISTOGRAM_COARSE);
@@ -33,22 +32,16 @@ void redis_write_metrics(struct front *front, struct buf *out)
             if (stats->failed != NULL) {
                 histogram_subtract(durations, stats->failed);
             }
-            metrics_write_requests(out, "redis", name, false, durations);
+            statistics_write_requests(out, metric, "redis", name, false, durations);
         }
         if (stats->failed != NULL || stats->rejected != NULL) {
             histogram_clear(durations);
             merge(durations, stats->failed);
             merge(durations, stats->rejected);
-            metrics_write_requests(out, "redis", name, true, durations);
+            statistics_write_requests(out, metric, "redis", name, true, durations);
         }
     }
     free(durations);
-    metric_gauge(out, "kvapp_blocked_clients",
-                 "Redis clients that wait in a blocking command, such as BLPOP.",
-                 redis_blocked_count(front));
-    metric_counter(out, "kvapp_slow_requests_total", "Redis requests that were added to SLOWLOG.",
-                   front->redis->slowlog.next_id);
-    replication_write_metrics(front, out);
 }
 
 void redis_put_panels(struct front *front, struct buf *out)

@@ -240,7 +240,7 @@ void redis_server_init(struct front *front);
 void redis_server_done(struct front *front);
 
 /* Appends to the page /metrics (command_metrics.c). See write_metrics in front/connections.h. */
-void redis_write_metrics(struct front *front, struct buf *out);
+void redis_write_metrics(struct front *front, const char *metric, struct buf *out);
 /* See put_panels, put_commands and count_commands there. */
 void redis_put_panels(struct front *front, struct buf *out);
 uint32_t redis_put_commands(const struct front *front, struct buf *out);

@@ -1,4 +1,4 @@
-/* The sections of INFO: cmd_info.c lists them. Each function appends the section's fields. */
+/* INFO. Its sections and most of their fields are in front/statistics/table.c. */
 #ifndef FRONT_REDIS_INFO_H
 #define FRONT_REDIS_INFO_H
 
@@ -11,28 +11,15 @@ struct front;
 void info_write(struct front *front, const struct resp_request *request,
                 const struct resp_writer *writer);
 
-/* ---- info_server.c: this process and its data ---- */
+/* ---- info_lines.c: the `lines` of sections, whose names or number vary ---- */
 
-void info_server(struct front *front, struct buf *out);
-void info_clients(struct front *front, struct buf *out);
-void info_memory(struct front *front, struct buf *out);
-void info_persistence(struct front *front, struct buf *out);
-void info_cpu(struct front *front, struct buf *out);
-void info_keyspace(struct front *front, struct buf *out);
-
-/* ---- info_stats.c: what was counted ---- */
-
-void info_stats(struct front *front, struct buf *out);
+void info_replication(struct front *front, struct buf *out);
 void info_commandstats(struct front *front, struct buf *out);
 void info_latencystats(struct front *front, struct buf *out);
 void info_errorstats(struct front *front, struct buf *out);
+void info_keyspace(struct front *front, struct buf *out);
 
-/* ---- info_cluster.c: the members, and what is wrong ---- */
-
-void info_replication(struct front *front, struct buf *out);
-void info_raft(struct front *front, struct buf *out);
-void info_kvapp(struct front *front, struct buf *out);
-void info_cluster(struct front *front, struct buf *out);
+/* ---- cmd_memory.c ---- */
 
 /* What the process uses memory for. */
 struct memory_use {

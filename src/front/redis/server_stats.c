@@ -2,38 +2,11 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
+#include "front/statistics/statistics.h"
 
 #include <stdlib.h>
 
 enum { SAMPLE_US = 100 * 1000 };
-
-static uint64_t counter_now(const struct front *front, enum server_counter counter)
-{
-    switch (counter) {
-    case COUNTER_CONNECTIONS:
-        return front->clients->counts.accepted;
-    case COUNTER_REJECTED:
-        return front->clients->counts.rejected;
-    case COUNTER_REQUESTS:
-        return front->redis->request_count;
-    case COUNTER_RECEIVED:
-        return front->clients->counts.received_bytes;
-    case COUNTER_SENT:
-        return front->clients->counts.sent_bytes;
-    case COUNTER_HITS:
-        return view_stats(front->node).keys.hits;
-    case COUNTER_MISSES:
-        return view_stats(front->node).keys.misses;
-    case COUNTER_EXPIRED:
-        return view_stats(front->node).keys.expired;
-    case COUNTER_EXPIRED_FIELDS:
-        return view_stats(front->node).keys.expired_fields;
-    case COUNTER_EVICTED:
-        return view_stats(front->node).keys.evicted;
-    default:
-        UNREACHABLE();
-    }
-}
 
 void server_stats_init(struct server_stats *stats, const struct redis_index *index)
 {
@@ -59,24 +32,28 @@ void server_stats_step(struct front *front)
     if (samples == 0) {
         return;
     }
-    for (size_t i = 0; i < COUNTER_COUNT; i++) {
-        const uint64_t value = counter_now(front, (enum server_counter)i);
-        const uint64_t rate = (value - stats->sampled[i]) * 1000000 / passed_us;
+    const uint64_t counters[RATE_COUNT] = {
+        [RATE_REQUESTS] = front->redis->request_count,
+        [RATE_RECEIVED] = front->clients->counts.received_bytes,
+        [RATE_SENT] = front->clients->counts.sent_bytes,
+    };
+    for (size_t i = 0; i < RATE_COUNT; i++) {
+        const uint64_t rate = (counters[i] - stats->sampled[i]) * 1000000 / passed_us;
         for (size_t n = 0; n < samples && n < RATE_SAMPLES; n++) {
             stats->rates[i][(stats->next_rate + n) % RATE_SAMPLES] = rate;
         }
-        stats->sampled[i] = value;
+        stats->sampled[i] = counters[i];
     }
     stats->sampled_us = now_us;
     stats->next_rate = (stats->next_rate + samples) % RATE_SAMPLES;
 }
 
-uint64_t server_stats_rate(const struct front *front, enum server_counter counter)
+uint64_t server_stats_rate(const struct front *front, enum server_rate rate)
 {
     const struct server_stats *stats = &front->redis->stats;
     uint64_t sum = 0;
     for (size_t i = 0; i < RATE_SAMPLES; i++) {
-        sum += stats->rates[counter][i];
+        sum += stats->rates[rate][i];
     }
     return sum / RATE_SAMPLES;
 }
@@ -103,6 +80,7 @@ static void add_error(struct server_stats *stats, struct slice error, uint64_t c
         memcpy(stats->errors[at].kind, kind, sizeof kind);
     }
     stats->errors[at].count += count;
+    stats->error_count += count;
 }
 
 void server_stats_add_error(struct server_stats *stats, struct slice reply)
@@ -124,11 +102,6 @@ void server_stats_add_calls(struct server_stats *stats, const struct script_call
 }
 
 /* ---- since the last reset ---- */
-
-uint64_t server_stats_value(const struct front *front, enum server_counter counter)
-{
-    return counter_now(front, counter) - front->redis->stats.at_reset[counter];
-}
 
 static struct histogram *copy_of(const struct histogram *histogram)
 {
@@ -179,9 +152,8 @@ void server_stats_reset(struct front *front)
 {
     struct redis_server *server = front->redis;
     struct server_stats *stats = &server->stats;
-    for (size_t i = 0; i < COUNTER_COUNT; i++) {
-        stats->at_reset[i] = counter_now(front, (enum server_counter)i);
-    }
+    statistics_reset(front);
+    stats->error_count = 0;
     stats->error_kinds = 0;
     memset(stats->errors, 0, sizeof stats->errors);
     memset(stats->rates, 0, sizeof stats->rates);

@@ -11,18 +11,11 @@
 
 struct front;
 
-enum server_counter {
-    COUNTER_CONNECTIONS,
-    COUNTER_REJECTED, /* connections that were closed at once */
-    COUNTER_REQUESTS,
-    COUNTER_RECEIVED, /* bytes */
-    COUNTER_SENT,     /* bytes */
-    COUNTER_HITS,
-    COUNTER_MISSES,
-    COUNTER_EXPIRED,
-    COUNTER_EXPIRED_FIELDS,
-    COUNTER_EVICTED,
-    COUNTER_COUNT,
+enum server_rate {
+    RATE_REQUESTS,
+    RATE_RECEIVED, /* bytes */
+    RATE_SENT,     /* bytes */
+    RATE_COUNT,
 };
 
 enum {
@@ -38,15 +31,15 @@ struct error_count {
 };
 
 struct server_stats {
-    uint64_t at_reset[COUNTER_COUNT];
     struct command_stats_table commands_at_reset;
     struct error_count errors[ERROR_KINDS_MAX]; /* since the reset; the last one is for the rest */
     size_t error_kinds;
+    uint64_t error_count;               /* of all kinds */
     struct command_stats_table scripts; /* what scripts have called since the reset */
     /* Each counter's increase per second, measured each 100 ms: a ring. */
     uint64_t sampled_us;
-    uint64_t sampled[COUNTER_COUNT];
-    uint64_t rates[COUNTER_COUNT][RATE_SAMPLES];
+    uint64_t sampled[RATE_COUNT];
+    uint64_t rates[RATE_COUNT][RATE_SAMPLES];
     size_t next_rate;
 };
 
@@ -62,10 +55,8 @@ void server_stats_add_error(struct server_stats *stats, struct slice reply);
 /* Counts what scripts have called on this server. */
 void server_stats_add_calls(struct server_stats *stats, const struct script_calls *calls);
 
-/* Returns a counter's value since the last reset. */
-uint64_t server_stats_value(const struct front *front, enum server_counter counter);
 /* Returns a counter's increase per second, over the last 1.6 seconds. */
-uint64_t server_stats_rate(const struct front *front, enum server_counter counter);
+uint64_t server_stats_rate(const struct front *front, enum server_rate rate);
 
 /* Returns the stats of a row since the last reset. The caller frees them with command_stats_free.
  */

@@ -4,45 +4,29 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "front/front.h"
-#include "node/interface/migration.h"
+#include "front/statistics/statistics.h"
 #include "peers/reports.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum column {
-    COLUMN_UPTIME,
-    /* counters since the process started */
-    COLUMN_READS,
-    COLUMN_WRITES,
-    COLUMN_HITS,
-    COLUMN_MISSES,
-    COLUMN_EVICTIONS,
-    COLUMN_LEADER_CHANGES,
-    /* of the writes that this server committed since the previous sample; 0: there were none */
-    COLUMN_WRITE_P50,
-    COLUMN_WRITE_P99,
-    /* gauges */
-    COLUMN_STATE,
-    COLUMN_CLIENTS,
-    COLUMN_MIGRATION_LAG,
-    COLUMNS,
-};
+enum { COLUMN_WRITE_P50 = 7, COLUMN_WRITE_P99, COLUMNS = 12 };
 
-static const char *const names[COLUMNS] = {
-    [COLUMN_UPTIME] = "uptime_ms",
-    [COLUMN_READS] = "client_reads",
-    [COLUMN_WRITES] = "client_writes",
-    [COLUMN_HITS] = "hits",
-    [COLUMN_MISSES] = "misses",
-    [COLUMN_EVICTIONS] = "evictions",
-    [COLUMN_LEADER_CHANGES] = "leader_changes",
-    [COLUMN_WRITE_P50] = "write_p50_us",
-    [COLUMN_WRITE_P99] = "write_p99_us",
-    [COLUMN_STATE] = "state_bytes",
-    [COLUMN_CLIENTS] = "clients",
-    [COLUMN_MIGRATION_LAG] = "migration_lag",
-};
+/* JSON names in the table of statistics, except for the two percentiles. Those are of the writes
+ * that this server committed since the previous sample. A column without a value is 0. */
+static const char *const names[COLUMNS + 1] = {"uptime_ms",
+                                               "client_reads",
+                                               "client_writes",
+                                               "hits",
+                                               "misses",
+                                               "evictions",
+                                               "leader_changes",
+                                               "write_p50_us",
+                                               "write_p99_us",
+                                               "state_bytes",
+                                               "clients",
+                                               "migration_lag",
+                                               NULL};
 
 struct sample {
     uint64_t values[COLUMNS];
@@ -71,24 +55,14 @@ static void measure_latency(const struct front *front, struct sample *sample)
     free(recent);
 }
 
-static struct sample measure(const struct front *front)
+static struct sample measure(struct front *front)
 {
-    const struct group_view view = view_of(front->node);
-    const struct key_counts keys = view_stats(front->node).keys;
-    const struct command_counts commands = front_count_commands(front);
-    struct migration migration;
-    struct sample sample = {{
-        [COLUMN_UPTIME] = view.uptime_ms,
-        [COLUMN_READS] = commands.reads,
-        [COLUMN_WRITES] = commands.writes,
-        [COLUMN_HITS] = keys.hits,
-        [COLUMN_MISSES] = keys.misses,
-        [COLUMN_EVICTIONS] = keys.evicted,
-        [COLUMN_LEADER_CHANGES] = view.leader_changes,
-        [COLUMN_STATE] = view.has_keys ? kv_memory(view_keys(front->node)) : 0,
-        [COLUMN_CLIENTS] = port_client_count(front->clients),
-        [COLUMN_MIGRATION_LAG] = view_migration(front->node, &migration) ? migration.lag : 0,
-    }};
+    struct statistic rows[COLUMNS];
+    struct sample sample;
+    statistics_find(front, names, rows);
+    for (size_t i = 0; i < COLUMNS; i++) {
+        sample.values[i] = rows[i].value;
+    }
     measure_latency(front, &sample);
     return sample;
 }

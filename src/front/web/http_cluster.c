@@ -2,6 +2,7 @@
 
 #include "base/json.h"
 #include "front/front.h"
+#include "front/statistics/statistics.h"
 #include "front/web/http_status.h"
 #include "front/web/panels.h"
 #include "io/process.h"
@@ -72,17 +73,9 @@ static void put_writes(const struct histogram *writes, struct buf *out)
     buf_put_u8(out, ']');
 }
 
-/* Writes how many clients there are, and how many of their commands have read and written keys. */
-static void put_clients(const struct front *front, struct buf *out)
-{
-    const struct command_counts counts = front_count_commands(front);
-    json_put_number(out, "clients", port_client_count(front->clients));
-    json_put_number(out, "client_reads", counts.reads);
-    json_put_number(out, "client_writes", counts.writes);
-}
-
 void http_cluster_write_own(struct front *front, struct buf *out)
 {
+    static const char *const clients[] = {"clients", "client_reads", "client_writes", NULL};
     buf_put_u8(out, '{');
     http_status_put(front, out);
     put_http(front, out);
@@ -94,7 +87,7 @@ void http_cluster_write_own(struct front *front, struct buf *out)
         put_role(front, out);
     }
     put_resources(front, out);
-    put_clients(front, out);
+    statistics_put_json(front, clients, out);
     put_writes(view_stats(front->node).write_phases->writes, out);
     panels_put_own(front, out);
     buf_put_u8(out, '}');

@@ -2,11 +2,11 @@
 
 #include "base/version.h"
 #include "front/front.h"
+#include "front/statistics/statistics.h"
 #include "front/web/history.h"
 #include "front/web/http_activity.h"
 #include "front/web/http_cluster.h"
 #include "front/web/http_status.h"
-#include "front/web/metrics.h"
 #include "front/web/pages/pages.h"
 #include "node/health.h"
 #include "peers/reports.h"
@@ -76,7 +76,7 @@ static void write_voter(struct front *front, struct http_page *page)
 
 static void write_metrics(struct front *front, struct http_page *page)
 {
-    metrics_write(front, &page->body);
+    statistics_write_metrics(front, &page->body);
 }
 
 static void write_status(struct front *front, struct http_page *page)

@@ -1,43 +1,9 @@
 #include "front/web/http_status.h"
 
 #include "base/json.h"
-#include "base/version.h"
 #include "front/front.h"
+#include "front/statistics/statistics.h"
 #include "node/health.h"
-
-static void put_state(const struct front *front, struct buf *out)
-{
-    static const char *const names[] = {"role",    "term",       "leader", "commit",
-                                        "applied", "last_index", "digest", "keys"};
-    if (!view_of(front->node).is_recovered || view_keys(front->node) == NULL) {
-        for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-            json_put_null(out, names[i]);
-        }
-        return;
-    }
-    json_put_text(out, "role", view_of(front->node).role);
-    json_put_number(out, "term", view_of(front->node).term);
-    if (view_leader(front->node) == 0) {
-        json_put_null(out, "leader");
-    } else {
-        json_put_number(out, "leader", view_leader(front->node));
-    }
-    json_put_number(out, "commit", view_of(front->node).commit_index);
-    json_put_number(out, "applied", kv_applied_index(view_keys(front->node)));
-    json_put_number(out, "last_index", view_of(front->node).last_index);
-    json_put_hash(out, "digest", kv_digest(view_keys(front->node)));
-    json_put_number(out, "keys", kv_key_count(view_keys(front->node)));
-}
-
-static void put_etcd_keys(const struct front *front, struct buf *out)
-{
-    if (!view_of(front->node).is_recovered || view_keys(front->node) == NULL) {
-        json_put_null(out, "etcd_keys");
-    } else {
-        json_put_number(out, "etcd_keys",
-                        kv_database_counts(view_keys(front->node), ETCD_KEYS_DATABASE).stored);
-    }
-}
 
 static void put_health(struct front *front, struct buf *out)
 {
@@ -58,21 +24,13 @@ static void put_health(struct front *front, struct buf *out)
 
 void http_status_put(struct front *front, struct buf *out)
 {
-    const struct storage_stats stats = view_stats(front->node).log;
-    json_put_number(out, "id", front->config->id);
-    json_put_text(out, "address", front->config->address);
-    json_put_bool(out, "reachable", true);
-    put_state(front, out);
-    json_put_text(out, "io", io_backend_name(front->io));
-    json_put_text(out, "version", KVAPP_VERSION);
-    json_put_hash(out, "cluster_id", view_of(front->node).cluster_id);
-    json_put_number(out, "uptime_ms", view_of(front->node).uptime_ms);
-    json_put_number(out, "log_writes", stats.writes);
-    json_put_number(out, "log_syncs", stats.syncs);
-    json_put_number(out, "log_entries", stats.entries);
-    json_put_number(out, "log_bytes", stats.bytes);
+    static const char *const names[] = {
+        "id",        "address",    "reachable", "role",        "term",      "leader",  "commit",
+        "applied",   "last_index", "digest",    "keys",        "io",        "version", "cluster_id",
+        "uptime_ms", "log_writes", "log_syncs", "log_entries", "log_bytes", NULL};
+    statistics_put_json(front, names, out);
     put_health(front, out);
-    put_etcd_keys(front, out);
+    statistics_put_json(front, (const char *const[]){"etcd_keys", NULL}, out);
 }
 
 void http_status_write(struct front *front, struct buf *out)

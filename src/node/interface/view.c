@@ -154,9 +154,16 @@ struct member_view view_of_member(const struct kvapp_node *node, uint64_t id)
 struct view_stats view_stats(const struct kvapp_node *node)
 {
     struct view_stats stats = {
+        .has_log = node->core.storage != NULL,
         .keys = node->apply.keys,
         .write_phases = &node->write_phases,
         .snapshot_ms = node->snapshot.taken_ms,
+        .snapshots_taken = node->snapshot.taken_count,
+        .snapshots_sent = node->snapshot.sent_count,
+        .snapshots_received = node->snapshot.received_count,
+        .elections = node->core.raft == NULL ? 0 : raft_election_count(node->core.raft),
+        .led_since_ms = node->membership.led_since_ms,
+        .reads_out_of_memory = node->reads.starved.refused,
         .is_taking_snapshot = node->snapshot.state != SNAPSHOT_IDLE,
         .has_snapshot_failed = node->snapshot.has_failed,
         .is_disk_full = node->disk_full.is_full,

@@ -174,19 +174,23 @@ struct key_counts {
 };
 
 struct view_stats {
+    bool has_log; /* The storage is open. Otherwise `log` is zeroed. */
     struct storage_stats log;
     struct key_counts keys;
     const struct write_phases *write_phases;
     uint64_t snapshot_index; /* of the newest snapshot */
     uint64_t snapshot_ms;    /* Unix time at which this process last took one; 0: never */
+    uint64_t snapshots_taken;
+    uint64_t snapshots_sent;
+    uint64_t snapshots_received;
+    uint64_t elections;
+    uint64_t led_since_ms;        /* leader: when it was elected */
+    uint64_t reads_out_of_memory; /* refused because there was no memory for their reply */
     bool is_taking_snapshot;
     bool has_snapshot_failed;
     bool is_disk_full;
 };
 
 struct view_stats view_stats(const struct kvapp_node *node);
-
-/* Appends the group's part of the page /metrics: metrics.c. */
-void view_write_metrics(struct kvapp_node *node, struct buf *out);
 
 #endif

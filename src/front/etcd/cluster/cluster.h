@@ -20,11 +20,11 @@ static inline bool etcd_is_nospace(const struct health_finding *finding)
 uint64_t etcd_database_size(const struct front *front);
 uint64_t etcd_database_quota(const struct front *front);
 
-/* The write_metrics of gRPC. It is the last protocol, so other metrics may follow its requests. */
-void etcd_write_metrics(struct front *front, struct buf *out);
+uint64_t etcd_count_watchers(const struct front *front);
+/* Returns 0 if nothing was compacted. */
+uint64_t etcd_compacted_revision(const struct map *map);
 
-/* Append the fields of INFO etcd, and the same figures for the web page. */
-void etcd_write_info(struct front *front, struct buf *out);
+/* See put_panels in front/connections.h. */
 void etcd_put_panels(struct front *front, struct buf *out);
 
 extern const struct etcd_service etcd_cluster_service;

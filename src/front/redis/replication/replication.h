@@ -19,17 +19,14 @@ uint64_t replication_offset_of(const struct front *front, uint64_t index);
 /* Appends a line "slaveN:..." for each replica, from `number` on. Returns the next number. */
 size_t replication_put_replicas(const struct front *front, size_t number, struct buf *out);
 
-/* Appends the fields of INFO replication from master_replid on, and those of INFO stats. */
+/* Appends the fields of INFO replication from master_replid on. */
 void replication_put_stream(const struct front *front, struct buf *out);
-void replication_put_stats(const struct front *front, struct buf *out);
 
 /* Appends an array for each replica, as ROLE has them. */
 void replication_put_role(const struct front *front, const struct resp_writer *writer);
 
 /* Returns the bytes of the stream that the slowest replica has not acknowledged. */
 uint64_t replication_lag(const struct front *front);
-
-void replication_write_metrics(const struct front *front, struct buf *out);
 
 /* Appends "replicas": see front/web/panels.h. */
 void replication_put_panel(const struct front *front, struct buf *out);

@@ -1,9 +1,8 @@
-/* Shows replicas and the stream in INFO, ROLE and /metrics. */
+/* Shows replicas and the stream in INFO, ROLE and the web page. */
 #include "front/redis/replication/replica.h"
 
 #include "base/amounts.h"
 #include "base/json.h"
-#include "base/metrics_text.h"
 #include "front/redis/execute.h"
 
 #include <inttypes.h>
@@ -90,15 +89,6 @@ void replication_put_stream(const struct front *front, struct buf *out)
               backlog_size(front), backlog->begin + 1, backlog->end - backlog->begin);
 }
 
-void replication_put_stats(const struct front *front, struct buf *out)
-{
-    const struct replication *replication = front->redis->replication;
-    buf_print(
-        out,
-        "sync_full:%" PRIu64 "\r\nsync_partial_ok:%" PRIu64 "\r\nsync_partial_err:%" PRIu64 "\r\n",
-        replication->full_syncs, replication->partial_syncs, replication->refused_partial_syncs);
-}
-
 uint64_t replication_lag(const struct front *front)
 {
     const struct backlog *backlog = &front->redis->replication->stream.backlog;
@@ -130,25 +120,4 @@ void replication_put_panel(const struct front *front, struct buf *out)
     json_put_number(out, "full_syncs", front->redis->replication->full_syncs);
     json_put_number(out, "dropped", front->redis->replication->dropped);
     buf_put_u8(out, '}');
-}
-
-void replication_write_metrics(const struct front *front, struct buf *out)
-{
-    const struct replication *replication = front->redis->replication;
-    const struct backlog *backlog = &replication->stream.backlog;
-    metric_gauge(out, "kvapp_redis_replicas", "Redis replicas that are connected to this server.",
-                 replication_count(front));
-    metric_gauge(out, "kvapp_redis_replica_lag_bytes",
-                 "Bytes of the replication stream that the slowest replica has not acknowledged.",
-                 replication_lag(front));
-    metric_gauge(out, "kvapp_redis_backlog_bytes",
-                 "Bytes of the replication stream that this server keeps in memory.",
-                 backlog->end - backlog->begin);
-    metric_counter(out, "kvapp_redis_full_syncs_total", "Full syncs started for Redis replicas.",
-                   replication->full_syncs);
-    metric_counter(out, "kvapp_redis_partial_syncs_total",
-                   "Redis replicas that resumed from the backlog.", replication->partial_syncs);
-    metric_counter(out, "kvapp_redis_replicas_dropped_total",
-                   "Redis replicas that this server disconnected. Its log says why.",
-                   replication->dropped);
 }

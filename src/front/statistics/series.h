@@ -1,0 +1,17 @@
+/* The metrics whose labels vary. Each function is the `series` of a row in table.c. */
+#ifndef FRONT_STATISTICS_SERIES_H
+#define FRONT_STATISTICS_SERIES_H
+
+struct buf;
+struct front;
+
+void series_of_requests(struct front *front, const char *metric, struct buf *out);
+void series_of_migration_phases(struct front *front, const char *metric, struct buf *out);
+
+/* One series for each other member. */
+void series_of_connected(struct front *front, const char *metric, struct buf *out);
+void series_of_lag(struct front *front, const char *metric, struct buf *out);
+void series_of_failures(struct front *front, const char *metric, struct buf *out);
+void series_of_round_trips(struct front *front, const char *metric, struct buf *out);
+
+#endif
