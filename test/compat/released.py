@@ -16,7 +16,7 @@ import tarfile
 import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "etcd")]
+sys.path[:0] = [os.path.join(HERE, "..", "lib"), os.path.join(HERE, "..", "front", "etcd")]
 
 from tap import case
 
@@ -84,7 +84,9 @@ def compile_release(release: str, binary: str) -> None:
         # Optimizing would take longer than all tests that use the binary.
         run("meson", "setup", folder, source, "-Dbuildtype=plain", "-Db_ndebug=true",
             "-Dwarning_level=0", "-Dc_args=-pipe -w", what="configuring the released version")
-        run("ninja", "-C", folder, "kvapp", what="building the released version")
+        # The binary is kept, so ccache would only add the cost of its misses.
+        run("env", "CCACHE_DISABLE=1", "ninja", "-C", folder, "kvapp",
+            what="building the released version")
         os.rename(os.path.join(folder, "kvapp"), binary)
 
 
