@@ -2,7 +2,8 @@
 Counts and prints the results of jobs.
 
 Each "ok" and "not ok" line of TAP is one case. A program that crashed, timed out, or exited before
-the end of its plan counts as one more failed case, and so does a check that failed.
+the end of its plan counts as one more failed case, and so does a check that failed. In CI, a
+skipped case counts as failed unless EXPECTED_SKIPS lists its reason.
 """
 
 import collections
@@ -13,18 +14,40 @@ from typing import TextIO
 from scheduler import Job, Result
 
 CASE = re.compile(r"^(ok|not ok)\b\s*(\d*)\s*(?:-\s*)?(.*)$")
-PLAN = re.compile(r"^1\.\.(\d+)")
+PLAN = re.compile(r"^1\.\.(\d+)(.*)")
 SKIP = re.compile(r"#\s*SKIP\b", re.IGNORECASE)
 # The exit status of a test program that has nothing to do on this machine.
 STATUS_SKIPPED = 77
+# The reasons for which CI may skip a case, as the tests print them. Each is a limit of the kernel
+# or of the user's permissions. A missing program, or a wrong version of one, does not belong here.
+EXPECTED_SKIPS = (
+    "io_uring",  # Old kernels lack it, and Docker's default seccomp profile forbids it.
+    "no control group",  # Needs a writable cgroup hierarchy with the memory controller.
+    "the system has no",  # The kernel has no cgroup v2, or no pressure information.
+    "only root can",
+    "mkfs.ext4",  # Only root can mount a loop device.
+    # These need root or unprivileged user namespaces.
+    "network namespaces are forbidden",
+    "there are no mount namespaces",
+    "no file system can be mounted",
+    "this command fails: unshare",
+    "nft does not work here",  # The kernel has no nf_tables.
+    "this machine has no IPv6",
+    "open files",  # The hard limit is too low, and only root can raise it.
+)
 TAIL_LINES = 60
 SLOWEST_COUNT = 10
+
+
+def is_expected_skip(line: str) -> bool:
+    _, *reasons = SKIP.split(line)
+    return any(expected in reason for reason in reasons for expected in EXPECTED_SKIPS)
 
 
 class Outcome:
     """The cases of one job."""
 
-    def __init__(self, result: Result) -> None:
+    def __init__(self, result: Result, is_ci: bool) -> None:
         self.result = result
         self.passed = 0
         self.skipped: list[str] = []
@@ -42,6 +65,10 @@ class Outcome:
             self.failed.append("(exited after %d of %d cases)" % (seen, planned))
         elif seen == 0 and not result.job.background:
             self.passed += 1
+        if is_ci:
+            self.failed += ["(unexpected skip) " + line for line in self.skipped
+                            if not is_expected_skip(line)]
+            self.skipped = list(filter(is_expected_skip, self.skipped))
 
     def parse(self, output: str) -> int:
         """Returns the number of planned cases."""
@@ -50,6 +77,8 @@ class Outcome:
         for line in output.splitlines():
             if plan := PLAN.match(line):
                 planned += int(plan[1])
+                if SKIP.search(plan[2]):
+                    self.skipped.append(self.result.job.name + plan[2])
             elif case := CASE.match(line):
                 failing = case[1] == "not ok"
                 if failing:
@@ -87,15 +116,16 @@ def seconds_of(outcomes: list[Outcome]) -> tuple[float, float]:
 class Report:
     """Prints failures immediately, a line for each finished group, and a summary."""
 
-    def __init__(self, jobs: list[Job], log: TextIO) -> None:
+    def __init__(self, jobs: list[Job], log: TextIO, is_ci: bool) -> None:
         self.log = log
+        self.is_ci = is_ci
         self.started = time.monotonic()
         self.expected = collections.Counter(job.group for job in jobs)
         self.groups: dict[str, list[Outcome]] = collections.defaultdict(list)
         self.outcomes: list[Outcome] = []
 
     def add(self, result: Result) -> None:
-        outcome, job = Outcome(result), result.job
+        outcome, job = Outcome(result, self.is_ci), result.job
         self.outcomes.append(outcome)
         group = self.groups[job.group]
         group.append(outcome)

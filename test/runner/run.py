@@ -57,7 +57,7 @@ def main() -> int:
         return 0
     with (open(os.path.join(options.build, "jobs.log"), "w", encoding="utf-8") as log,
           contextlib.closing(Scheduler(jobs, options.jobs).run()) as results):
-        report = Report(jobs, log)
+        report = Report(jobs, log, is_ci=options.check == "ci")
         for result in results:
             report.add(result)
     return 0 if report.finish() else 1

@@ -58,7 +58,8 @@ class RedisServer:
 
     def __init__(self, port, folder, *arguments):
         if " v=7.0." not in redis_version():
-            raise Skip("kvapp answers as redis-server 7.0, and here is another version")
+            raise Skip("this needs redis-server 7.0, whose replies kvapp reproduces; found "
+                       + redis_version().partition(" sha=")[0])
         self.address = "%s:%d" % (library.HOST, port)
         self.client_addresses = [self.address]
         log = os.path.join(folder, "redis-server.log")
