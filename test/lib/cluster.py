@@ -41,6 +41,8 @@ HOST = "127.0.0.1"
 # held up for longer than its shortest. A test of timing says its own.
 ELECTIONS = ["--election-timeout-min", "300", "--election-timeout-max", "600"]
 TIMINGS = ("--election-timeout-min", "--timing-mode", "--fast-mode", "--debug-mode", "--demo-mode")
+# A new server fills two log segments with zeros, which is expensive with the default size.
+SMALL_SEGMENTS = ["--segment-size", "4M"]
 
 REPORTS = re.compile(
     r"(ERROR: AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|kvapp: bug:).*")
@@ -390,12 +392,13 @@ class Cluster:
 class Environment:
     """Makes clusters, runs clients, and cleans up."""
 
-    def __init__(self, options):
+    def __init__(self, options, small_segments=False):
         self.binary = os.path.abspath(options.kvapp)
         self.release = os.path.abspath(options.release) if options.release else None
         self.io = options.io
         threads = getattr(options, "network_threads", None)
         self.threads = ["--network-threads", threads] if threads else []
+        self.segments = SMALL_SEGMENTS if small_segments else []
         self.keep = options.keep
         self.folder = tempfile.mkdtemp(prefix="kvapp-test-")
         self.ports = Ports()
@@ -408,8 +411,10 @@ class Environment:
         folder = os.path.join(self.folder, "cluster%d" % self.clusters)
         os.mkdir(folder)
         timing = [] if set(arguments) & set(TIMINGS) else ELECTIONS
+        # Cases choose a binary for measurements and for old versions, which need the defaults.
+        segments = [] if binary or "--segment-size" in arguments else self.segments
         made = Cluster(binary or self.binary, folder, self.ports, size, ids,
-                       ["--io", self.io] + self.threads + timing + list(arguments))
+                       ["--io", self.io] + self.threads + timing + segments + list(arguments))
         self.servers += made.servers
         if start:
             made.start(wait)

@@ -28,6 +28,10 @@ Case = collections.namedtuple("Case", "name function timeout only alone")
 CASES = []
 # A case is ended when it takes so many times as long as it should: a machine may be slow and busy.
 PATIENCE = 4
+# Clusters get small log segments in cases with at most this timeout. Longer cases write more, and
+# test the default size.
+SHORT_S = 60
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
 
 
 class Skip(Exception):
@@ -155,12 +159,19 @@ def parse_options():
     return parser.parse_args()
 
 
+def reuse_large_buffers() -> None:
+    """By default, glibc maps new pages for each large buffer, even for that of each recv()."""
+    cluster.LIBC.mallopt(M_MMAP_THRESHOLD, 32 << 20)  # the maximum
+    cluster.LIBC.mallopt(M_TRIM_THRESHOLD, 128 << 20)
+
+
 def run():
     options = parse_options()
     if options.list:
         print(json.dumps([entry._replace(function=None)._asdict() for entry in CASES]))
         return
     sys.stdout.reconfigure(line_buffering=True)
+    reuse_large_buffers()
     chosen = [entry for entry in CASES
               if entry.only in (None, options.io) and options.case in (None, entry.name)
               and (not options.cases or any(word in entry.name for word in options.cases))]
@@ -176,7 +187,7 @@ def run():
     failed = False
     for number, (name, function, timeout, *_) in enumerate(chosen, 1):
         random.seed(seed)
-        env = cluster.Environment(options)
+        env = cluster.Environment(options, small_segments=timeout <= SHORT_S)
         started, used = time.monotonic(), processor_seconds()
         failure = run_case(function, timeout, env)
         took, used = time.monotonic() - started, processor_seconds() - used

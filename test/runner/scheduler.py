@@ -13,12 +13,16 @@ import collections
 import contextlib
 import ctypes
 import dataclasses
+import gc
 import os
+import runpy
 import select
 import signal
-import subprocess
+import sys
 import time
+import traceback
 from collections.abc import Iterable, Iterator
+from typing import NoReturn
 
 CORES = len(os.sched_getaffinity(0))
 # Cases that wait now may all become busy together, and starved servers elect new leaders.
@@ -43,6 +47,9 @@ class Job:
     directory: str | None = None
     alone: bool = False  # no other foreground job runs at the same time
     background: bool = False
+    # The command is `python3 SCRIPT ...`, and a fork of this interpreter runs the script. Starting
+    # Python and importing modules would cost more than many cases do.
+    forked: bool = False
     resource: str | None = None  # jobs with the same resource run one after another
 
 
@@ -64,18 +71,39 @@ class Process:
         self.idle = idle
         self.files = [os.memfd_create(name) for name in ("output", "errors")]
         self.started = time.monotonic()
-        # The shell reports a missing program as the failure of this job alone.
-        self.child = subprocess.Popen(
-            ["sh", "-c", 'exec "$@"', "sh"] + job.command, cwd=job.directory,
-            env=os.environ | job.environment, stdin=subprocess.DEVNULL, stdout=self.files[0],
-            stderr=self.files[1], start_new_session=True, preexec_fn=self.prepare_child)
-        self.exit_event = os.pidfd_open(self.child.pid)
+        gc.freeze()  # Or the child's garbage collector would copy most pages of this process.
+        self.pid = os.fork()
+        if self.pid == 0:
+            self.run_child()
+        self.exit_event = os.pidfd_open(self.pid)
+
+    def run_child(self) -> NoReturn:
+        status = 1
+        try:
+            self.prepare_child()
+            if self.job.forked:
+                status = run_script(self.job.command[1:])
+            else:
+                for number in signal.SIGPIPE, signal.SIGXFSZ:  # Python ignores these.
+                    signal.signal(number, signal.SIG_DFL)
+                os.execvp(self.job.command[0], self.job.command)
+        except BaseException:  # pylint: disable=broad-except
+            traceback.print_exc()
+        finally:
+            os._exit(status)  # pylint: disable=protected-access
 
     def prepare_child(self) -> None:
+        os.setsid()
         LIBC.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
-        # A shell ignores these in its background commands, and tests send them to servers.
-        for number in signal.SIGINT, signal.SIGQUIT, signal.SIGHUP:
+        for number, file in enumerate([os.open(os.devnull, os.O_RDWR), *self.files]):
+            os.dup2(file, number)
+        os.closerange(3, os.sysconf("SC_OPEN_MAX"))
+        os.chdir(self.job.directory or ".")
+        os.environ.update(self.job.environment)
+        # A shell ignores some of these in its background commands, and tests send them to servers.
+        for number in signal.SIGQUIT, signal.SIGHUP, signal.SIGTERM:
             signal.signal(number, signal.SIG_DFL)
+        signal.signal(signal.SIGINT, signal.default_int_handler)
         if self.idle:
             os.nice(19)
             with contextlib.suppress(OSError):
@@ -93,19 +121,34 @@ class Process:
 
     def send(self, number: int) -> None:
         with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.child.pid, number)
+            os.killpg(self.pid, number)
 
     def finish(self, timed_out: bool = False) -> Result:
         """Kills what is left of the job's process group, and collects the result."""
         self.send(signal.SIGKILL)
-        _, status, usage = os.wait4(self.child.pid, 0)
-        self.child.returncode = os.waitstatus_to_exitcode(status)
+        _, status, usage = os.wait4(self.pid, 0)
         output, errors = (os.pread(file, os.fstat(file).st_size, 0).decode(errors="replace")
                           for file in self.files)
         for file in self.files + [self.exit_event]:
             os.close(file)
-        return Result(self.job, None if timed_out else self.child.returncode, output, errors,
-                      time.monotonic() - self.started, usage.ru_utime + usage.ru_stime)
+        return Result(self.job, None if timed_out else os.waitstatus_to_exitcode(status), output,
+                      errors, time.monotonic() - self.started, usage.ru_utime + usage.ru_stime)
+
+
+def run_script(arguments: list[str]) -> int:
+    """Runs a Python script as `python3 SCRIPT ...` does, and returns its exit status."""
+    directory, name = os.path.split(arguments[0])
+    sys.argv, sys.path[0] = arguments, directory
+    sys.dont_write_bytecode = False  # Each of the script's cases would compile it again.
+    try:
+        runpy.run_module(name.removesuffix(".py"), run_name="__main__", alter_sys=True)
+    except SystemExit as end:
+        if isinstance(end.code, str):
+            print(end.code, file=sys.stderr)
+        return end.code if isinstance(end.code, int) else int(end.code is not None)
+    finally:
+        sys.stdout.flush()
+    return 0
 
 
 class Load:
@@ -194,7 +237,7 @@ class Scheduler:
         """Does the work of init: a test may wait until a process that it has killed is gone."""
         with contextlib.suppress(ChildProcessError):
             while exited := os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOHANG | os.WNOWAIT):
-                if any(process.child.pid == exited.si_pid for process in self.running):
+                if any(process.pid == exited.si_pid for process in self.running):
                     break
                 os.waitpid(exited.si_pid, 0)
 

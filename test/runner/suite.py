@@ -10,6 +10,7 @@ A case runs once, in one of the VARIANTS, unless its program is registered with 
 
 import concurrent.futures
 import dataclasses
+import importlib
 import json
 import os
 import subprocess
@@ -38,6 +39,9 @@ PROGRAM_PATIENCE = 6
 CLEAN_UP_S = 120
 # Jobs with at least this timeout start first, so that the run does not end with one long job.
 LONG_S = 100
+# Many cases use these modules, and inherit them from the runner. None of them may start a thread.
+PRELOADED = ["resp", "base64", "gzip", "hashlib", "http.client", "shlex", "ssl", "tarfile",
+             "urllib.request"]
 
 
 @dataclasses.dataclass
@@ -110,6 +114,7 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
         job.command += options + ["--case", case["name"]]
         job.timeout_s = case["timeout"] * PATIENCE + CLEAN_UP_S
         job.alone = case["alone"]
+        job.forked = os.path.samefile(program.command[0], sys.executable)
     if os.path.basename(settings.build) != BUILD:
         options = ["--build", os.path.relpath(settings.build, ROOT)] + options
     job.repeat = " ".join(["./dev test --seed %d" % settings.seed, *options, job.name])
@@ -128,6 +133,8 @@ def plan(patterns: list[str], settings: Settings) -> tuple[list[Program], list[J
                 if any(matches_program(pattern, program) for pattern in patterns)]
     with concurrent.futures.ThreadPoolExecutor(CORES) as pool:
         listed = list(pool.map(list_cases, programs))
+    for module in PRELOADED:
+        importlib.import_module(module)
     ranked, used = [], set()
     for program, cases in zip(programs, listed):
         own = [pattern for pattern in patterns if matches_program(pattern, program)]
