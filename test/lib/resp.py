@@ -77,63 +77,60 @@ def encode(*words):
 
 # ---- replies ----
 
-def line_end(data, at):
-    end = data.find(b"\r\n", at)
-    if end < 0:
-        raise Incomplete()
+# The replies that consist of one line, by their first character.
+LINES = {"+": Status, "-": Error, ":": int, "(": int, ",": Double, "_": lambda line: None,
+         "#": lambda line: line == b"t"}
+
+
+def no_more() -> None:
+    raise Incomplete()
+
+
+def line_end(data, at, more=no_more):
+    while (end := data.find(b"\r\n", at)) < 0:
+        more()
     return end
 
 
-def parse_blob(data, at, size):
+def parse_blob(data, at, size, more):
     end = at + size + 2
-    if len(data) < end:
-        raise Incomplete()
-    if data[end - 2:end] != b"\r\n":
+    while len(data) < end:
+        more()
+    if not data.startswith(b"\r\n", end - 2):
         raise Malformed("a string does not end where it should: %r" % data[at:end + 20])
     return bytes(data[at:end - 2]), end
 
 
-def parse(data, at=0):
-    """(value, where it ends); a null of either kind is None."""
-    if at >= len(data):
-        raise Incomplete()
-    kind = bytes(data[at:at + 1])
-    end = line_end(data, at)
-    line = bytes(data[at + 1:end])
-    after = end + 2
-    if kind == b"+":
-        return Status(line), after
-    if kind == b"-":
-        return Error(line), after
-    if kind == b":":
-        return int(line), after
-    if kind == b"_":
-        return None, after
-    if kind == b"#":
-        return line == b"t", after
-    if kind == b",":
-        return Double(line), after
-    if kind == b"(":
-        return int(line), after
-    if kind not in (b"$", b"=", b"!", b"*", b"~", b">", b"%"):
+def parse(data, at=0, more=no_more):
+    """
+    (value, where it ends); a null of either kind is None. If `data` ends within the reply, `more`
+    appends to it or raises an exception, so that a large reply is parsed only once.
+    """
+    end = line_end(data, at, more)
+    kind, line, after = chr(data[at]), data[at + 1:end], end + 2
+    if kind in "$=!*~>%":
+        size = int(line)
+        if size < 0:
+            return None, after
+        if kind in "*~>%":
+            return parse_many(data, after, kind, size, more)
+        blob, after = parse_blob(data, after, size, more)
+        if kind == "$":
+            return blob, after
+        return Verbatim(blob[4:]) if kind == "=" else Error(blob), after
+    if kind not in LINES:
         raise Malformed("no reply begins like %r" % bytes(data[at:at + 40]))
-    size = int(line)
-    if size < 0:
-        return None, after
-    if kind in (b"$", b"=", b"!"):
-        blob, after = parse_blob(data, after, size)
-        return {b"$": bytes(blob), b"=": Verbatim(blob[4:]), b"!": Error(blob)}[kind], after
-    return parse_many(data, after, kind, size)
+    return LINES[kind](line), after
 
 
-def parse_many(data, at, kind, size):
+def parse_many(data, at, kind, size, more):
     items = []
-    for _ in range(size * (2 if kind == b"%" else 1)):
-        item, at = parse(data, at)
+    for _ in range(size * (2 if kind == "%" else 1)):
+        item, at = parse(data, at, more)
         items.append(item)
-    if kind == b"%":
+    if kind == "%":
         return Map(zip(items[0::2], items[1::2])), at
-    return {b"*": list, b"~": Set, b">": Push}[kind](items), at
+    return {"*": list, "~": Set, ">": Push}[kind](items), at
 
 
 def elements(raw):
@@ -210,18 +207,13 @@ class Connection:
     def take(self, timeout=None):
         """The next reply: (value, bytes)."""
         deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
-        while True:
-            try:
-                value, end = parse(self.received, self.at)
-            except Incomplete:
-                self.more(deadline)
-                continue
-            raw = bytes(self.received[self.at:end])
-            self.at = end
-            if self.at > RECEIVED_AT_ONCE or self.at == len(self.received):
-                del self.received[:self.at]
-                self.at = 0
-            return value, raw
+        value, end = parse(self.received, self.at, lambda: self.more(deadline))
+        raw = bytes(self.received[self.at:end])
+        self.at = end
+        if self.at > RECEIVED_AT_ONCE or self.at == len(self.received):
+            del self.received[:self.at]
+            self.at = 0
+        return value, raw
 
     def receive(self, timeout=None):
         return self.take(timeout)[0]

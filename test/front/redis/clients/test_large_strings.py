@@ -2,8 +2,6 @@
 
 import os
 import random
-import select
-import socket
 import sys
 import time
 
@@ -20,19 +18,8 @@ BLOCK = 16 * 1024
 NOTHING = ("EVAL", "return 1", 0)  # With it, the leader answers a whole transaction.
 
 
-class Connection(resp.Connection):
-    """Takes all that comes of a large reply before it tries again to parse it."""
-
-    def more(self, deadline):
-        super().more(deadline)
-        while len(self.received) - self.at > MIB and select.select([self.socket], [], [], 0.02)[0]:
-            if not self.socket.recv(1, socket.MSG_PEEK):
-                return
-            super().more(deadline)
-
-
 def connect(server, protocol=2):
-    return Connection(server.client_address, timeout=30, protocol=protocol)
+    return resp.Connection(server.client_address, timeout=30, protocol=protocol)
 
 
 def store(connection, key, size):
@@ -100,7 +87,7 @@ def commands_answer_as_redis_does(env):
     cluster = env.cluster()
     redis = RedisServer(env.ports.take(), env.folder)
     try:
-        with Connection(redis.address) as theirs, connect(cluster.followers()[0]) as ours:
+        with resp.Connection(redis.address) as theirs, connect(cluster.followers()[0]) as ours:
             requests = [("RPUSH", "names", "a")]
             for _ in range(300):
                 expect_same(ours.pipeline(requests), theirs.pipeline(requests),
