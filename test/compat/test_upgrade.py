@@ -11,8 +11,10 @@ import json
 import os
 import struct
 import subprocess
+import sys
 import threading
 import time
+from collections.abc import Iterator
 
 import released  # puts test/lib into the path
 from released import case_for_each
@@ -30,6 +32,8 @@ import etcd
 # Much longer than a leader's handover takes, and shorter than a client's patience.
 WAIT_MAX_S = 3.0
 WRITES_BETWEEN_RESTARTS = 50
+# Clients write without a pause while a server stops, so that it has requests in flight.
+PAUSE_S = 0.02
 # So that each version reads snapshots of the other, and logs that it began.
 SNAPSHOTS = ["--snapshot-entries", "300", "--snapshot-bytes", "10K", "--segment-size", "4M"]
 
@@ -61,6 +65,7 @@ class Counter:
         self.count = 0
         self.longest_wait = 0.0
         self.error = None
+        self.goal = 0  # Until the count reaches this, there are no pauses.
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self.work, daemon=True)
         self.thread.start()
@@ -73,6 +78,8 @@ class Counter:
                 self.longest_wait = max(self.longest_wait, time.monotonic() - before)
                 expect_equal(number, self.count + 1, "the sum")
                 self.count = number
+                if self.count >= self.goal:
+                    time.sleep(PAUSE_S)
         except Exception as error:  # pylint: disable=broad-except
             self.error = error
 
@@ -157,9 +164,30 @@ class PipelineCounter(RedisCounter):
         return number
 
 
+def wait_for_writes(load: list[Counter], count: int) -> None:
+    goals = [counter.count + count for counter in load]
+    for counter, goal in zip(load, goals):
+        counter.goal = max(counter.goal, goal)
+    for counter, goal in zip(load, goals):
+        wait_until(lambda: counter.error or counter.count >= goal,  # pylint: disable=W0640
+                   20, "writes go on")
+        counter.check()
+
+
+@contextlib.contextmanager
+def full_speed(load: list[Counter]) -> Iterator[None]:
+    for counter in load:
+        counter.goal = sys.maxsize
+    wait_for_writes(load, 2)
+    yield
+    for counter in load:
+        counter.goal = 0
+
+
 def exchange(cluster, server, binary, load):
     """As docs/UPGRADING.md says: stop it, start the other version, wait until it has caught up."""
-    expect_equal(server.terminate(), 0, "exit status of server %d" % server.id)
+    with full_speed(load):
+        expect_equal(server.terminate(), 0, "exit status of server %d" % server.id)
     start_version(cluster, server, binary, load)
 
 
@@ -170,11 +198,7 @@ def start_version(cluster, server, binary, load):
     reached = leader.status().commit
     wait_until(lambda: (server.status() or leader.status()._replace(applied=0)).applied >= reached,
                20, "server %d has caught up" % server.id)
-    for counter in load:
-        goal = counter.count + WRITES_BETWEEN_RESTARTS
-        wait_until(lambda: counter.error or counter.count >= goal,  # pylint: disable=W0640
-                   20, "writes go on")
-        counter.check()
+    wait_for_writes(load, WRITES_BETWEEN_RESTARTS)
 
 
 @case_for_each(timeout=900)
@@ -251,7 +275,7 @@ def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
     load = [ShellCounter(old, cluster, "old-client"), ShellCounter(new, cluster, "new-client"),
             RedisCounter(cluster, "redis"), PipelineCounter(cluster, "pipeline")]
-    writers = env.writers(cluster, count=2)
+    writers = env.writers(cluster, count=2, rate=100)
     # Up to here an old leader can finish an upgrade. The first release knows no levels.
     level = of_version(env, old).json(cluster, "upgrade").get("level")
     can_wait = ask(cluster.servers[0], "COMMAND", "INFO", "BLPOP") != [None]
@@ -289,7 +313,8 @@ def a_server_that_was_killed_is_started_in_the_other_version(env, release):
     load = [ShellCounter(old, cluster, "old-client"), ShellCounter(new, cluster, "new-client")]
     for binary in (new, old):
         for server in cluster.servers:
-            server.kill()
+            with full_speed(load):
+                server.kill()
             start_version(cluster, server, binary, load)
     for counter in load:
         counter.stop()
