@@ -313,6 +313,10 @@ static const struct rule {
 static bool lists(const char *names, const char *prefix, struct slice name)
 {
     const size_t skipped = strlen(prefix);
+    /* Most lists lack the name, and this finds out faster than splitting them does. */
+    if (name.size == 0 || memmem(names, strlen(names), name.data, name.size) == NULL) {
+        return false;
+    }
     for (struct slice word; slice_next_word(&names, &word);) {
         if (word.size == skipped + name.size && memcmp(word.data, prefix, skipped) == 0 &&
             memcmp(word.data + skipped, name.data, name.size) == 0) {
