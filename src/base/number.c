@@ -1,6 +1,7 @@
 #include "base/number.h"
 
 #include "base/assert.h"
+#include "base/utf8.h"
 
 #include <errno.h>
 #include <float.h>
@@ -248,11 +249,6 @@ static locale_t plain_locale(void)
     return plain;
 }
 
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
-
 /* Converts a text that strtod accepts as a whole. */
 static bool convert_double(struct slice text, double *ret_value, bool *ret_in_range)
 {
@@ -287,8 +283,8 @@ bool number_parse_double(struct slice text, double *ret_value)
         *ret_value = (double)integer; /* Most scores are integers, for which this is faster. */
         return true;
     }
-    if (text.size == 0 || is_blank(text.data[0]) || !convert_double(text, &value, &is_in_range) ||
-        !is_in_range) {
+    if (text.size == 0 || ascii_is_space(text.data[0]) ||
+        !convert_double(text, &value, &is_in_range) || !is_in_range) {
         return false;
     }
     *ret_value = value;

@@ -18,4 +18,10 @@ bool utf8_is_valid(struct slice bytes);
 /* Appends the text as a string of JSON, with its quotes. Bytes that are not UTF-8 become U+FFFD. */
 void utf8_put_json_string(struct slice text, struct buf *out);
 
+/* Like isspace in the C locale, whatever the locale of the process. */
+static inline bool ascii_is_space(uint8_t byte)
+{
+    return byte == ' ' || (byte >= '\t' && byte <= '\r');
+}
+
 #endif

@@ -1,11 +1,7 @@
 #include "config/config_text.h"
 
+#include "base/utf8.h"
 #include "config/lookalike.h"
-
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
 
 static bool begins_comment(uint8_t byte)
 {
@@ -14,10 +10,10 @@ static bool begins_comment(uint8_t byte)
 
 static struct slice trim_plainly(struct slice text)
 {
-    while (text.size > 0 && is_blank(text.data[0])) {
+    while (text.size > 0 && ascii_is_space(text.data[0])) {
         text = slice_of(text.data + 1, text.size - 1);
     }
-    while (text.size > 0 && is_blank(text.data[text.size - 1])) {
+    while (text.size > 0 && ascii_is_space(text.data[text.size - 1])) {
         text.size--;
     }
     return text;
@@ -50,7 +46,7 @@ static size_t find_comment(struct slice text, enum config_place place)
         }
         struct lookalike lookalike = {0};
         const size_t size = lookalike_next(slice_of(text.data + at, text.size - at), &lookalike);
-        is_behind_blank = is_blank(text.data[at]) ||
+        is_behind_blank = ascii_is_space(text.data[at]) ||
                           (place != CONFIG_IN_OLD_FILE && lookalike_is_blank(&lookalike));
         at += size;
     }

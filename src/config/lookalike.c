@@ -90,7 +90,7 @@ size_t lookalike_next(struct slice text, struct lookalike *ret_lookalike)
 
 static bool is_blank(uint8_t first, const struct lookalike *lookalike)
 {
-    return lookalike_is_blank(lookalike) || first == ' ' || (first >= '\t' && first <= '\r');
+    return lookalike_is_blank(lookalike) || ascii_is_space(first);
 }
 
 struct slice lookalike_trim(struct slice text)

@@ -16,6 +16,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/utf8.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -319,16 +320,11 @@ static size_t decode_whole_array(struct resp_decoder *decoder, struct slice byte
 
 /* ---- inline requests ---- */
 
-/* Whether the byte may stand between arguments and after a closing quote. Fewer bytes end an
- * argument without quotes: see ends_argument. */
-static bool is_blank(uint8_t byte)
-{
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
-
+/* Any white space may stand between arguments and after a closing quote, but fewer bytes end an
+ * argument without quotes. */
 static bool ends_argument(uint8_t byte)
 {
-    return is_blank(byte) && byte != '\v' && byte != '\f';
+    return ascii_is_space(byte) && byte != '\v' && byte != '\f';
 }
 
 static uint8_t escaped(uint8_t byte)
@@ -382,7 +378,7 @@ static bool put_unquoted(struct slice line, size_t *at, struct buf *text)
             quote = byte;
         } else if (quote != 0 && byte == quote) {
             *at = i + 1;
-            return *at == line.size || is_blank(line.data[*at]);
+            return *at == line.size || ascii_is_space(line.data[*at]);
         } else if (quote != 0 && byte == '\\') {
             i += put_escaped(slice_of(line.data + i, line.size - i), quote, text);
         } else {
@@ -405,7 +401,7 @@ static bool read_inline_arguments(struct resp_decoder *decoder, struct slice lin
     bool quoted = line.size > 0 && has_quotes(line);
     size_t at = 0;
     while (true) {
-        while (at < line.size && is_blank(line.data[at])) {
+        while (at < line.size && ascii_is_space(line.data[at])) {
             at++;
         }
         if (at == line.size) {

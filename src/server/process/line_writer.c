@@ -1,6 +1,7 @@
 #include "server/process/line_writer.h"
 
 #include "base/memory.h"
+#include "tools/common/clock.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -35,9 +36,7 @@ struct line_writer {
 
 static uint64_t now_ms(void)
 {
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
-    return (uint64_t)now.tv_sec * MS_PER_S + (uint64_t)now.tv_nsec / NS_PER_MS;
+    return clock_now_ns() / NS_PER_MS;
 }
 
 /* Waits until something has changed, or for `wait_ms`. The caller holds the mutex. */

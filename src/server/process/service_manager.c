@@ -1,13 +1,13 @@
 #include "server/process/service_manager.h"
 
 #include "node/node.h"
+#include "tools/common/clock.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 enum { TEXT_SIZE = 640 };
@@ -54,11 +54,9 @@ void service_reloading(const struct kvapp_node *node)
     if (node->shared.state != NODE_SERVING) {
         return;
     }
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now);
     char lines[TEXT_SIZE];
     (void)snprintf(lines, sizeof lines, "RELOADING=1\nMONOTONIC_USEC=%" PRIu64,
-                   (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000);
+                   clock_now_ns() / 1000);
     notify(lines);
 }
 

@@ -1,14 +1,11 @@
 #include "tools/common/line_input.h"
 
+#include "base/utf8.h"
+
 #include <errno.h>
 #include <unistd.h>
 
 enum { READ_SIZE = 64 * 1024 };
-
-static bool is_space(uint8_t byte)
-{
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
 
 /* ---- line ends of old Macs ---- */
 
@@ -51,7 +48,7 @@ static size_t find_old_end(struct slice text)
             begins_word = false;
             continue;
         }
-        begins_word = is_space(byte);
+        begins_word = ascii_is_space(byte);
         at++;
     }
     return at;

@@ -4,12 +4,6 @@
 #include "tools/shell/redis/commands_types.h"
 
 #include <stdio.h>
-#include <strings.h>
-
-static bool is_word(struct slice word, const char *text)
-{
-    return word.size == strlen(text) && strncasecmp((const char *)word.data, text, word.size) == 0;
-}
 
 static void print_user(struct output *output, struct slice name, struct slice rules)
 {
@@ -88,19 +82,19 @@ static enum exit_status show_own_name(struct cli *cli)
 enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call)
 {
     const struct slice subcommand = call->arguments[0];
-    if (call->count == 1 && is_word(subcommand, "list")) {
+    if (call->count == 1 && slice_is_word(subcommand, "list")) {
         return show_users(cli, NULL);
     }
-    if (call->count == 2 && is_word(subcommand, "getuser")) {
+    if (call->count == 2 && slice_is_word(subcommand, "getuser")) {
         return show_users(cli, &call->arguments[1]);
     }
-    if (call->count == 1 && is_word(subcommand, "whoami")) {
+    if (call->count == 1 && slice_is_word(subcommand, "whoami")) {
         return show_own_name(cli);
     }
     static const char *const without_rows[] = {"cat", "dryrun", "genpass", "load",
                                                "log", "save",   "users"};
     for (size_t i = 0; i < sizeof without_rows / sizeof without_rows[0]; i++) {
-        if (is_word(subcommand, without_rows[i])) {
+        if (slice_is_word(subcommand, without_rows[i])) {
             return commands_types_run(cli, call);
         }
     }

@@ -13,6 +13,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "base/utf8.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -24,11 +25,6 @@ struct splitter {
     char *error;
     size_t error_size;
 };
-
-static bool is_space(uint8_t byte)
-{
-    return byte == ' ' || (byte >= '\t' && byte <= '\r');
-}
 
 static int refuse(const struct splitter *splitter, const char *sentence)
 {
@@ -80,7 +76,7 @@ static int split_quoted(struct splitter *splitter, uint8_t quote)
     while (splitter->at < line.size) {
         uint8_t byte = line.data[splitter->at++];
         if (byte == quote) {
-            if (splitter->at < line.size && !is_space(line.data[splitter->at])) {
+            if (splitter->at < line.size && !ascii_is_space(line.data[splitter->at])) {
                 return refuse(splitter, "a closing quote must be followed by a space");
             }
             return 0;
@@ -102,7 +98,7 @@ static void split_bare(struct splitter *splitter)
 {
     struct slice line = splitter->line;
     size_t begin = splitter->at;
-    while (splitter->at < line.size && !is_space(line.data[splitter->at])) {
+    while (splitter->at < line.size && !ascii_is_space(line.data[splitter->at])) {
         splitter->at++;
     }
     buf_append(&splitter->words->bytes, line.data + begin, splitter->at - begin);
@@ -122,7 +118,7 @@ int shell_words_split(struct shell_words *words, struct slice line, char *error,
     buf_clear(&words->bytes);
     words->count = 0;
     for (;;) {
-        while (splitter.at < line.size && is_space(line.data[splitter.at])) {
+        while (splitter.at < line.size && ascii_is_space(line.data[splitter.at])) {
             splitter.at++;
         }
         if (splitter.at == line.size) {
