@@ -3,33 +3,14 @@
 #include "tools/common/destination.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <unistd.h>
 
-/* Returns false with errno set, and leaves nothing behind. */
+/* Returns false with errno set. */
 static bool replace(const struct destination *destination, struct slice text)
 {
-    struct buf name = {0};
-    buf_print(&name, "%s.XXXXXX", destination->path);
-    buf_put_u8(&name, 0);
-    char *temporary = (char *)name.data;
-    const int file = mkostemp(temporary, O_CLOEXEC);
-    bool replaced = file >= 0;
-    if (replaced) {
-        destination_keep_permissions(destination, file);
-        replaced = destination_write(file, text) && fsync(file) == 0;
-        replaced = close(file) == 0 && replaced;
-        replaced = replaced && rename(temporary, destination->path) == 0;
-        if (!replaced) {
-            const int number = errno;
-            (void)unlink(temporary);
-            errno = number;
-        }
-    }
-    buf_done(&name);
-    return replaced && destination_sync_name(destination);
+    const struct stat *old = destination->replaces ? &destination->replaced : NULL;
+    return destination_replace(destination->path, text, old, 0600) &&
+           destination_sync_name(destination);
 }
 
 int config_save(const char *path, const struct config_change *changes, size_t count, char *error,

@@ -4,13 +4,11 @@
 #include "tools/common/destination.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 enum {
     AUTHORITY_DAYS = 3650,
@@ -88,21 +86,10 @@ static int read_key(struct certificate_directory *directory, const char *path, E
 static int write_file(struct certificate_directory *directory, const char *path, BIO *text,
                       mode_t mode)
 {
-    char temporary[CERTIFICATE_PATH_SIZE + 8];
-    (void)snprintf(temporary, sizeof temporary, "%s.XXXXXX", path);
-    const int file = mkostemp(temporary, O_CLOEXEC);
-    if (file < 0) {
-        return refuse(directory, "%s cannot be written: %s", path, strerror(errno));
-    }
     char *bytes;
     const long size = BIO_get_mem_data(text, &bytes);
-    bool written = destination_write(file, slice_of(bytes, (size_t)size)) &&
-                   fchmod(file, mode) == 0 && fsync(file) == 0;
-    written = close(file) == 0 && written;
-    if (!written || rename(temporary, path) != 0) {
-        const int number = errno;
-        (void)unlink(temporary);
-        return refuse(directory, "%s cannot be written: %s", path, strerror(number));
+    if (!destination_replace(path, slice_of(bytes, (size_t)size), NULL, mode)) {
+        return refuse(directory, "%s cannot be written: %s", path, strerror(errno));
     }
     return 0;
 }

@@ -144,12 +144,10 @@ void destination_done(struct destination *destination)
     free(destination->path);
 }
 
-void destination_keep_permissions(const struct destination *destination, int file)
+/* Copies owner, group and permissions of the replaced file to the new one, as far as the system
+ * allows: the same users can read the new file, and no others. */
+static void keep_permissions(const struct stat *old, int file)
 {
-    if (!destination->replaces) {
-        return;
-    }
-    const struct stat *old = &destination->replaced;
     mode_t mode = old->st_mode & 0777;
     if (fchown(file, old->st_uid, old->st_gid) != 0 && fchown(file, (uid_t)-1, old->st_gid) != 0) {
         mode &= ~(mode_t)070; /* These permissions were meant for the old file's group. */
@@ -190,6 +188,28 @@ static bool write_all(int file, struct slice bytes, bool (*interrupted)(void))
 bool destination_write(int file, struct slice bytes)
 {
     return write_all(file, bytes, NULL);
+}
+
+bool destination_replace(const char *path, struct slice bytes, const struct stat *old, mode_t mode)
+{
+    char temporary[PATH_MAX + sizeof ".XXXXXX"];
+    (void)snprintf(temporary, sizeof temporary, "%.*s.XXXXXX", PATH_MAX, path);
+    const int file = mkostemp(temporary, O_CLOEXEC);
+    if (file < 0) {
+        return false;
+    }
+    if (old != NULL) {
+        keep_permissions(old, file);
+    }
+    const bool is_written = destination_write(file, bytes) &&
+                            (old != NULL || fchmod(file, mode) == 0) && fsync(file) == 0;
+    if (close(file) == 0 && is_written && rename(temporary, path) == 0) {
+        return true;
+    }
+    const int number = errno;
+    (void)unlink(temporary);
+    errno = number;
+    return false;
 }
 
 bool destination_sync_name(const struct destination *destination)
@@ -298,7 +318,9 @@ bool unfinished_file_finish(struct unfinished_file *unfinished, const char *name
 {
     const struct destination *destination = unfinished->destination;
     const char *path = name != NULL ? name : destination->path;
-    destination_keep_permissions(destination, unfinished->file);
+    if (destination->replaces) {
+        keep_permissions(&destination->replaced, unfinished->file);
+    }
     if (fsync(unfinished->file) != 0) {
         return fail(unfinished->path, "syncing", error, error_size);
     }

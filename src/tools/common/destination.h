@@ -29,13 +29,13 @@ bool destination_find(struct destination *destination, const char *word,
                       const struct destination_options *options, char *error, size_t error_size);
 void destination_done(struct destination *destination);
 
-/* Copies owner, group and permissions of the replaced file to the new one, as far as the system
- * allows: the same users can read the new file, and no others. */
-void destination_keep_permissions(const struct destination *destination, int file);
-
 /* Writes all bytes to a file, pipe or socket, however long that takes. Returns false on an error,
  * with errno set. */
 bool destination_write(int file, struct slice bytes);
+
+/* Replaces or creates a small file atomically. It gets the owner and permissions of `old`, or
+ * `mode` if that is NULL. Returns false with errno set, and leaves no temporary file. */
+bool destination_replace(const char *path, struct slice bytes, const struct stat *old, mode_t mode);
 
 /* Syncs the directory of the file, so that its name survives a power cut. Returns false on an
  * error, with errno set. */
