@@ -22,6 +22,7 @@ tools_lib = static_library(
     'cert/certificate_files.c',
     'common/advice.c',
     'common/destination.c',
+    'common/exit_status.c',
     'common/interrupt.c',
     'common/line_input.c',
     'common/password.c',

@@ -334,19 +334,18 @@ static void bench_done(struct bench *bench)
     free(bench->result.latencies);
 }
 
+/* Returns an exit status. */
 static int plan_from_options(const struct options *options, struct bench_plan *ret_plan)
 {
     uint64_t operation;
     char sentence[OPTIONS_ERROR_SIZE];
     static const struct option choice = {.type = OPTION_ENUM, .choices = bench_operations};
     if (options->argument_count != 1) {
-        (void)fprintf(stderr, "kvapp bench: say what to measure: put, get or mixed\n");
-        return KV_ERR_INVALID;
+        return tool_error("bench", EXIT_USAGE, "say what to measure: put, get or mixed");
     }
     if (option_check(&choice, "the operation", options->arguments[0], &operation, sentence,
                      sizeof sentence) != 0) {
-        (void)fprintf(stderr, "kvapp bench: %s\n", sentence);
-        return KV_ERR_INVALID;
+        return tool_error("bench", EXIT_USAGE, "%s", sentence);
     }
     struct bench_plan plan = {
         .operation = (enum bench_operation)operation,
@@ -359,14 +358,13 @@ static int plan_from_options(const struct options *options, struct bench_plan *r
     };
     uint64_t values_mib = (plan.clients * plan.pipeline * plan.value_size) >> 20;
     if (values_mib > VALUES_SIZE_MAX_MIB) {
-        (void)fprintf(stderr,
-                      "kvapp bench: --clients times --pipeline times --value-size is %llu MiB in "
-                      "flight; at most %d MiB are possible\n",
-                      (unsigned long long)values_mib, VALUES_SIZE_MAX_MIB);
-        return KV_ERR_INVALID;
+        return tool_error("bench", EXIT_USAGE,
+                          "--clients times --pipeline times --value-size is %llu MiB in "
+                          "flight; at most %d MiB are possible",
+                          (unsigned long long)values_mib, VALUES_SIZE_MAX_MIB);
     }
     *ret_plan = plan;
-    return 0;
+    return EXIT_DONE;
 }
 
 static enum exit_status run_bench(struct bench *bench, const struct options *options,
@@ -384,10 +382,9 @@ static enum exit_status run_bench(struct bench *bench, const struct options *opt
         return EXIT_NO_ANSWER;
     }
     if (err != 0) {
-        struct kvapp_reply reply = {.status = err};
         const char *detail =
             bench->slots == NULL ? bench->connection.reason : kvapp_client_error(bench->clients[0]);
-        output_failure(output, slice_of(NULL, 0), &reply, detail);
+        (void)output_error(output, err, detail);
         return EXIT_NO_ANSWER;
     }
     if (measure(bench) == KV_ERR_STOPPED) {
@@ -401,8 +398,8 @@ static enum exit_status run_bench(struct bench *bench, const struct options *opt
 
 int cli_bench_main(const struct options *options)
 {
-    struct bench_plan plan;
-    if (plan_from_options(options, &plan) != 0) {
+    struct bench_plan plan = {0};
+    if (plan_from_options(options, &plan) != EXIT_DONE) {
         return EXIT_USAGE;
     }
     struct output output = {

@@ -2,10 +2,9 @@
 
 #include "base/address_list.h"
 #include "tools/cert/certificate_files.h"
+#include "tools/common/exit_status.h"
 
 #include <stdio.h>
-
-enum { CERT_DONE = 0, CERT_FAILED = 1, CERT_USAGE = 2 };
 
 enum { USER_SIZE_MAX = 64 }; /* the limit of the standard for a common name */
 
@@ -23,12 +22,6 @@ struct cert_run {
     const char *first_user; /* NULL: there are only servers */
     size_t change_count;
 };
-
-static int refuse(const char *sentence, int exit_status)
-{
-    (void)fprintf(stderr, "kvapp cert: %s\n", sentence);
-    return exit_status;
-}
 
 /* ---- output ---- */
 
@@ -192,8 +185,8 @@ static bool user_is_valid(struct slice user)
     return user.size > 0 && user.size <= USER_SIZE_MAX;
 }
 
-/* Reads --names. Returns false after a message. */
-static bool take_names(struct cert_run *run, const char *list)
+/* Reads --names. Returns an exit status. */
+static int take_names(struct cert_run *run, const char *list)
 {
     static const char separators[] = ", \t\r\n";
     run->more_names = GENERAL_NAMES_new();
@@ -204,16 +197,15 @@ static bool take_names(struct cert_run *run, const char *list)
         const int bracket = size > 2 && at[0] == '[' && at[size - 1] == ']'; /* IPv6 */
         (void)snprintf(host, sizeof host, "%.*s", (int)size - 2 * bracket, at + bracket);
         if (size >= sizeof host || !certificate_names_add(run->more_names, host)) {
-            (void)fprintf(stderr,
-                          "kvapp cert: --names: \"%s\" is not a host name or IP address: specify "
-                          "it without a port, such as db.example\n",
-                          host);
             GENERAL_NAMES_free(run->more_names);
-            return false;
+            return tool_error("cert", EXIT_USAGE,
+                              "--names: \"%s\" is not a host name or IP address: specify "
+                              "it without a port, such as db.example",
+                              host);
         }
         at += size;
     }
-    return true;
+    return EXIT_DONE;
 }
 
 static int make_all(struct cert_run *run, const struct options *options)
@@ -240,8 +232,9 @@ int cert_main(const struct options *options)
     }
     for (size_t i = 0; i < options->argument_count; i++) {
         if (!user_is_valid(options->arguments[i])) {
-            return refuse("--user: a name must be 1 to 64 bytes long, without spaces or slashes",
-                          CERT_USAGE);
+            return tool_error(
+                "cert", EXIT_USAGE,
+                "--user: a name must be 1 to 64 bytes long, without spaces or slashes");
         }
     }
     struct cert_run run = {
@@ -251,17 +244,17 @@ int cert_main(const struct options *options)
     char error[OPTIONS_ERROR_SIZE];
     if (address_list_parse(run.cluster == NULL ? "127.0.0.1:8080" : run.cluster, &run.members,
                            error, sizeof error) != 0) {
-        return refuse(error, CERT_USAGE);
+        return tool_error("cert", EXIT_USAGE, "%s", error);
     }
     const char *names = options_string(options, OPTION_NAMES);
-    if (names != NULL && !take_names(&run, names)) {
-        return CERT_USAGE;
+    if (names != NULL && take_names(&run, names) != EXIT_DONE) {
+        return EXIT_USAGE;
     }
     const int err = make_all(&run, options);
     GENERAL_NAMES_free(run.more_names);
     certificate_directory_done(&run.directory);
     if (err != 0) {
-        return refuse(run.directory.error, CERT_FAILED);
+        return tool_error("cert", EXIT_FAILED, "%s", run.directory.error);
     }
     if (run.change_count > 0) {
         print_next_steps(&run);
@@ -269,5 +262,6 @@ int cert_main(const struct options *options)
         (void)printf("\nNothing to do: no certificate expires within %d days.\n",
                      CERTIFICATE_RENEW_DAYS);
     }
-    return fflush(stdout) == 0 ? CERT_DONE : refuse("the output could not be written", CERT_FAILED);
+    return fflush(stdout) == 0 ? EXIT_DONE
+                               : tool_error("cert", EXIT_FAILED, "the output could not be written");
 }

@@ -11,11 +11,10 @@
 #include "config/config_file.h"
 #include "server/process/machine_check.h"
 #include "server/process/server_check.h"
+#include "tools/common/exit_status.h"
 #include "tools/config/config_reload.h"
 
 #include <stdio.h>
-
-enum { CONFIG_GOOD = 0, CONFIG_BAD = 1, CONFIG_USAGE = 2 };
 
 static void print_mistake(void *path, size_t line, const char *sentence)
 {
@@ -130,7 +129,7 @@ static int check(const char *path)
         (void)printf("%s: no mistakes, %zu option%s\n", path, count, count == 1 ? "" : "s");
     }
     config_file_free(file);
-    return checked.mistakes == 0 ? CONFIG_GOOD : CONFIG_BAD;
+    return checked.mistakes == 0 ? EXIT_DONE : EXIT_FAILED;
 }
 
 int config_main(const struct options *options)
@@ -138,21 +137,20 @@ int config_main(const struct options *options)
     if (options->argument_count == 1 &&
         slice_equal(options->arguments[0], slice_of_string("example"))) {
         config_example_print(stdout);
-        return CONFIG_GOOD;
+        return EXIT_DONE;
     }
     uint64_t process = 0;
     if (options->argument_count == 2 &&
         slice_equal(options->arguments[0], slice_of_string("reload")) &&
         number_parse_digits(options->arguments[1], &process) && process > 0 &&
         process <= INT32_MAX) {
-        return config_reload((pid_t)process) ? CONFIG_GOOD : CONFIG_BAD;
+        return config_reload((pid_t)process) ? EXIT_DONE : EXIT_FAILED;
     }
     if (options->argument_count != 2 ||
         !slice_equal(options->arguments[0], slice_of_string("check"))) {
-        (void)fputs("kvapp config: write `kvapp config check FILE`, `kvapp config reload PID` or "
-                    "`kvapp config example`\n",
-                    stderr);
-        return CONFIG_USAGE;
+        return tool_error("config", EXIT_USAGE,
+                          "write `kvapp config check FILE`, `kvapp config reload PID` or "
+                          "`kvapp config example`");
     }
     return check((const char *)options->arguments[1].data);
 }

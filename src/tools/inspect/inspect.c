@@ -257,11 +257,10 @@ static struct shown choose(const struct options *options, const struct inspectio
 
 int inspection_finish(struct inspection *inspection, const char *name)
 {
-    int status = inspection->finding_count == 0 ? INSPECT_RIGHT : INSPECT_FINDINGS;
+    int status = inspection->finding_count == 0 ? EXIT_DONE : EXIT_FAILED;
     inspection_done(inspection);
     if (fflush(stdout) != 0 || ferror(stdout)) {
-        (void)fprintf(stderr, "kvapp %s: the result could not be written\n", name);
-        return INSPECT_USAGE;
+        return tool_error(name, EXIT_USAGE, "the result could not be written");
     }
     return status;
 }
@@ -270,19 +269,16 @@ int inspect_main(const struct options *options)
 {
     char error[OPTIONS_ERROR_SIZE];
     if (options->argument_count != 1) {
-        (void)fprintf(stderr, "kvapp inspect: name one data directory: kvapp inspect DIR\n");
-        return INSPECT_USAGE;
+        return tool_error("inspect", EXIT_USAGE, "name one data directory: kvapp inspect DIR");
     }
     bool both = options_given(options, OPTION_FROM) && options_given(options, OPTION_TO);
     if (both && options_number(options, OPTION_FROM) > options_number(options, OPTION_TO)) {
-        (void)fprintf(stderr, "kvapp inspect: --from must not be greater than --to\n");
-        return INSPECT_USAGE;
+        return tool_error("inspect", EXIT_USAGE, "--from must not be greater than --to");
     }
     struct inspection inspection;
     if (inspection_open(&inspection, (const char *)options->arguments[0].data, error,
                         sizeof error) != 0) {
-        (void)fprintf(stderr, "kvapp inspect: %s\n", error);
-        return INSPECT_USAGE;
+        return tool_error("inspect", EXIT_USAGE, "%s", error);
     }
     inspection_read(&inspection);
     struct shown shown = choose(options, &inspection);

@@ -22,6 +22,7 @@
 #include "storage/batch.h"
 #include "storage/data_dir.h"
 #include "storage/entry.h"
+#include "tools/common/exit_status.h"
 
 enum {
     PIECE_SIZE = 1024 * 1024,
@@ -29,15 +30,10 @@ enum {
     FINDING_SIZE = 320,
 };
 
-/* Both return the exit status of the program. */
+/* Both return the exit status of the program: EXIT_FAILED if there are findings, and EXIT_USAGE
+ * also for a path that is no data directory, and for output errors. */
 int inspect_main(const struct options *options);
 int verify_main(const struct options *options);
-
-enum inspect_status {
-    INSPECT_RIGHT = 0,
-    INSPECT_FINDINGS = 1,
-    INSPECT_USAGE = 2, /* also for a path that is no data directory, and for output errors */
-};
 
 struct inspection;
 
@@ -132,6 +128,9 @@ void inspection_judge_snapshots(struct inspection *inspection, const struct log_
 /* Reads VOTE again without adding findings, because a server is running. */
 void inspection_reread_vote(struct inspection *inspection);
 
+/* Returns the first finding that keeps a server from starting, or NULL. */
+const struct finding *inspection_refusal(const struct inspection *inspection);
+
 /* Adds a finding. If `offset` is UINT64_MAX, the finding is about the whole file. */
 __attribute__((format(printf, 5, 6))) void inspection_find(struct inspection *inspection,
                                                            enum verdict verdict, const char *file,
@@ -173,6 +172,14 @@ typedef void (*entry_fn)(void *context, const struct entry *entry);
  */
 void inspection_entries(const struct inspection *inspection, uint64_t from, uint64_t to,
                         uint64_t limit, entry_fn each, void *context);
+
+/* The options that make a write conditional, as text and in JSON. The last row is zero. */
+struct write_condition {
+    uint32_t option;
+    const char *clause;
+    const char *json_name;
+};
+extern const struct write_condition write_conditions[];
 
 /* Appends a description of the entry's payload in one line, such as "put planet mars". */
 void entry_describe(const struct entry *entry, struct buf *out);

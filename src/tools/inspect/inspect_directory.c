@@ -44,15 +44,23 @@ void inspection_find(struct inspection *inspection, enum verdict verdict, const 
     va_end(arguments);
 }
 
+const struct finding *inspection_refusal(const struct inspection *inspection)
+{
+    for (size_t i = 0; i < inspection->finding_count && i < FINDINGS_MAX; i++) {
+        if (inspection->findings[i].verdict == VERDICT_REFUSED) {
+            return &inspection->findings[i];
+        }
+    }
+    return NULL;
+}
+
 void inspection_note(struct inspection *inspection, const char *format, ...)
 {
-    char note[4 * NAME_MAX + FINDING_SIZE]; /* An escaped name fits. */
     va_list arguments;
     va_start(arguments, format);
-    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
-    (void)vsnprintf(note, sizeof note, format, arguments);
+    buf_vprint(&inspection->notes, format, arguments);
     va_end(arguments);
-    buf_append(&inspection->notes, note, strlen(note) + 1);
+    buf_put_u8(&inspection->notes, 0);
 }
 
 /* ---- files, in pieces ---- */

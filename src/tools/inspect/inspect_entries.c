@@ -132,25 +132,27 @@ static void append_word(struct buf *out, struct slice bytes, size_t size_max)
     buf_done(&escaped);
 }
 
+const struct write_condition write_conditions[] = {
+    {OPTION_ABSENT, " if absent", "if_absent"},
+    {OPTION_PRESENT, " if present", "if_present"},
+    {OPTION_UNLIMITED, " if it stays", "if_it_stays"},
+    {OPTION_LIMITED, " if it goes", "if_it_goes"},
+    {OPTION_LATER, " if that is later", "if_later"},
+    {OPTION_EARLIER, " if that is earlier", "if_earlier"},
+    {0},
+};
+
 /* Appends the conditions under which the command changes something. */
 static void describe_conditions(const struct command *command, struct buf *out)
 {
-    static const struct {
-        uint32_t option;
-        const char *clause;
-    } clauses[] = {
-        {OPTION_ABSENT, " if absent"},       {OPTION_PRESENT, " if present"},
-        {OPTION_UNLIMITED, " if it stays"},  {OPTION_LIMITED, " if it goes"},
-        {OPTION_LATER, " if that is later"}, {OPTION_EARLIER, " if that is earlier"},
-    };
     if (command->has_expected) {
         const bool is_size =
             command->operation == OPERATION_PART || command->operation == OPERATION_JOIN;
         buf_print(out, is_size ? " with room for %" PRIu64 " bytes" : " if at revision %" PRIu64,
                   command->expected_revision);
     }
-    for (size_t i = 0; i < sizeof clauses / sizeof clauses[0]; i++) {
-        buf_print(out, "%s", (command->options & clauses[i].option) != 0 ? clauses[i].clause : "");
+    for (const struct write_condition *at = write_conditions; at->option != 0; at++) {
+        buf_print(out, "%s", (command->options & at->option) != 0 ? at->clause : "");
     }
     if (command->operation == OPERATION_GUARD) {
         buf_print(out, ", else not the next %" PRId64, command->number);

@@ -15,14 +15,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* Adds the number as a string, because a JSON number may lose digits of a large value. */
-static void set_hexadecimal(json_t *object, const char *name, uint64_t number)
-{
-    char text[20];
-    (void)snprintf(text, sizeof text, "%016" PRIx64, number);
-    output_set(object, name, json_string(text));
-}
-
 static json_t *member_json(const struct raft_member *member)
 {
     struct buf address = {0};
@@ -30,7 +22,7 @@ static json_t *member_json(const struct raft_member *member)
     json_t *object = json_object();
     output_set_number(object, "id", member->id);
     output_set(object, "address", json_stringn((const char *)address.data, address.size));
-    set_hexadecimal(object, "incarnation", member->incarnation);
+    output_set(object, "incarnation", output_json_hash(member->incarnation));
     output_set(object, "voter", json_boolean(member->voter));
     output_set(object, "voter_old", json_boolean(member->voter_old));
     output_set(object, "keep_learner", json_boolean(member->keep_learner));
@@ -62,9 +54,9 @@ static json_t *identity_json(const struct inspection *inspection)
         return json_null();
     }
     json_t *object = json_object();
-    set_hexadecimal(object, "cluster", identity->cluster_id);
+    output_set(object, "cluster", output_json_hash(identity->cluster_id));
     output_set_number(object, "node", identity->node_id);
-    set_hexadecimal(object, "incarnation", identity->incarnation);
+    output_set(object, "incarnation", output_json_hash(identity->incarnation));
     if (inspection->dir.initial_members.size > 0) {
         output_set(object, "founders",
                    membership_json(buf_slice(&inspection->dir.initial_members)));
@@ -141,7 +133,7 @@ static json_t *snapshots_json(const struct inspection *inspection)
         output_set(object, "counts", json_boolean(i + 1 == inspection->dir.snapshot_chosen));
         if (walk->has_header) {
             output_set_number(object, "term", walk->header.term);
-            set_hexadecimal(object, "digest", walk->header.digest);
+            output_set(object, "digest", output_json_hash(walk->header.digest));
             output_set_number(object, "chunks", walk->sequence);
             output_set_number(object, "uncompressed", walk->raw_size);
             output_set(object, "membership", membership_json(buf_slice(&walk->membership)));
@@ -191,20 +183,12 @@ struct entry_list {
 /* Adds the expiry of the key and the conditions of the command. */
 static void set_terms(json_t *object, const struct command *command)
 {
-    static const struct {
-        uint32_t option;
-        const char *name;
-    } conditions[] = {
-        {OPTION_ABSENT, "if_absent"},      {OPTION_PRESENT, "if_present"},
-        {OPTION_UNLIMITED, "if_it_stays"}, {OPTION_LIMITED, "if_it_goes"},
-        {OPTION_LATER, "if_later"},        {OPTION_EARLIER, "if_earlier"},
-    };
     if (command->has_expected) {
         output_set_number(object, "expected_revision", command->expected_revision);
     }
-    for (size_t i = 0; i < sizeof conditions / sizeof conditions[0]; i++) {
-        if ((command->options & conditions[i].option) != 0) {
-            output_set(object, conditions[i].name, json_true());
+    for (const struct write_condition *at = write_conditions; at->option != 0; at++) {
+        if ((command->options & at->option) != 0) {
+            output_set(object, at->json_name, json_true());
         }
     }
     if (command->expiry.kind == EXPIRY_KEEP) {

@@ -80,21 +80,10 @@ static void find_damaged(struct inspection *inspection, bool replaced)
     }
 }
 
-/* Whether any finding keeps a server from starting. */
-static bool is_refused(const struct inspection *inspection)
-{
-    for (size_t i = 0; i < inspection->finding_count && i < FINDINGS_MAX; i++) {
-        if (inspection->findings[i].verdict == VERDICT_REFUSED) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void inspection_judge_snapshots(struct inspection *inspection, const struct log_terms *terms)
 {
     enum snapshot_match match = data_dir_match_log(&inspection->dir, terms);
-    bool unclear = is_refused(inspection) || inspection->server_running;
+    bool unclear = inspection_refusal(inspection) != NULL || inspection->server_running;
     find_damaged(inspection, match == SNAPSHOT_MATCHES);
     if (unclear) {
         /* The beginning or the end of the log is not known, or changes. */

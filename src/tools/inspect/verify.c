@@ -2,6 +2,7 @@
  * what a server would do about it. */
 #include "state/machine/kv.h"
 #include "tools/backup/backup_file.h"
+#include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
 #include "tools/recovery/log_replay.h"
@@ -39,12 +40,10 @@ static void print_totals(const struct inspection *inspection)
 
 static void print_verdict(const struct inspection *inspection)
 {
-    bool refused = false;
     size_t count = inspection->finding_count;
     for (size_t i = 0; i < count && i < FINDINGS_MAX; i++) {
         printf("%s/", inspection->path);
         finding_print(&inspection->findings[i]);
-        refused = refused || inspection->findings[i].verdict == VERDICT_REFUSED;
     }
     if (count > FINDINGS_MAX) {
         printf("... and %zu more\n", count - FINDINGS_MAX);
@@ -64,7 +63,7 @@ static void print_verdict(const struct inspection *inspection)
                count == 1 ? "thing is" : "things are");
     }
     print_totals(inspection);
-    if (refused) {
+    if (inspection_refusal(inspection) != NULL) {
         printf(
             "Where only log or snapshots are wrong, a server of a cluster sets them aside once a "
             "leader answers, and the\n"
@@ -72,12 +71,6 @@ static void print_verdict(const struct inspection *inspection)
             "with an empty or\n"
             "an older directory, since it would vote without knowing what it has acknowledged.\n");
     }
-}
-
-static int refuse(const char *sentence)
-{
-    (void)fprintf(stderr, "kvapp verify: %s\n", sentence);
-    return INSPECT_USAGE;
 }
 
 /* ---- --apply ---- */
@@ -138,7 +131,7 @@ static int apply_log(const struct inspection *inspection, struct trial *trial)
         !log_replay_check_skipped(&trial->replay, first, inspection->last_index, error,
                                   sizeof error)) {
         kv_free(trial->kv);
-        return refuse(error);
+        return tool_error("verify", EXIT_USAGE, "%s", error);
     }
     inspection_entries(inspection, first, UINT64_MAX, UINT64_MAX, note_decision, trial);
     log_replay_begin(&trial->replay);
@@ -148,7 +141,7 @@ static int apply_log(const struct inspection *inspection, struct trial *trial)
     kv_free(trial->kv);
     printf("%s: the entries up to %" PRIu64 " can be applied%s\n", inspection->path, last,
            last < inspection->last_index ? "; the later ones cannot be read" : "");
-    return last < inspection->last_index ? INSPECT_FINDINGS : INSPECT_RIGHT;
+    return last < inspection->last_index ? EXIT_FAILED : EXIT_DONE;
 }
 
 /* ---- a backup ---- */
@@ -160,18 +153,18 @@ static int verify_opened(const struct backup_file *file)
     int err = backup_header(file->path, &header, error, sizeof error);
     if (err == KV_ERR_INVALID || err == KV_ERR_IO) {
         backup_file_name_it(file, error, sizeof error);
-        return refuse(error);
+        return tool_error("verify", EXIT_USAGE, "%s", error);
     }
     err = err != 0 ? err : backup_verify(file->path, error, sizeof error);
     if (err != 0) {
         backup_file_name_it(file, error, sizeof error);
         printf("%s; do not rely on this backup\n", error);
-        return INSPECT_FINDINGS;
+        return EXIT_FAILED;
     }
     printf("%s: a backup, and all is right: everything up to revision %" PRIu64
            " of cluster %016" PRIx64 "\n",
            file->name, header.index, header.cluster_id);
-    return INSPECT_RIGHT;
+    return EXIT_DONE;
 }
 
 static int verify_backup(const char *word)
@@ -179,11 +172,13 @@ static int verify_backup(const char *word)
     char error[1024];
     struct backup_file file;
     if (!backup_file_open(&file, word, error, sizeof error)) {
-        return refuse(error);
+        return tool_error("verify", EXIT_USAGE, "%s", error);
     }
     int exit_status = verify_opened(&file);
     backup_file_close(&file);
-    return fflush(stdout) == 0 ? exit_status : refuse("the result could not be written");
+    return fflush(stdout) == 0
+               ? exit_status
+               : tool_error("verify", EXIT_USAGE, "the result could not be written");
 }
 
 /* ---- a data directory ---- */
@@ -195,7 +190,7 @@ static int verify_directory(const char *path, const struct options *options)
     struct trial trial = {0};
     if (!log_replay_init(&trial.replay, path, options, error, sizeof error) ||
         inspection_open(&inspection, path, error, sizeof error) != 0) {
-        return refuse(error);
+        return tool_error("verify", EXIT_USAGE, "%s", error);
     }
     bool shows = isatty(STDERR_FILENO) && inspection.bytes_total >= PROGRESS_SIZE_MIN;
     inspection.progress = shows ? print_progress : NULL;
@@ -204,7 +199,7 @@ static int verify_directory(const char *path, const struct options *options)
         (void)fprintf(stderr, "\r\033[K");
     }
     const int applied =
-        options_number(options, OPTION_APPLY) != 0 ? apply_log(&inspection, &trial) : INSPECT_RIGHT;
+        options_number(options, OPTION_APPLY) != 0 ? apply_log(&inspection, &trial) : EXIT_DONE;
     print_verdict(&inspection);
     const int verified = inspection_finish(&inspection, "verify");
     return applied > verified ? applied : verified;
@@ -230,17 +225,19 @@ static bool is_backup_directory(const char *path)
 int verify_main(const struct options *options)
 {
     if (options->argument_count != 1) {
-        return refuse("name one data directory or one backup: kvapp verify DIR, or FILE");
+        return tool_error("verify", EXIT_USAGE,
+                          "name one data directory or one backup: kvapp verify DIR, or FILE");
     }
     const char *word = (const char *)options->arguments[0].data;
     struct stat about;
     const bool is_data_directory =
         stat(word, &about) == 0 && S_ISDIR(about.st_mode) && !is_backup_directory(word);
     if (options_given(options, OPTION_SKIP) && options_number(options, OPTION_APPLY) == 0) {
-        return refuse("--skip needs --apply");
+        return tool_error("verify", EXIT_USAGE, "--skip needs --apply");
     }
     if (!is_data_directory && options_number(options, OPTION_APPLY) != 0) {
-        return refuse("--apply needs a data directory: a backup has no log entries to apply");
+        return tool_error("verify", EXIT_USAGE,
+                          "--apply needs a data directory: a backup has no log entries to apply");
     }
     return is_data_directory ? verify_directory(word, options) : verify_backup(word);
 }

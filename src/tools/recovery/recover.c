@@ -12,6 +12,7 @@
 #include "base/memory.h"
 #include "protocol/peer/membership.h"
 #include "state/machine/kv.h"
+#include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/log_replay.h"
@@ -22,14 +23,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { RECOVER_DONE = 0, RECOVER_FAILED = 1, RECOVER_USAGE = 2 };
-
-static int refuse(const char *sentence, int exit_status)
-{
-    (void)fprintf(stderr, "kvapp recover: %s\n", sentence);
-    return exit_status;
-}
 
 /* ---- the new directory ---- */
 
@@ -107,7 +100,7 @@ static int write_new(struct recovery *recovery, struct kv *kv)
     return err != 0 ? err : closing;
 }
 
-/* Returns 0, or an error that was printed. */
+/* Returns an exit status. */
 static int make(struct recovery *recovery)
 {
     const struct recover_candidate *candidate = &recovery->candidate;
@@ -126,34 +119,30 @@ static int make(struct recovery *recovery)
         err = closing;
         failed = &recovery->old;
     }
-    if (err != 0) {
-        (void)refuse(failed->sentence, RECOVER_FAILED);
-    }
-    return err;
+    return err == 0 ? EXIT_DONE : tool_error("recover", EXIT_FAILED, "%s", failed->sentence);
 }
 
 static int finish(struct recovery *recovery, const char *path)
 {
     if (data_dir_replace_finish(&recovery->replace) != 0) {
-        return refuse(recovery->replace.sentence, RECOVER_FAILED);
+        return tool_error("recover", EXIT_FAILED, "%s", recovery->replace.sentence);
     }
     struct recover_candidate made;
     recover_candidate_read(&made, path);
     if (made.unusable[0] != '\0') {
-        return refuse(made.unusable, RECOVER_FAILED);
+        return tool_error("recover", EXIT_FAILED, "%s", made.unusable);
     }
     printf("%s: server %" PRIu64 " is the only one of the new cluster %016" PRIx64
            ", whose entries go on behind %" PRIu64
            ".\nThe old files are in %s/before-recovery. Start the server; other servers join it "
            "with empty\ndirectories.\n",
            path, made.identity.node_id, made.identity.cluster_id, made.last_index, path);
-    return RECOVER_DONE;
+    return EXIT_DONE;
 }
 
 /* ---- one directory, with --yes ---- */
 
-/* Returns the address at which new members will find the server. Returns NULL, after printing an
- * error, if it is unknown. */
+/* Returns the address at which new members will find the server, or NULL if it is unknown. */
 static const char *address_of(const struct recover_candidate *candidate,
                               const struct options *options)
 {
@@ -162,12 +151,7 @@ static const char *address_of(const struct recover_candidate *candidate,
     }
     const struct raft_member *self =
         raft_find_member(&candidate->membership, candidate->identity.node_id);
-    if (self != NULL) {
-        return self->address;
-    }
-    (void)refuse("the directory does not contain the address of its server; set it with --bind",
-                 RECOVER_USAGE);
-    return NULL;
+    return self == NULL ? NULL : self->address;
 }
 
 static int recover_afresh(struct recovery *recovery, const char *path,
@@ -177,17 +161,19 @@ static int recover_afresh(struct recovery *recovery, const char *path,
     recover_candidate_read(candidate, path);
     recover_candidate_print(candidate);
     if (candidate->unusable[0] != '\0') {
-        return RECOVER_FAILED;
+        return EXIT_FAILED;
     }
     recovery->address = address_of(candidate, options);
     if (recovery->address == NULL) {
-        return RECOVER_USAGE;
+        return tool_error(
+            "recover", EXIT_USAGE,
+            "the directory does not contain the address of its server; set it with --bind");
     }
     if (data_dir_replace_begin(&recovery->replace) != 0) {
-        return refuse(recovery->replace.sentence, RECOVER_FAILED);
+        return tool_error("recover", EXIT_FAILED, "%s", recovery->replace.sentence);
     }
-    if (make(recovery) != 0) {
-        return RECOVER_FAILED;
+    if (make(recovery) != EXIT_DONE) {
+        return EXIT_FAILED;
     }
     if (recovery->replay.skipped_count > 0) {
         printf("%s: --skip has removed the writes of %" PRIu64 " %s\n", path,
@@ -195,7 +181,7 @@ static int recover_afresh(struct recovery *recovery, const char *path,
                recovery->replay.skipped_commands == 1 ? "entry" : "entries");
     }
     if (data_dir_replace_made(&recovery->replace) != 0) {
-        return refuse(recovery->replace.sentence, RECOVER_FAILED);
+        return tool_error("recover", EXIT_FAILED, "%s", recovery->replace.sentence);
     }
     return finish(recovery, path);
 }
@@ -206,7 +192,7 @@ static int recover(const char *path, const struct options *options, const struct
     bool unfinished = false;
     if (data_dir_replace_init(&recovery.replace, path, "recovery", true) != 0 ||
         data_dir_replace_is_unfinished(&recovery.replace, &unfinished) != 0) {
-        return refuse(recovery.replace.sentence, RECOVER_FAILED);
+        return tool_error("recover", EXIT_FAILED, "%s", recovery.replace.sentence);
     }
     if (unfinished) {
         printf("%s: a recovery was interrupted; it goes on\n", path);
@@ -295,12 +281,13 @@ static int report(const struct options *options, const struct log_replay *replay
         all_usable = all_usable && candidates[i].unusable[0] == '\0';
     }
     const struct recover_candidate *best = recover_candidates_best(candidates, count);
-    int exit_status = all_usable ? RECOVER_DONE : RECOVER_FAILED;
+    int exit_status = all_usable ? EXIT_DONE : EXIT_FAILED;
     if (best != NULL && !are_of_one_cluster(candidates, count, best)) {
-        exit_status = refuse("the directories belong to different clusters", RECOVER_FAILED);
+        exit_status =
+            tool_error("recover", EXIT_FAILED, "the directories belong to different clusters");
     } else if (best != NULL && !log_replay_check_skipped(replay, best->snapshot + 1,
                                                          best->last_index, error, sizeof error)) {
-        exit_status = refuse(error, RECOVER_FAILED);
+        exit_status = tool_error("recover", EXIT_FAILED, "%s", error);
     } else if (best != NULL) {
         print_plan(best, options);
     }
@@ -311,19 +298,21 @@ static int report(const struct options *options, const struct log_replay *replay
 int recover_main(const struct options *options)
 {
     if (options->argument_count == 0) {
-        return refuse("name the remaining data directories: kvapp recover DIR...", RECOVER_USAGE);
+        return tool_error("recover", EXIT_USAGE,
+                          "name the remaining data directories: kvapp recover DIR...");
     }
     const char *path = (const char *)options->arguments[0].data;
     char error[OPTIONS_ERROR_SIZE];
     struct log_replay replay;
     if (!log_replay_init(&replay, path, options, error, sizeof error)) {
-        return refuse(error, RECOVER_USAGE);
+        return tool_error("recover", EXIT_USAGE, "%s", error);
     }
     if (options_number(options, OPTION_YES) == 0) {
         return report(options, &replay);
     }
     if (options->argument_count != 1) {
-        return refuse("with --yes, name only the directory to continue with", RECOVER_USAGE);
+        return tool_error("recover", EXIT_USAGE,
+                          "with --yes, name only the directory to continue with");
     }
     return recover(path, options, &replay);
 }

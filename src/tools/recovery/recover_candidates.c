@@ -27,19 +27,12 @@ static void judge(struct recover_candidate *candidate, const struct inspection *
 {
     char *why = candidate->unusable;
     size_t size = sizeof candidate->unusable;
+    const struct finding *refusal = inspection_refusal(inspection);
     if (inspection->server_running) {
         (void)snprintf(why, size, "a server is running on it; stop it first");
-        return;
-    }
-    for (size_t i = 0; i < inspection->finding_count && i < FINDINGS_MAX; i++) {
-        const struct finding *finding = &inspection->findings[i];
-        if (finding->verdict == VERDICT_REFUSED) {
-            (void)snprintf(why, size, "a server refuses it: %s: %s", finding->file.text,
-                           finding->what);
-            return;
-        }
-    }
-    if (!inspection->dir.has_identity) {
+    } else if (refusal != NULL) {
+        (void)snprintf(why, size, "a server refuses it: %s: %s", refusal->file.text, refusal->what);
+    } else if (!inspection->dir.has_identity) {
         (void)snprintf(why, size, "it has no IDENTITY");
     } else if (candidate->last_index == 0) {
         (void)snprintf(why, size, "no entry is in it");

@@ -27,6 +27,7 @@
 #include "server/process/server_check.h"
 #include "state/machine/kv.h"
 #include "tools/backup/backup_file.h"
+#include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
 #include "tools/recovery/data_dir_replace.h"
@@ -36,8 +37,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-
-enum { RESTORE_DONE = 0, RESTORE_FAILED = 1, RESTORE_USAGE = 2 };
 
 /* A restore in progress. */
 struct restoring {
@@ -52,17 +51,11 @@ struct restoring {
     struct data_dir_replace replace;
 };
 
-static int refuse(const char *sentence, int exit_status)
-{
-    (void)fprintf(stderr, "kvapp restore: %s\n", sentence);
-    return exit_status;
-}
-
 /* Reports an error in the backup. */
 static int refuse_backup(const struct restoring *restoring, char *sentence, size_t size)
 {
     backup_file_name_it(&restoring->file, sentence, size);
-    return refuse(sentence, RESTORE_FAILED);
+    return tool_error("restore", EXIT_FAILED, "%s", sentence);
 }
 
 static void encode_members(struct restoring *restoring)
@@ -147,7 +140,7 @@ static int fill(struct restoring *restoring, struct blocking_storage *store,
     return err;
 }
 
-/* Returns 0, or an error that was printed. */
+/* Returns an exit status. */
 static int make(struct restoring *restoring)
 {
     struct blocking_storage store;
@@ -167,14 +160,12 @@ static int make(struct restoring *restoring)
     int closing = blocking_storage_close(&store);
     err = err != 0 ? err : closing;
     if (err != 0) {
-        (void)refuse_backup(restoring, store.sentence, sizeof store.sentence);
-        return err;
+        return refuse_backup(restoring, store.sentence, sizeof store.sentence);
     }
-    err = data_dir_replace_made(&restoring->replace);
-    if (err != 0) {
-        (void)refuse(restoring->replace.sentence, RESTORE_FAILED);
+    if (data_dir_replace_made(&restoring->replace) != 0) {
+        return tool_error("restore", EXIT_FAILED, "%s", restoring->replace.sentence);
     }
-    return err;
+    return EXIT_DONE;
 }
 
 /* Prints the members. The user may have forgotten --cluster, or the list may come from the
@@ -192,22 +183,22 @@ static void print_members(const struct address_list *members)
 static int finish(struct restoring *restoring)
 {
     if (data_dir_replace_finish(&restoring->replace) != 0) {
-        return refuse(restoring->replace.sentence, RESTORE_FAILED);
+        return tool_error("restore", EXIT_FAILED, "%s", restoring->replace.sentence);
     }
     char error[1024];
     struct inspection inspection;
     if (inspection_open(&inspection, restoring->directory, error, sizeof error) != 0) {
-        return refuse(error, RESTORE_FAILED);
+        return tool_error("restore", EXIT_FAILED, "%s", error);
     }
     const struct identity identity = inspection.dir.identity;
     inspection_done(&inspection);
     if (identity.cluster_id >> 32 != restoring->cluster_id >> 32 ||
         identity.node_id != restoring->config.id) {
-        (void)snprintf(error, sizeof error,
-                       "%s: this has finished an interrupted restore of another file, with other "
-                       "members or for another server; empty the directory and run restore again",
-                       restoring->directory);
-        return refuse(error, RESTORE_FAILED);
+        return tool_error(
+            "restore", EXIT_FAILED,
+            "%s: this has finished an interrupted restore of another file, with other "
+            "members or for another server; empty the directory and run restore again",
+            restoring->directory);
     }
     printf("%s: server %" PRIu64 " of the new cluster %016" PRIx64
            ", with everything up to revision %" PRIu64 "\n",
@@ -225,29 +216,26 @@ static int finish(struct restoring *restoring)
         printf("The cluster cannot begin without server %" PRIu64 ", which is its first leader.\n",
                first_member(restoring));
     }
-    return RESTORE_DONE;
+    return EXIT_DONE;
 }
 
 /* ---- the steps ---- */
 
-/* Checks that the directory is unused or contains an interrupted restore. Returns 0, or an error
- * that was printed. */
+/* Checks that the directory is unused or contains an interrupted restore. Returns an exit
+ * status. */
 static int check_directory(struct restoring *restoring, bool *ret_unfinished)
 {
     struct stat about;
     *ret_unfinished = false;
     if (stat(restoring->directory, &about) != 0) {
-        return 0; /* The directory does not exist yet. Other errors will show when it is created. */
+        return EXIT_DONE; /* It does not exist yet. Other errors will show when it is created. */
     }
     struct data_dir_replace *replace = &restoring->replace;
     int err = data_dir_replace_is_unfinished(replace, ret_unfinished);
     if (err == 0 && !*ret_unfinished) {
         err = data_dir_replace_begin(replace);
     }
-    if (err != 0) {
-        (void)refuse(replace->sentence, RESTORE_FAILED);
-    }
-    return err;
+    return err == 0 ? EXIT_DONE : tool_error("restore", EXIT_FAILED, "%s", replace->sentence);
 }
 
 /* Reads the backup's header, which determines the new revisions and the new cluster id. */
@@ -280,11 +268,12 @@ static int restore(struct restoring *restoring)
         return refuse_backup(restoring, error, sizeof error);
     }
     if (data_dir_replace_init(&restoring->replace, restoring->directory, "restore", false) != 0) {
-        return refuse(restoring->replace.sentence, RESTORE_USAGE);
+        return tool_error("restore", EXIT_USAGE, "%s", restoring->replace.sentence);
     }
     bool unfinished;
-    if (check_directory(restoring, &unfinished) != 0 || (!unfinished && make(restoring) != 0)) {
-        return RESTORE_FAILED;
+    if (check_directory(restoring, &unfinished) != EXIT_DONE ||
+        (!unfinished && make(restoring) != EXIT_DONE)) {
+        return EXIT_FAILED;
     }
     return finish(restoring);
 }
@@ -315,11 +304,11 @@ int restore_main(const struct options *options)
         (void)fprintf(stderr, "kvapp restore: %s\n", at->text);
     }
     if (options->argument_count != 1) {
-        return refuse("name one backup: kvapp restore FILE", RESTORE_USAGE);
+        return tool_error("restore", EXIT_USAGE, "name one backup: kvapp restore FILE");
     }
     char error[SERVER_MISTAKE_SIZE];
     if (lacks_members(options, error, sizeof error)) {
-        return refuse(error, RESTORE_USAGE);
+        return tool_error("restore", EXIT_USAGE, "%s", error);
     }
     struct kvapp_node_options node;
     kvapp_node_options_init(&node);
@@ -332,11 +321,11 @@ int restore_main(const struct options *options)
         static const bool about_members[OPTION_COUNT] = {
             [OPTION_NODE_ID] = true, [OPTION_BIND] = true, [OPTION_CLUSTER] = true};
         server_check_name_variables(options, about_members, error, sizeof error);
-        return refuse(error, RESTORE_USAGE);
+        return tool_error("restore", EXIT_USAGE, "%s", error);
     }
     const char *word = (const char *)options->arguments[0].data;
     if (!backup_file_open(&restoring.file, word, error, sizeof error)) {
-        return refuse(error, RESTORE_FAILED);
+        return tool_error("restore", EXIT_FAILED, "%s", error);
     }
     encode_members(&restoring);
     int exit_status = restore(&restoring);

@@ -407,8 +407,7 @@ static int make_client(struct cli *cli, const struct options *options)
     int err = kvapp_client_new(&connection->options, &cli->client);
     for (uint64_t pause_s = FIRST_PAUSE_S; waits && err == KV_ERR_ADDRESS;) {
         interrupt_hold_all();
-        output_failure(&cli->output, slice_of(NULL, 0), &(struct kvapp_reply){.status = err},
-                       connection->reason);
+        (void)output_error(&cli->output, err, connection->reason);
         (void)fflush(cli->output.out);
         if (!cli_wait_until(cli, clock_now_ns() + pause_s * NS_PER_S)) {
             break;
@@ -461,9 +460,7 @@ int cli_client_main(const struct options *options, const struct backup_functions
     int err = make_client(&cli, options);
     interrupt_hold();
     if (err != 0) {
-        struct kvapp_reply reply = {.status = err};
-        output_failure(&cli.output, slice_of(NULL, 0), &reply, connection.reason);
-        exit_status = output_exit_status(err);
+        exit_status = output_error(&cli.output, err, connection.reason);
     } else {
         use_client(&cli, cli.client);
         exit_status = one_shot ? run_once(&cli, options) : shell_run(&cli);

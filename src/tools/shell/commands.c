@@ -61,9 +61,7 @@ enum exit_status cli_show_failure(struct cli *cli, const char *group, struct sli
 
 enum exit_status cli_show_error(struct cli *cli, int status)
 {
-    const struct kvapp_reply reply = {.status = status};
-    output_failure(&cli->output, slice_of(NULL, 0), &reply, kvapp_client_error(cli->client));
-    return output_exit_status(status);
+    return output_error(&cli->output, status, kvapp_client_error(cli->client));
 }
 
 /* Prints the usage and, unless it is NULL, a line with an explanation. */
@@ -116,8 +114,7 @@ bool cli_get_status(struct cli *cli, struct kvapp_member *members, size_t *ret_c
 void cli_show_unreachable(struct cli *cli)
 {
     const char *reasons = kvapp_client_error(cli->client);
-    const struct kvapp_reply reply = {.status = advice_unreachable_status(reasons)};
-    output_failure(&cli->output, slice_of(NULL, 0), &reply, reasons);
+    (void)output_error(&cli->output, advice_unreachable_status(reasons), reasons);
 }
 
 static enum exit_status run_quit(struct cli *cli, const struct cli_call *call)

@@ -138,6 +138,11 @@ json_t *output_json_text(const char *text)
     return string;
 }
 
+json_t *output_json_hash(uint64_t hash)
+{
+    return json_sprintf("%016llx", (unsigned long long)hash);
+}
+
 void output_set_bytes(struct output *output, json_t *object, const char *name, struct slice bytes)
 {
     if (utf8_is_valid(bytes)) {
@@ -395,6 +400,12 @@ void output_failure(struct output *output, struct slice key, const struct kvapp_
     }
     output_set_age(object, reply);
     output_json(output, object);
+}
+
+enum exit_status output_error(struct output *output, int status, const char *detail)
+{
+    output_failure(output, slice_of(NULL, 0), &(struct kvapp_reply){.status = status}, detail);
+    return output_exit_status(status);
 }
 
 /* ---- the outcome of a write ---- */

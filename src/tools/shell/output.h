@@ -12,17 +12,10 @@
 
 #include "base/bytes.h"
 #include "kvapp/client.h"
+#include "tools/common/exit_status.h"
 
 #include <jansson.h>
 #include <stdio.h>
-
-/* The exit status of a command. A shell that reads a pipe ends with the highest one. */
-enum exit_status {
-    EXIT_DONE = 0,
-    EXIT_NOT = 1, /* the key does not exist, has another revision, or is not a number */
-    EXIT_USAGE = 2,
-    EXIT_NO_ANSWER = 3, /* no reply, or the reply could not be printed */
-};
 
 /* Where and how to print. Set the two files and leave the other fields zero. Release the struct
  * with output_done. */
@@ -76,6 +69,9 @@ void output_backup(struct output *output, const char *file, uint64_t size, uint6
 void output_failure(struct output *output, struct slice key, const struct kvapp_reply *reply,
                     const char *detail);
 
+/* The same for a request that has no key. Returns the exit status. */
+enum exit_status output_error(struct output *output, int status, const char *detail);
+
 /* Reports a wrong command with a sentence. Returns EXIT_USAGE. */
 __attribute__((format(printf, 2, 3))) enum exit_status output_usage(struct output *output,
                                                                     const char *format, ...);
@@ -102,6 +98,9 @@ void output_bytes(struct output *output, struct slice bytes);
 void output_set(json_t *object, const char *name, json_t *value);
 void output_set_number(json_t *object, const char *name, uint64_t number);
 void output_add(json_t *array, json_t *value);
+
+/* Returns a 64-bit hash or id as a string, because many JSON readers keep only 53 bits. */
+json_t *output_json_hash(uint64_t hash);
 
 /* After a stale read, sets "age_ms", null if it is not known, and "applied_index". */
 void output_set_age(json_t *object, const struct kvapp_reply *reply);

@@ -20,6 +20,7 @@
 #include "tools/backup/backup_file.h"
 #include "tools/common/cli.h"
 #include "tools/common/destination.h"
+#include "tools/common/exit_status.h"
 #include "tools/common/interrupt.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/transfer/export_file.h"
@@ -41,12 +42,6 @@ struct export
     struct progress progress;
     char sentence[SENTENCE_SIZE];
 };
-
-static int refuse(const char *sentence, int exit_status)
-{
-    (void)fprintf(stderr, "kvapp export: %s\n", sentence);
-    return exit_status;
-}
 
 /* ---- the state ---- */
 
@@ -134,10 +129,10 @@ static int fetch(struct export *export, int file)
     struct cli_connection connection;
     struct kvapp_client *client;
     if (!cli_connection_init(&connection, export->options)) {
-        return refuse(connection.reason, TRANSFER_USAGE);
+        return tool_error("export", EXIT_USAGE, "%s", connection.reason);
     }
     if (kvapp_client_new(&connection.options, &client) != 0) {
-        return refuse(connection.reason, TRANSFER_NO_ANSWER);
+        return tool_error("export", EXIT_NO_ANSWER, "%s", connection.reason);
     }
     kvapp_client_interrupt_when(client, is_interrupted, NULL);
     struct fetching fetching = {
@@ -147,15 +142,15 @@ static int fetch(struct export *export, int file)
     };
     const int status = kvapp_backup(client, &fetching.backup);
     progress_end(&export->progress);
+    int exit_status = EXIT_DONE;
     if (status != 0) {
         const char *reason =
             fetching.error != 0 ? strerror(fetching.error) : kvapp_client_error(client);
-        (void)snprintf(export->sentence, SENTENCE_SIZE, "%s: %s", kvapp_err_sentence(status),
-                       interrupt_pending() ? "interrupted" : reason);
-        (void)refuse(export->sentence, 0);
+        exit_status = tool_error("export", EXIT_NO_ANSWER, "%s: %s", kvapp_err_sentence(status),
+                                 interrupt_pending() ? "interrupted" : reason);
     }
     kvapp_client_free(client);
-    return status == 0 ? TRANSFER_DONE : TRANSFER_NO_ANSWER;
+    return exit_status;
 }
 
 static int load_from_cluster(struct export *export)
@@ -163,11 +158,11 @@ static int load_from_cluster(struct export *export)
     struct spool spool;
     interrupt_hold();
     const bool is_open = spool_open(&spool, export->sentence, SENTENCE_SIZE);
-    int exit_status =
-        is_open ? fetch(export, spool.file) : refuse(export->sentence, TRANSFER_NOT_ALL);
+    int exit_status = is_open ? fetch(export, spool.file)
+                              : tool_error("export", EXIT_FAILED, "%s", export->sentence);
     interrupt_release();
-    if (exit_status == TRANSFER_DONE && !load(export, spool.path)) {
-        exit_status = refuse(export->sentence, TRANSFER_NOT_ALL);
+    if (exit_status == EXIT_DONE && !load(export, spool.path)) {
+        exit_status = tool_error("export", EXIT_FAILED, "%s", export->sentence);
     }
     if (is_open) {
         spool_close(&spool);
@@ -179,13 +174,13 @@ static int load_from_file(struct export *export, const char *word)
 {
     struct backup_file file;
     char *path = option_path(word);
-    int exit_status = TRANSFER_DONE;
+    int exit_status = EXIT_DONE;
     if (!backup_file_open(&file, path, export->sentence, SENTENCE_SIZE)) {
-        exit_status = refuse(export->sentence, TRANSFER_USAGE);
+        exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
     } else {
         if (!load(export, file.path)) {
             backup_file_name_it(&file, export->sentence, SENTENCE_SIZE);
-            exit_status = refuse(export->sentence, TRANSFER_USAGE);
+            exit_status = tool_error("export", EXIT_USAGE, "%s", export->sentence);
         }
         backup_file_close(&file);
     }
@@ -266,7 +261,7 @@ static int run(struct export *export)
     const char *backup = options_string(export->options, OPTION_BACKUP);
     const int exit_status =
         backup == NULL ? load_from_cluster(export) : load_from_file(export, backup);
-    if (exit_status != TRANSFER_DONE) {
+    if (exit_status != EXIT_DONE) {
         return exit_status;
     }
     struct export_counts counts = {0};
@@ -281,10 +276,10 @@ static int run(struct export *export)
     const uint64_t etcd_keys = etcd_sizes(kv_map(export->kv)).keys;
     kv_free(export->kv);
     if (!is_written) {
-        return refuse(export->sentence, TRANSFER_NOT_ALL);
+        return tool_error("export", EXIT_FAILED, "%s", export->sentence);
     }
     report(export, &counts, etcd_keys);
-    return TRANSFER_DONE;
+    return EXIT_DONE;
 }
 
 int export_main(const struct options *options)
@@ -294,18 +289,18 @@ int export_main(const struct options *options)
         .progress = progress_of(options_number(options, OPTION_QUIET) != 0),
     };
     if (options->argument_count != 1) {
-        return refuse("name the new RDB file, or - for standard output", TRANSFER_USAGE);
+        return tool_error("export", EXIT_USAGE, "name the new RDB file, or - for standard output");
     }
     char *name = option_path((const char *)options->arguments[0].data);
     const struct destination_options how = {
         .force = options_number(options, OPTION_FORCE) != 0,
     };
-    int exit_status = TRANSFER_USAGE;
+    int exit_status;
     if (destination_find(&export.destination, name, &how, export.sentence, SENTENCE_SIZE)) {
         exit_status = run(&export);
         destination_done(&export.destination);
     } else {
-        (void)refuse(export.sentence, 0);
+        exit_status = tool_error("export", EXIT_USAGE, "%s", export.sentence);
     }
     free(name);
     interrupt_release();

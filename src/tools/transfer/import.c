@@ -17,6 +17,7 @@
 #include "state/scripts/library.h"
 #include "storage/snapshot_format.h"
 #include "tools/common/cli.h"
+#include "tools/common/exit_status.h"
 #include "tools/common/interrupt.h"
 
 #include <errno.h>
@@ -59,12 +60,6 @@ struct import {
     struct lua_interpreter interpreter;
     int read_error; /* errno, or 0 */
 };
-
-static int refuse(const char *sentence, int exit_status)
-{
-    (void)fprintf(stderr, "kvapp import: %s\n", sentence);
-    return exit_status;
-}
 
 /* ---- the file ---- */
 
@@ -129,32 +124,29 @@ static struct slice read_lz4(struct rdb_input *input)
     return lz4_file_read(&CONTAINER_OF(input, struct import, input)->lz4, input);
 }
 
-/* Opens the file that the user names. Returns false after a message. */
-static bool open_file(struct import *import, const char *word)
+/* Opens the file that the user names. Returns an exit status. */
+static int open_file(struct import *import, const char *word)
 {
     const bool is_input = strcmp(word, "-") == 0;
     struct stat about;
-    char sentence[1024];
-    char owner[512] = "";
     import->name = is_input ? "standard input" : word;
     import->file = is_input ? STDIN_FILENO : open(word, O_RDONLY | O_CLOEXEC);
     if (import->file < 0 || fstat(import->file, &about) != 0) {
         const int number = errno;
+        char owner[512] = "";
         io_explain_refusal(-number, word, word, owner, sizeof owner);
-        (void)snprintf(sentence, sizeof sentence, "%s: %s%s", import->name, strerror(number),
-                       owner);
-    } else if (S_ISDIR(about.st_mode)) {
-        (void)snprintf(sentence, sizeof sentence,
-                       "%s: is a directory; the file in it is mostly called dump.rdb", word);
-    } else if (isatty(import->file) == 1) {
-        (void)snprintf(sentence, sizeof sentence,
-                       "%s: is a terminal; name a file, or read it from a pipe", import->name);
-    } else {
-        import->file_size = S_ISREG(about.st_mode) ? (uint64_t)about.st_size : 0;
-        return true;
+        return tool_error("import", EXIT_USAGE, "%s: %s%s", import->name, strerror(number), owner);
     }
-    (void)refuse(sentence, 0);
-    return false;
+    if (S_ISDIR(about.st_mode)) {
+        return tool_error("import", EXIT_USAGE,
+                          "%s: is a directory; the file in it is mostly called dump.rdb", word);
+    }
+    if (isatty(import->file) == 1) {
+        return tool_error("import", EXIT_USAGE,
+                          "%s: is a terminal; name a file, or read it from a pipe", import->name);
+    }
+    import->file_size = S_ISREG(about.st_mode) ? (uint64_t)about.st_size : 0;
+    return EXIT_DONE;
 }
 
 /* ---- what the file has ---- */
@@ -378,22 +370,20 @@ static const char *advice(const struct import_keys *keys)
  * values that were imported before it was noticed. */
 static int refuse_file(const struct import *import)
 {
-    char sentence[2048];
     const struct rdb_input *input = &import->input;
     if (import->read_error != 0) {
-        (void)snprintf(sentence, sizeof sentence, "%s: %s%s", import->name,
-                       strerror(import->read_error), advice(&import->keys));
-    } else if (input->cure != NULL) {
-        (void)snprintf(sentence, sizeof sentence, "%s: %s; %s", import->name, input->error,
-                       input->cure);
-    } else {
-        (void)snprintf(sentence, sizeof sentence,
-                       "%s: %s; copy the file again, or let the old server write a new one, and "
-                       "import that%s",
-                       import->name, input->error,
-                       import->keys.counts[IMPORT_DONE] > 0 ? " with --replace" : "");
+        return tool_error("import", EXIT_USAGE, "%s: %s%s", import->name,
+                          strerror(import->read_error), advice(&import->keys));
     }
-    return refuse(sentence, TRANSFER_USAGE);
+    if (input->cure != NULL) {
+        return tool_error("import", EXIT_USAGE, "%s: %s; %s", import->name, input->error,
+                          input->cure);
+    }
+    return tool_error("import", EXIT_USAGE,
+                      "%s: %s; copy the file again, or let the old server write a new one, and "
+                      "import that%s",
+                      import->name, input->error,
+                      import->keys.counts[IMPORT_DONE] > 0 ? " with --replace" : "");
 }
 
 /* Returns the exit status, after a message about what went wrong. */
@@ -401,21 +391,19 @@ static int judge(const struct import *import, bool is_read)
 {
     const struct import_keys *keys = &import->keys;
     if (keys->has_failed) {
-        char sentence[2048];
-        (void)snprintf(sentence, sizeof sentence, "%s%s", keys->error, advice(keys));
-        return refuse(sentence, TRANSFER_NO_ANSWER);
+        return tool_error("import", EXIT_NO_ANSWER, "%s%s", keys->error, advice(keys));
     }
     if (!is_read) {
         return refuse_file(import);
     }
     if (keys->counts[IMPORT_MODULE] > 0 && !import->skips_modules) {
-        return refuse("the keys of Redis's modules are missing, since kvapp has no modules; if "
-                      "that is expected, --skip-modules makes it no failure",
-                      TRANSFER_NO_ANSWER);
+        return tool_error("import", EXIT_NO_ANSWER,
+                          "the keys of Redis's modules are missing, since kvapp has no modules; if "
+                          "that is expected, --skip-modules makes it no failure");
     }
     const uint64_t missing = count_left_out(keys->counts) - keys->counts[IMPORT_EXPIRED] +
                              count_left_out(import->libraries);
-    return missing > 0 || import->has_later_writes ? TRANSFER_NOT_ALL : TRANSFER_DONE;
+    return missing > 0 || import->has_later_writes ? EXIT_FAILED : EXIT_DONE;
 }
 
 /* ---- all ---- */
@@ -467,12 +455,9 @@ static int run(struct import *import)
     import->is_lz4 = lz4_file_init(&import->lz4, begin, read_piece);
     import->file_size = import->is_lz4 ? 0 : import->file_size; /* Positions are decompressed. */
     const char *explanation = import->is_lz4 ? NULL : explain_other_format(begin);
-    int exit_status = TRANSFER_USAGE;
-    if (explanation == NULL) {
-        exit_status = import_all(import, begin);
-    } else {
-        (void)fprintf(stderr, "kvapp import: %s %s\n", import->name, explanation);
-    }
+    const int exit_status =
+        explanation == NULL ? import_all(import, begin)
+                            : tool_error("import", EXIT_USAGE, "%s %s", import->name, explanation);
     lz4_file_done(&import->lz4);
     free(import->piece);
     return exit_status;
@@ -481,7 +466,7 @@ static int run(struct import *import)
 int import_main(const struct options *options)
 {
     if (options->argument_count != 1) {
-        return refuse("name one RDB file, or - for standard input", TRANSFER_USAGE);
+        return tool_error("import", EXIT_USAGE, "name one RDB file, or - for standard input");
     }
     struct import import = {
         .keys = {.replaces = options_number(options, OPTION_REPLACE_KEYS) != 0,
@@ -492,11 +477,11 @@ int import_main(const struct options *options)
     };
     struct cli_connection connection;
     if (!cli_connection_init(&connection, options)) {
-        return refuse(connection.reason, TRANSFER_USAGE);
+        return tool_error("import", EXIT_USAGE, "%s", connection.reason);
     }
     char *path = option_path((const char *)options->arguments[0].data);
-    int exit_status = TRANSFER_USAGE;
-    if (open_file(&import, path)) {
+    int exit_status = open_file(&import, path);
+    if (exit_status == EXIT_DONE) {
         import.progress = progress_of(import.is_quiet);
         if (!options_given(options, OPTION_TIMEOUT)) {
             connection.options.timeout_ms = TIMEOUT_MS;
@@ -508,7 +493,7 @@ int import_main(const struct options *options)
             exit_status = run(&import);
             kvapp_client_free(import.keys.client);
         } else {
-            exit_status = refuse(connection.reason, TRANSFER_NO_ANSWER);
+            exit_status = tool_error("import", EXIT_NO_ANSWER, "%s", connection.reason);
         }
         import_keys_done(&import.keys);
     }

@@ -89,12 +89,9 @@ static json_t *text_of(const struct kvapp_member *member, const char *text)
     return member->reachable ? json_string(text) : NULL;
 }
 
-/* 64-bit hashes are text, since JSON's readers keep 53 bits of a number. */
 static json_t *hash_of(const struct kvapp_member *member, uint64_t hash)
 {
-    char text[20];
-    (void)snprintf(text, sizeof text, "%016llx", (unsigned long long)hash);
-    return text_of(member, text);
+    return member->reachable ? output_json_hash(hash) : NULL;
 }
 
 static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_keys)

@@ -55,9 +55,7 @@ static enum exit_status check_answers(struct cli *cli, const struct top_report *
     if (failures < report->server_count || failed == NULL) {
         return EXIT_DONE;
     }
-    const struct kvapp_reply reply = {.status = failed->status};
-    output_failure(&cli->output, slice_of(NULL, 0), &reply, failed->error);
-    return output_exit_status(failed->status);
+    return output_error(&cli->output, failed->status, failed->error);
 }
 
 /* ---- reports ---- */
