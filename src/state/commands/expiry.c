@@ -1,5 +1,6 @@
 /*
- * The commands that set, remove or show a key's expiry.
+ * The commands that set, remove or show a key's expiry. state/values/key_expiry.c deletes the keys
+ * that have expired.
  */
 #include "state/commands/operations.h"
 #include "state/commands/rendering.h"

@@ -91,22 +91,6 @@ uint64_t map_digest_recompute(const struct map *map)
 
 /* ---- keys ---- */
 
-/* A source deletes its expired keys itself. */
-static unsigned first_to_purge(const struct map *map)
-{
-    return (map->followed & FOLLOWED_REDIS) != 0 ? DATABASES : 0;
-}
-
-uint64_t map_next_expiry(const struct map *map)
-{
-    uint64_t next_ms = UINT64_MAX;
-    for (unsigned i = first_to_purge(map); i < map->database_count; i++) {
-        const uint64_t earliest_ms = items_earliest(&map->databases[i].items);
-        next_ms = earliest_ms < next_ms ? earliest_ms : next_ms;
-    }
-    return next_ms;
-}
-
 bool map_may_evict(const struct map *map, unsigned database, struct slice key)
 {
     return database < DATABASES && !changes_is_stream(map, database, key);
@@ -391,38 +375,6 @@ void map_delete_at(struct map *map, struct item_place *place)
         usage_deleted(map->usage, map_selected(map), item->key, map->time_ms);
     }
     items_remove(&map->database->items, place, &map->garbage);
-}
-
-/* Removes expired keys and fields of the selected database. */
-static uint64_t purge_database(struct map *map, uint64_t count_max)
-{
-    uint64_t count = 0;
-    while (count < count_max) {
-        struct item room;
-        const struct item *item = items_first_to_expire(&map->database->items, &room);
-        if (item == NULL || item_earliest(item) > map->time_ms) {
-            break;
-        }
-        if (map_is_expired(map, item)) {
-            event_begin(map, NULL, "expired", EVENT_EXPIRED);
-            map_delete(map, item);
-            map->counts.expired += map_is_for_clients(map);
-            count++;
-        } else {
-            count += hash_purge(map, item->key, count_max - count);
-        }
-    }
-    return count;
-}
-
-uint64_t map_purge(struct map *map, uint64_t count_max)
-{
-    uint64_t count = 0;
-    for (unsigned i = first_to_purge(map); i < map->database_count; i++) {
-        map_select(map, i);
-        count += purge_database(map, count_max - count);
-    }
-    return count;
 }
 
 void map_load(struct map *map, struct items_loader *loader, struct slice key, struct slice value,

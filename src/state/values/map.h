@@ -3,7 +3,7 @@
  * on the selected database (map_select).
  *
  * A key stops existing with the first log entry whose cluster time has reached the key's expiry.
- * Its item is removed later, because each entry removes only a few (map_purge). So look keys up
+ * Its item is removed later, because each entry removes only a few (key_expiry.c). So look keys up
  * with map_find, and check each item with map_is_expired when you walk through the tree. The same
  * holds for the fields of a hash: hash_fields.h.
  */

@@ -5,6 +5,7 @@ values_sources = files(
     'events.c',
     'hash_fields.c',
     'item_digest.c',
+    'key_expiry.c',
     'links.c',
     'map.c',
     'savepoint.c',
