@@ -27,7 +27,6 @@ struct writing {
     uint64_t now_ms;             /* cluster time */
     struct counted newest;       /* These are not in the statistics yet. */
     struct buf gaps;             /* struct reply_gap */
-    struct resp_decoder decoder; /* for put_local */
     struct reply_stream *stream; /* renders the store's replies later; or NULL */
 };
 
@@ -91,8 +90,9 @@ static void put_local(struct writing *writing, const struct redis_request *reque
                       const struct resp_writer *writer)
 {
     struct redis_connection *redis = redis_of(writing->answered.connection);
+    struct resp_decoder decoder = {0};
     const struct resp_request arguments =
-        pipeline_batch_arguments(writing->batch, request, &writing->decoder);
+        pipeline_batch_arguments(writing->batch, request, &decoder);
     add_counted(writing); /* INFO shows the requests before it. */
     if (request->kind == REPLY_WATCH) {
         watch_note_revisions(redis, &arguments, &writing->replies, writer);
@@ -105,6 +105,7 @@ static void put_local(struct writing *writing, const struct redis_request *reque
         redis->sleep_us = 0;
         skip_replies(writing, request, writer); /* A read has brought this server up to date. */
     }
+    resp_decoder_done(&decoder);
 }
 
 /* A large reply is moved from `prepared`, because a copy would block the server. */
@@ -272,9 +273,6 @@ static void put_batch(struct client_connection *connection, struct writing *writ
         reply_stream_start(writing->stream, is_stream_silent);
     }
     buf_done(&writing->gaps);
-    if (writing->decoder.capacity > 0) {
-        resp_decoder_done(&writing->decoder);
-    }
     send_buffer_end(&connection->out);
     FEATURES_CALL(after_replies, answered)
     /* If the batch's reply had no room even for the first request, that one is sent alone. */
