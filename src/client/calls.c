@@ -450,8 +450,7 @@ int kvapp_batch(struct kvapp_client *client, const struct kvapp_batch *batch,
     struct buf commands = {0};
     struct kvapp_reply reply = {.status = encode_batch(client, batch, &commands)};
     if (reply.status == 0) {
-        const struct command command = {.operation = OPERATION_BATCH,
-                                        .commands = buf_slice(&commands)};
+        const struct command command = command_batch(buf_slice(&commands), true);
         (void)client_call(client, &command, NULL, &reply);
         if (reply.status == 0 && client->no_session) {
             sum_up(batch, &reply);

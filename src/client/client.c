@@ -181,6 +181,13 @@ static void ignore_reply(void *context, const struct kvapp_reply *reply)
     *(bool *)context = true;
 }
 
+void client_open_session(struct kvapp_client *client, request_done_fn done)
+{
+    const struct command command = {.operation = OPERATION_OPEN_SESSION};
+    session_opening(&client->session);
+    client->opening = requests_add(&client->requests, &command, KVAPP_READS_DEFAULT, done, client);
+}
+
 /* Tells the server that the session is no longer needed, unless that needs a new connection. A
  * session that contains a write with unknown outcome stays open, so that the program can still ask
  * for the outcome. */

@@ -138,6 +138,9 @@ struct pending_request *client_submit_read(struct kvapp_client *client,
 struct pending_request *client_submit_request(struct kvapp_client *client, request_done_fn done,
                                               void *context);
 
+/* Queues the request for a session. `done` gets the client as its context. */
+void client_open_session(struct kvapp_client *client, request_done_fn done);
+
 /* ---- endpoints.c ---- */
 
 /* Returns the endpoint with this address and adds it if it is new. Returns NULL if there is no room

@@ -1,6 +1,7 @@
 #include "client/requests.h"
 
 #include "base/memory.h"
+#include "state/commands/command_row.h"
 
 #include <stdlib.h>
 
@@ -170,17 +171,8 @@ bool request_is_write(const struct pending_request *pending)
     if (pending->command.session != 0) {
         return false;
     }
-    switch (pending->command.operation) {
-    case OPERATION_PUT:
-    case OPERATION_DELETE:
-    case OPERATION_DELETE_RANGE:
-    case OPERATION_ADD:
-    case OPERATION_APPEND:
-    case OPERATION_EXPIRE:
-    case OPERATION_BATCH:
-    case OPERATION_CALL:
-        return true;
-    default:
-        return false;
-    }
+    /* A part of an upload names its offset, so it can be applied twice. */
+    const struct command_row *row = operation_row(pending->command.operation);
+    return row != NULL && (row->native.optional & COMMAND_SESSION) != 0 &&
+           (row->traits & CHANGES_UPLOAD) == 0;
 }

@@ -73,10 +73,7 @@ static struct pending_request *next_to_send(struct kvapp_client *client, enum ro
         return next;
     }
     if (client->session.state == SESSION_NONE) {
-        session_opening(&client->session);
-        struct command command = {.operation = OPERATION_OPEN_SESSION};
-        client->opening =
-            requests_add(&client->requests, &command, KVAPP_READS_DEFAULT, session_done, client);
+        client_open_session(client, session_done);
     }
     CHECK(client->opening->request_id == 0);
     return client->opening;

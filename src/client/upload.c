@@ -78,7 +78,7 @@ static bool has_large_elements(const struct command *call)
 
 bool client_needs_upload(const struct command *command)
 {
-    if (command->operation == OPERATION_CALL && command->arguments.size > VALUE_SIZE_MAX) {
+    if (command->arguments.size > VALUE_SIZE_MAX && operation_is_write(command->operation)) {
         return has_large_elements(command);
     }
     return command->value.size > VALUE_SIZE_MAX && command_check_large(command) == 0;
@@ -90,7 +90,7 @@ int client_upload(struct kvapp_client *client, const struct command *command,
     struct upload upload = {.id = io_random(client->loop->io)};
     struct buf references = {0};
     struct buf arguments = {0};
-    const bool is_call = command->operation == OPERATION_CALL;
+    const bool is_call = command_is_call(command->operation);
     struct command last = *command;
     if (is_call) {
         CHECK(call_add_size_options(&last) == 0);
@@ -115,7 +115,7 @@ int client_upload(struct kvapp_client *client, const struct command *command,
     /* Other clients need the room before the upload expires. */
     if (ret_reply->status == KV_ERR_FULL || ret_reply->status == KV_ERR_REFUSED) {
         char reason[sizeof client->error];
-        const struct command drop = {.operation = OPERATION_DROP_PARTS, .last = (int64_t)upload.id};
+        const struct command drop = command_drop_uploads(upload.id);
         struct kvapp_reply unused;
         client_copy_text(reason, sizeof reason, slice_of_string(client->error));
         (void)client_call(client, &drop, NULL, &unused);

@@ -93,13 +93,9 @@ static int execute_row(struct kvapp_client *client, const struct command_row *ro
         return fail(ret_reply, KV_ERR_INVALID);
     }
     const bool uses_random = (row->flags & ROW_USES_RANDOM) != 0;
-    const struct command command = {
-        .operation = (row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
-        .database = client->database,
-        .number = call_number(row, reader_of(buf_slice(&arguments)), 0),
-        .last = uses_random ? (int64_t)io_random(client->loop->io) : 0,
-        .arguments = buf_slice(&arguments),
-    };
+    struct command command = command_call(row, client->database, buf_slice(&arguments));
+    command.number = call_number(row, reader_of(command.arguments), 0);
+    command.last = uses_random ? (int64_t)io_random(client->loop->io) : 0;
     struct kvapp_reply reply;
     (void)client_call(client, &command, NULL, &reply);
     buf_done(&arguments);
@@ -131,9 +127,9 @@ static void put_result(const struct value_sink *sink, const struct reply_value *
 /* Whether the command is a read, or a write that is applied once even if it is sent again. */
 static bool can_be_retried(const struct command *command)
 {
-    const struct operation_row *row = operation_row(command->operation);
-    return (row->traits & IS_WRITE) == 0 ||
-           ((row->optional & COMMAND_SESSION) != 0 && (command->options & OPTION_RETURN) == 0);
+    const struct command_row *row = operation_row(command->operation);
+    return (row->flags & ROW_WRITES) == 0 || ((row->native.optional & COMMAND_SESSION) != 0 &&
+                                              (command->options & OPTION_RETURN) == 0);
 }
 
 /* The reply to a batch in a session only says how many commands succeeded. That is enough for DEL
@@ -203,8 +199,7 @@ static int execute_commands(struct kvapp_client *client, const struct translatio
         writes = writes || operation_is_write(command.operation);
     }
     if (translation->form.count > 1) {
-        command = (struct command){.operation = writes ? OPERATION_BATCH : OPERATION_READ_BATCH,
-                                   .commands = buf_slice(translation->commands)};
+        command = command_batch(buf_slice(translation->commands), writes);
     }
     (void)client_call(client, &command, NULL, ret_reply);
     if (translation->form.count == 1 || ret_reply->status == 0) {

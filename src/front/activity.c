@@ -142,8 +142,7 @@ void activity_note(const struct client_connection *connection, struct slice name
                    struct slice command)
 {
     struct activity *activity = connection->front->activity;
-    const enum operation operation = (enum operation)command.data[0];
-    if (operation != OPERATION_BATCH && operation != OPERATION_READ_BATCH) {
+    if (!operation_is_batch(command.data[0])) {
         note_encoded(activity, connection, name, command);
         return;
     }
@@ -153,6 +152,17 @@ void activity_note(const struct client_connection *connection, struct slice name
         while (commands.left > 0) {
             note_encoded(activity, connection, name, reader_sized(&commands));
         }
+    }
+}
+
+void activity_note_key(const struct client_connection *connection, struct slice name,
+                       struct slice key, bool is_write)
+{
+    struct activity *activity = connection->front->activity;
+    const uint64_t weight = take_weight(activity);
+    if (weight > 0) {
+        note_client(activity, connection, name, is_write ? WRITES : READS, weight);
+        note_key(activity, 0, key, is_write ? WRITES : READS, weight);
     }
 }
 

@@ -23,6 +23,10 @@ struct activity; /* front->activity; NULL: nobody looks */
 void activity_note(const struct client_connection *connection, struct slice name,
                    struct slice command);
 
+/* The same for one key of the first database. */
+void activity_note_key(const struct client_connection *connection, struct slice name,
+                       struct slice key, bool is_write);
+
 /* Counts the keys that a script may change. `keys` has the size and the bytes of each. */
 void activity_note_script(const struct client_connection *connection, struct slice name,
                           uint8_t database, struct slice keys);

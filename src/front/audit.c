@@ -161,12 +161,6 @@ static bool is_recorded(const char *prefixes, struct slice key)
     return false;
 }
 
-static const char *name_of(const struct command *command)
-{
-    return command_is_call(command->operation) ? call_row(command->number)->name
-                                               : operation_name(command->operation);
-}
-
 static struct buf *begin_write(const struct client_connection *connection, const char *command,
                                uint8_t database)
 {
@@ -183,7 +177,7 @@ static struct buf *begin_write(const struct client_connection *connection, const
 static void expect_key(struct client_connection *connection, const struct request *request,
                        const struct command *command, uint32_t place, struct slice key)
 {
-    struct buf *record = begin_write(connection, name_of(command), command->database);
+    struct buf *record = begin_write(connection, command_name(command), command->database);
     if (key.data != NULL) {
         audit_text(record, "key", key);
     }
@@ -200,12 +194,12 @@ static void expect_key(struct client_connection *connection, const struct reques
 static void expect_users(struct client_connection *connection, const struct request *request,
                          const struct command *command, uint32_t place)
 {
-    const bool has_rules = (call_row(command->number)->flags & ROW_HAS_RULES) != 0;
+    const bool has_rules = command_has(command, ROW_HAS_RULES);
     struct reader arguments = reader_of(command->arguments);
     (void)reader_sized(&arguments);
     do {
         struct buf *record = audit_begin(connection, "user");
-        audit_text(record, "command", slice_of_string(name_of(command)));
+        audit_text(record, "command", slice_of_string(command_name(command)));
         audit_text(record, "name", reader_sized(&arguments));
         expect(connection, request, place, true, record);
     } while (!has_rules && arguments.left > 0);
@@ -216,13 +210,11 @@ static void expect_command(struct client_connection *connection, const struct re
 {
     const char *prefixes = connection->front->config->audit_keys;
     /* These may delete recorded keys without naming them. */
-    if (prefixes[0] != '\0' &&
-        (command->operation == OPERATION_DELETE_RANGE || command->operation == OPERATION_CLEAR)) {
+    if (prefixes[0] != '\0' && operation_has(command->operation, DELETES_UNNAMED)) {
         expect_key(connection, request, command, place, command->key);
         return;
     }
-    if (command->operation == OPERATION_CALL &&
-        (call_row(command->number)->flags & ROW_CHANGES_USERS) != 0) {
+    if (command_has(command, ROW_CHANGES_USERS)) {
         expect_users(connection, request, command, place);
         return;
     }
@@ -243,7 +235,7 @@ void audit_expect_write(struct client_connection *connection, const struct reque
         !operation_is_write(command.operation)) {
         return;
     }
-    if (command.operation != OPERATION_BATCH) {
+    if (!operation_is_batch(command.operation)) {
         expect_command(connection, request, &command, 0);
         return;
     }

@@ -164,14 +164,11 @@ static uint64_t stage_purge(struct proposer *proposer, uint64_t first, uint64_t 
         return 0;
     }
     disk_full_note_expiry(proposer->disk_full);
-    const struct command purge = {.operation = OPERATION_PURGE};
-    struct buf bytes = {0};
-    command_encode(&purge, &bytes);
     stage(proposer,
-          (struct entry){
-              .index = proposer->purge_index, .time_ms = time_ms, .payload = buf_slice(&bytes)},
+          (struct entry){.index = proposer->purge_index,
+                         .time_ms = time_ms,
+                         .payload = command_encoded_purge()},
           slice_of(NULL, 0), NULL, &no_budget);
-    buf_done(&bytes);
     return 1;
 }
 

@@ -35,7 +35,7 @@ static void answer(struct reads *reads, const struct request *request, struct re
     struct result result = {.reply = reply};
     apply_count_keys(reads->apply, true);
     uint8_t stat[KEY_STAT_SIZE];
-    if (reads->machine->command.operation == OPERATION_STAT && result.reply.status == 0) {
+    if (operation_returns_stat(reads->machine->command.operation) && result.reply.status == 0) {
         result.reply.data =
             key_stat_later(result.reply.data, cluster_clock_now_ms(reads->clock), stat);
     }

@@ -318,8 +318,7 @@ static bool run(struct script_runner *runner, struct request request)
         return false; /* The state has changes that will not be logged. */
     }
     if (entries->size == 0) {
-        const struct command purge = {.operation = OPERATION_PURGE};
-        command_encode_into_batch(&purge, entries);
+        buf_put_sized(entries, command_encoded_purge());
         if (runner->state.messages.size == 0) {
             request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
         }

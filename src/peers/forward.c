@@ -291,7 +291,7 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
 static bool may_be_held(struct slice command)
 {
     struct command batch;
-    if (command.data[0] != OPERATION_BATCH) {
+    if (!operation_is_batch(command.data[0])) {
         return operation_has(command.data[0], MAY_WAKE);
     }
     CHECK(command_decode(command, &batch) == 0);
@@ -470,8 +470,7 @@ static void send_marker(struct kvapp_node *node, bool is_script)
     if (is_script) {
         script_encode_empty(&command);
     } else {
-        const struct command purge = {.operation = OPERATION_PURGE};
-        command_encode(&purge, &command);
+        buf_append_slice(&command, command_encoded_purge());
     }
     const struct request request = {
         .caller = &forwards->markers_caller,

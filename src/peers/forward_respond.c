@@ -103,8 +103,9 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         if (err == 0) {
             is_read = !operation_is_write(command.operation);
             is_etcd = command_is_internal(&command);
-            err = is_etcd || command.operation == OPERATION_JOIN ? command_check_logged(&command)
-                                                                 : command_check(&command);
+            err = is_etcd || operation_has(command.operation, RUNS_UPLOAD)
+                      ? command_check_logged(&command)
+                      : command_check(&command);
         }
     }
     if (err != 0) {

@@ -143,8 +143,7 @@ static bool encode(const struct kvapp_node *node, const char *const *words, size
     for (size_t i = 1; i < count; i++) {
         buf_put_sized(&arguments, slice_of_string(words[i]));
     }
-    const struct command command = {
-        .operation = OPERATION_CALL, .number = row->number, .arguments = buf_slice(&arguments)};
+    const struct command command = command_call(row, 0, buf_slice(&arguments));
     command_encode(&command, out);
     buf_done(&arguments);
     return true;

@@ -19,12 +19,7 @@ struct etcd_audited {
 static bool note_use(void *connection, const struct etcd_use *use)
 {
     if (use->key.size <= KEY_SIZE_MAX) {
-        const struct command command = {.operation = use->writes ? OPERATION_DELETE : OPERATION_GET,
-                                        .key = use->key};
-        struct buf bytes = {0};
-        command_encode(&command, &bytes);
-        activity_note(connection, slice_of_string("etcd"), buf_slice(&bytes));
-        buf_done(&bytes);
+        activity_note_key(connection, slice_of_string("etcd"), use->key, use->writes);
     }
     return true;
 }

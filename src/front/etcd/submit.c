@@ -126,7 +126,7 @@ static struct pending *prepare(struct front *front, struct etcd_call *call,
 /* Frees the memory of an upload that nothing will use. If this fails too, the upload expires. */
 static void drop_upload(struct front *front, uint64_t id)
 {
-    const struct command drop = {.operation = OPERATION_DROP_PARTS, .last = (int64_t)id};
+    const struct command drop = command_drop_uploads(id);
     if (view_is_serving(front->node)) {
         send_now(front, prepare(front, NULL, &drop, NULL));
     }
@@ -406,16 +406,14 @@ void etcd_submit_cleanup(struct front *front, struct slice txn)
 
 /* ---- waiting ---- */
 
-static const struct command any_read = {.operation = OPERATION_COUNT};
-
 void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply)
 {
-    etcd_submit(call, &any_read, on_reply);
+    etcd_submit(call, &command_barrier, on_reply);
 }
 
 void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply)
 {
-    struct pending *pending = prepare(call->front, call, &any_read, on_reply);
+    struct pending *pending = prepare(call->front, call, &command_barrier, on_reply);
     note_rights(pending);
     send_now(call->front, pending);
 }

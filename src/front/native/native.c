@@ -227,8 +227,7 @@ static void take_command(struct client_connection *connection, const struct read
         err = KV_ERR_INVALID;
     }
     char error[ERROR_SIZE] = "";
-    if (err == 0 && command.operation == OPERATION_CALL &&
-        (call_row(command.number)->flags & ROW_HAS_RULES) != 0 &&
+    if (err == 0 && command_has(&command, ROW_HAS_RULES) &&
         !login_accepts_rules(connection, &command, error, sizeof error)) {
         err = KV_ERR_INVALID;
     }

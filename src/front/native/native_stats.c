@@ -8,12 +8,12 @@
 
 enum {
     /* native_answered.request is the start, shifted by these bits, the operation and the result. */
-    OPERATION_BITS = 6,
-    STARTED_SHIFT = OPERATION_BITS + 1,
+    NUMBER_BITS = 6,
+    STARTED_SHIFT = NUMBER_BITS + 1,
 };
 
-STATIC_CHECK(NATIVE_OPERATIONS == 1 << OPERATION_BITS, "every operation has a number");
-STATIC_CHECK((int)OPERATION_JOIN < NATIVE_OPERATIONS - 1, "the last one is no operation");
+STATIC_CHECK(NATIVE_OPERATIONS == 1 << NUMBER_BITS, "every operation has a number");
+STATIC_CHECK((int)OPERATIONS < NATIVE_OPERATIONS, "the last one is no operation");
 
 void native_stats_done(struct native_stats *stats)
 {

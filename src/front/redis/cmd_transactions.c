@@ -200,8 +200,8 @@ static enum redis_taken take_watch(struct client_connection *connection,
     struct buf *commands = pipeline_batch_out(batch);
     const size_t before = commands->size;
     for (size_t i = 1; i < request->count; i++) {
-        const struct command command = {
-            .operation = OPERATION_STAT, .database = redis->database, .key = request->arguments[i]};
+        const struct command command =
+            command_read_key(redis->database, request->arguments[i], false);
         if (command_check(&command) != 0) {
             commands->size = before;
             redis->transaction.has_failed_watch = true;

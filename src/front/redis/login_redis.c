@@ -288,10 +288,9 @@ static enum redis_taken take_after_read(struct redis_connection *redis)
     if (redis->batch.command_count > 0) {
         return REDIS_NEXT_BATCH; /* Its writes are executed by the leader. */
     }
-    const struct command command = {.operation = OPERATION_COUNT};
     struct buf *commands = pipeline_batch_out(&redis->batch);
     const size_t before = commands->size;
-    command_encode_into_batch(&command, commands);
+    command_encode_into_batch(&command_barrier, commands);
     redis->request.kind = REPLY_LOCAL;
     redis->request.form.count = 1;
     redis->request.commands_size = (uint32_t)(commands->size - before);

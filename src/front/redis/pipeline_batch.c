@@ -183,7 +183,7 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
         size = first->commands_size;
     }
     /* A guard works only within a command batch. */
-    command.is_list = command.count > 1 || at[SIZE_BYTES] == OPERATION_GUARD;
+    command.is_list = command.count > 1 || operation_is_guard(at[SIZE_BYTES]);
     if (!command.is_list) {
         command.bytes = slice_of(at + SIZE_BYTES, size - SIZE_BYTES);
     } else if (command.is_shared && (command.traits & TRAITS_OF_FORK) != 0) {
@@ -196,8 +196,7 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
         const uint32_t options = (command.is_shared ? OPTION_PARTLY : 0) |
                                  (writes && may_lend ? OPTION_LARGE : 0) |
                                  ((command.traits & TRAIT_UPLOADS) != 0 ? OPTION_UPLOADED : 0);
-        command.bytes = command_encode_around(writes ? OPERATION_BATCH : OPERATION_READ_BATCH,
-                                              options, at, size);
+        command.bytes = command_encode_around(writes, options, at, size);
     }
     return command;
 }

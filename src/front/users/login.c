@@ -6,6 +6,7 @@
 #include "io/tls.h"
 #include "peers/messages.h"
 #include "state/commands/admin/users.h"
+#include "state/commands/call.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -209,7 +210,10 @@ static void renew_outdated(struct accounts *accounts)
  * So it also asks the leader for all users. If they equal those in the state here, clients can use
  * the server at once. That ends when a log entry changes the users in the state here.
  */
-static const struct command all_users = {.operation = OPERATION_READ_CALL, .number = USERS_NUMBER};
+static struct command read_all_users(void)
+{
+    return command_call(call_row(USERS_NUMBER), 0, slice_of(NULL, 0));
+}
 
 static void on_discovered(struct caller *caller, const struct request *request,
                           const struct result *result)
@@ -231,6 +235,7 @@ static void on_leader_users(struct caller *caller, const struct request *request
     if (result->reply.status != 0 || view_map(front->node) == NULL) {
         return;
     }
+    const struct command all_users = read_all_users();
     view_query(front->node, &all_users, &own);
     discovery->has_same_users = own.status == 0 && slice_equal(own.data, result->reply.data);
     discovery->same_digest = users_digest(kv_map(view_keys(front->node)));
@@ -241,6 +246,7 @@ static void on_leader_users(struct caller *caller, const struct request *request
 static bool ask_leader(struct front *front)
 {
     struct buf command = {0};
+    const struct command all_users = read_all_users();
     command_encode(&all_users, &command);
     const struct request request = {
         .caller = &front->users->discovery.leader_caller,

@@ -145,28 +145,14 @@ static const struct command_row *find_row(const struct tried *tried, const char 
     return row;
 }
 
-/* Returns the name of the command that does the same in Redis. */
-static const char *name_of(const struct command *command)
-{
-    const char *name = operation_row(command->operation)->like;
-    if ((command->options & OPTION_RETURN) != 0) {
-        name = command->operation == OPERATION_PUT      ? "getset"
-               : command->operation == OPERATION_DELETE ? "getdel"
-                                                        : name;
-    }
-    if (command->operation == OPERATION_MATCH && command_has_target(command)) {
-        name = "hscan"; /* the elements of any collection */
-    }
-    return name;
-}
-
 /* `command` has passed command_check. */
 static bool may_execute(struct tried *tried, const struct command *command)
 {
     if (command_is_call(command->operation)) {
         return command->number == BACKUP_NUMBER ? may_back_up(tried) : may_call(tried, command);
     }
-    if (operation_row(command->operation)->like == NULL) {
+    const char *name = operation_redis_name(command);
+    if (name == NULL) {
         return true; /* Sessions and batches; the commands of a batch are checked one by one. */
     }
     const bool has_key = !operation_has(command->operation, HAS_POSITION);
@@ -174,15 +160,16 @@ static bool may_execute(struct tried *tried, const struct command *command)
     const size_t keys =
         (has_key && command_has_key(command) ? 1u : 0u) + (command_has_target(command) ? 1u : 0u);
     tried->request = (struct access_request){
-        .row = find_row(tried, name_of(command)),
+        .row = find_row(tried, name),
         .arguments = words,
         .count = 1 + keys,
         .keys = {.ranges = {{.first = 1, .step = 1, .count = keys}}},
     };
-    const unsigned use = command->operation == OPERATION_SCAN           ? KEY_READ
-                         : command->operation == OPERATION_DELETE_RANGE ? KEY_WRITE
-                                                                        : 0;
-    return may(tried) && (use == 0 || may_use_prefix(tried, command->prefix, use));
+    const unsigned use = operation_is_write(command->operation)            ? KEY_WRITE
+                         : operation_has(command->operation, READS_VALUES) ? KEY_READ
+                                                                           : 0;
+    const bool uses_range = use != 0 && operation_has(command->operation, IS_RANGE);
+    return may(tried) && (!uses_range || may_use_prefix(tried, command->prefix, use));
 }
 
 static bool may_execute_all(struct tried *tried, struct slice bytes)

@@ -83,7 +83,7 @@ void submit_barrier(struct caller *caller, uint64_t id, bool fails_without_leade
                                     .id = id,
                                     .reads = KVAPP_READS_LINEARIZABLE,
                                     .fails_without_leader = fails_without_leader};
-    submit_own(request, &(struct command){.operation = OPERATION_COUNT});
+    submit_own(request, &command_barrier);
 }
 
 void submit_check_users(struct kvapp_node *node, const uint64_t *digest)

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "node/node.h"
+#include "state/commands/command_row.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
 
@@ -74,7 +75,7 @@ struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice
     struct entry_budget budget = choose(node);
     if (node->level.used >= LEVEL_WORK) {
         budget.work_max = work_of_time_limit(node->options.command_time_limit_ms);
-        if (command.data[0] == OPERATION_BATCH || command.data[0] == OPERATION_JOIN) {
+        if (operation_is_batch(command.data[0]) || operation_has(command.data[0], RUNS_UPLOAD)) {
             budget.scratch = rollback_scratch_of(node);
         }
     }

@@ -94,10 +94,7 @@ static struct command call_of(int64_t number, uint8_t database, const struct sli
         buf_put_sized(arguments, words[i]);
     }
     buf_put_sized(arguments, slice_of(digits, (size_t)(text + sizeof text - digits)));
-    return (struct command){.operation = OPERATION_CALL,
-                            .database = database,
-                            .number = number,
-                            .arguments = buf_slice(arguments)};
+    return command_call(call_row(number), database, buf_slice(arguments));
 }
 
 /* Makes the command that frees so many bytes, or a part of them. Returns false if no key may go. */
@@ -125,8 +122,7 @@ static bool choose(struct kvapp_node *node, uint64_t bytes, bool is_for_snapshot
         eviction->freeing += victims[i].memory;
     }
     if (count > 0) {
-        const struct command batch = {.operation = OPERATION_BATCH,
-                                      .commands = buf_slice(&commands)};
+        const struct command batch = command_batch(buf_slice(&commands), true);
         command_encode(&batch, &eviction->command);
     }
     buf_done(&commands);
@@ -320,7 +316,7 @@ bool eviction_rejects_upload(const struct kvapp_node *node, const struct request
                              struct slice command)
 {
     struct command part;
-    if (!node->eviction.is_active || command.data[0] != OPERATION_PART ||
+    if (!node->eviction.is_active || !operation_has(command.data[0], CHANGES_UPLOAD) ||
         command_decode(command, &part) != 0 || (part.options & OPTION_MAY_FREE) != 0 ||
         part.expected_revision <= size_to_keep(node)) {
         return false;

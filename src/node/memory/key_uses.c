@@ -70,10 +70,10 @@ void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key,
 
 static void note_reads(struct kvapp_node *node, const struct command *command)
 {
-    const enum operation operation = command->operation;
-    const bool reads =
-        operation == OPERATION_GET || operation == OPERATION_GET_RANGE ||
-        (operation == OPERATION_READ_CALL && key_uses_concern(call_row(command->number)));
+    const struct command_row *row = command_row(command);
+    const bool reads = command_is_call(command->operation)
+                           ? (row->flags & ROW_WRITES) == 0 && key_uses_concern(row)
+                           : (row->traits & (READS_VALUES | IS_RANGE)) == READS_VALUES;
     struct command_keys keys;
     struct slice key;
     if (reads) {

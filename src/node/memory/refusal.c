@@ -30,7 +30,7 @@ bool memory_spares(const struct memory_account *account, struct slice write)
     struct command command;
     CHECK(command_decode(write, &command) == 0);
     const bool may_free = (command.options & OPTION_MAY_FREE) != 0;
-    if (!may_free || command.operation == OPERATION_JOIN) {
+    if (!may_free || operation_has(command.operation, RUNS_UPLOAD)) {
         return may_free;
     }
     const struct peer_memory *nearest = &account->members.nearest.memory;

@@ -28,7 +28,7 @@ bool starved_reads_lacked_room(const struct command *command, const struct reply
     if (reply->status == 0 && command_is_internal(command)) {
         return kv_internal_reply_is_cut_off(reply);
     }
-    if (reply->status != 0 || command->operation != OPERATION_READ_BATCH) {
+    if (reply->status != 0 || !operation_is_batch(command->operation)) {
         return is_cut_off(reply, room);
     }
     /* Such a batch ends before a command that does not fit, and its caller sends the rest. */

@@ -24,18 +24,18 @@ static uint64_t add_bytes(uint64_t hash, struct slice bytes)
 
 static uint64_t hash_single(const struct command *command)
 {
+    const struct command_row *row = operation_row(command->operation);
     const bool is_uploaded =
-        ((command->options & OPTION_UPLOADED) != 0 || command->operation == OPERATION_JOIN) &&
+        ((command->options & OPTION_UPLOADED) != 0 || (row->traits & RUNS_UPLOAD) != 0) &&
         command->value.size == UPLOAD_REFERENCE_SIZE;
-    const bool has_upload_id =
-        command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS;
+    const bool has_upload_id = (row->traits & CHANGES_UPLOAD) != 0;
     const uint64_t numbers[] = {
         command->operation,
         command->database,
         command->options & ~(uint32_t)(OPTION_LARGE | OPTION_MAY_FREE),
         command->limit,
         command->expiry.kind,
-        command->operation == OPERATION_RANDOM ? 0 : (uint64_t)command->number,
+        (row->flags & ROW_USES_RANDOM) != 0 ? 0 : (uint64_t)command->number,
         command_is_call(command->operation) || has_upload_id ? 0 : (uint64_t)command->last,
         is_uploaded ? upload_decode(command->value).size : 0,
     };
@@ -95,11 +95,8 @@ struct label label_of_command(const struct command *command)
     if (command_next(&commands, &first) && commands.left == 0) {
         command = &first;
     }
-    const struct command_row *row =
-        command_is_call(command->operation) ? call_row(command->number) : NULL;
     struct label label = {0};
-    copy_printable(slice_of_string(row != NULL ? row->name : operation_name(command->operation)),
-                   label.name, sizeof label.name);
+    copy_printable(slice_of_string(command_name(command)), label.name, sizeof label.name);
     struct command_keys keys;
     struct slice key;
     command_keys_begin(&keys, command);

@@ -1,6 +1,7 @@
 #include "node/quarantine/watchdog.h"
 
 #include "node/node.h"
+#include "state/commands/command_row.h"
 
 #include <signal.h>
 
@@ -31,7 +32,7 @@ static struct evidence evidence_of(const struct subject *subject,
     struct command call;
     /* An upload hides its commands from the check on arrival, so the call is blamed, too. */
     if (machine != NULL && call_of(machine, &call) &&
-        (subject->command == NULL || call.operation == OPERATION_JOIN)) {
+        (subject->command == NULL || operation_has(call.operation, RUNS_UPLOAD))) {
         evidence.fingerprints[EVIDENCE_CALL] = fingerprint_command(&call);
         evidence.label = label_of_command(&call);
     }

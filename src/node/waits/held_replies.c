@@ -123,14 +123,14 @@ static bool is_waited_for(const struct wait_queue *queue, const struct command *
  * the same kind, such as DEL with several keys, and must not be cut in two. */
 static bool may_end_between(const struct command *one, enum operation next)
 {
-    return one->operation != next || one->operation == OPERATION_CALL;
+    return one->operation != next || (command_is_call(next) && operation_is_write(next));
 }
 
 struct slice held_replies_cut(const struct wait_queue *queue, struct slice bytes,
                               struct buf *scratch)
 {
     struct command batch;
-    if (queue->keys.count == 0 || queue->is_local || bytes.data[0] != OPERATION_BATCH ||
+    if (queue->keys.count == 0 || queue->is_local || !operation_is_batch(bytes.data[0]) ||
         command_decode(bytes, &batch) != 0 || (batch.options & OPTION_PARTLY) == 0) {
         return bytes;
     }

@@ -36,12 +36,7 @@ static void ask_for_last_entry(uint8_t database, struct slice key, struct buf *c
     for (size_t i = 0; i < sizeof words / sizeof words[0]; i++) {
         buf_put_sized(&arguments, slice_of_string(words[i]));
     }
-    const struct command call = {
-        .operation = OPERATION_READ_CALL,
-        .database = database,
-        .number = XREVRANGE,
-        .arguments = buf_slice(&arguments),
-    };
+    const struct command call = command_call(call_row(XREVRANGE), database, buf_slice(&arguments));
     command_encode_into_batch(&call, commands);
     buf_done(&arguments);
 }
@@ -59,8 +54,7 @@ bool stream_ends_ask(struct slice xread, struct buf *ret_read)
             ask_for_last_entry(call.database, key, &commands);
         }
     }
-    const struct command read = {.operation = OPERATION_READ_BATCH,
-                                 .commands = buf_slice(&commands)};
+    const struct command read = command_batch(buf_slice(&commands), false);
     const bool has_end = commands.size > 0;
     if (has_end) {
         command_encode(&read, ret_read);

@@ -114,8 +114,7 @@ static int take_wait(struct waits *waits, uint64_t from, struct slice payload)
         return err;
     }
     if (command_decode(wait.command, &command) != 0 || command_check(&command) != 0 ||
-        command.operation != OPERATION_CALL || (uint64_t)command.last != wait.id ||
-        (call_row(command.number)->flags & ROW_BLOCKING) == 0) {
+        (uint64_t)command.last != wait.id || !command_has(&command, ROW_WRITES | ROW_BLOCKING)) {
         return KV_ERR_MALFORMED;
     }
     wait_queue_add(&waits->queue, from, &wait);

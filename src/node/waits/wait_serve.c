@@ -283,9 +283,8 @@ static bool finds_something(struct wait_queue *queue, const struct command *comm
 static bool names_wait(struct slice bytes, struct command *ret_command)
 {
     const unsigned flags = bytes.data[1] | (unsigned)bytes.data[2] << 8;
-    return bytes.data[0] == OPERATION_CALL && (flags & COMMAND_LAST) != 0 &&
-           command_decode(bytes, ret_command) == 0 && ret_command->last != 0 &&
-           (call_row(ret_command->number)->flags & ROW_BLOCKING) != 0;
+    return (flags & COMMAND_LAST) != 0 && command_decode(bytes, ret_command) == 0 &&
+           ret_command->last != 0 && command_has(ret_command, ROW_WRITES | ROW_BLOCKING);
 }
 
 /* Whether this is the longest wait for the key. */
@@ -334,7 +333,7 @@ static void refuse_parked(struct wait_queue *queue, uint64_t from)
 bool wait_queue_answers(struct wait_queue *queue, const struct request *request, struct slice bytes)
 {
     struct command command;
-    if (bytes.data[0] == OPERATION_PURGE && request->context != 0) {
+    if (operation_is_purge(bytes.data[0]) && request->context != 0) {
         refuse_parked(queue, request->context);
     }
     if (queue->term == 0 || queue->is_local || request->caller == &queue->caller ||

@@ -22,7 +22,7 @@
 
 static void edit_fields(struct codec *codec, struct membership_edit *edit)
 {
-    codec_enum(codec, &edit->operation, EDIT_OPERATION_COUNT);
+    codec_enum(codec, &edit->operation, EDIT_OPERATIONS);
     codec_u64(codec, &edit->id);
     membership_address_field(codec, edit->address);
     const bool needs_address = edit->operation == EDIT_ADD_LEARNER ||

@@ -28,7 +28,7 @@ enum edit_operation {
     EDIT_PROMOTE = 2,     /* makes a learner a voter */
     EDIT_REMOVE = 3,
     EDIT_MOVE = 4, /* gives a member another address */
-    EDIT_OPERATION_COUNT,
+    EDIT_OPERATIONS,
 };
 
 struct membership_edit {

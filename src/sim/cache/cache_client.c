@@ -182,9 +182,8 @@ bool cache_client_applied(struct cache_client *client, struct slice bytes)
     if (client == NULL || bytes.size == 0 || command_decode(bytes, &command) != 0) {
         return false;
     }
-    struct reader batch = reader_of(command.commands);
-    (void)command_next(&batch, &command);
-    if (command.operation != OPERATION_CALL || command.number != EVICT_NUMBER) {
+    command = command_first(&command);
+    if (!command_is_call(command.operation) || command.number != EVICT_NUMBER) {
         struct reader arguments = reader_of(command.arguments);
         return command.database >= CACHE_FIRST_DATABASE ||
                slice_is_word(reader_sized(&arguments), "maxmemory-policy");

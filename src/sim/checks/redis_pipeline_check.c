@@ -164,29 +164,6 @@ static void end_with(struct operation_note *note, int status)
     }
 }
 
-/* Reads the reply to a request. Returns false if it has the wrong type. */
-static bool read_answer(struct operation_note *note, const struct redis_reply *value, int *status)
-{
-    *status = 0;
-    switch (note->operation) {
-    case OPERATION_GET:
-        note->data = workload_copy(value->text);
-        *status = value->null ? KV_ERR_NOT_FOUND : 0;
-        return value->kind == '$';
-    case OPERATION_PUT:
-        *status = value->null ? KV_ERR_CONDITION : 0;
-        return value->null ? value->kind == '$' && note->options != 0
-                           : value->kind == '+' && redis_reply_starts_with(value, "OK");
-    case OPERATION_DELETE:
-        note->count = (uint64_t)value->number;
-        *status = value->number == 0 ? KV_ERR_NOT_FOUND : 0;
-        return value->kind == ':';
-    default:
-        note->count = (uint64_t)value->number;
-        return value->kind == ':';
-    }
-}
-
 /* Ends the next request with this reply, and checks it. Returns false if the reply has a wrong form
  * for the request. */
 static bool end_note(struct redis_pipeline *pipeline, const struct redis_reply *value)
@@ -198,7 +175,7 @@ static bool end_note(struct redis_pipeline *pipeline, const struct redis_reply *
         end_with(note, status);
         return status != KV_ERR_CONDITION;
     }
-    if (!read_answer(note, value, &status)) {
+    if (!redis_pipeline_read_reply(note, value, &status)) {
         return false;
     }
     workload_end(pipeline->simulation->workload, note, OUTCOME_OK, status);

@@ -139,9 +139,7 @@ const struct record *reference_log_add(struct reference_log *log, struct slice e
 
 static bool is_purge(struct slice bytes)
 {
-    struct command command;
-    return bytes.size > 0 && command_decode(bytes, &command) == 0 &&
-           command.operation == OPERATION_PURGE;
+    return slice_equal(bytes, command_encoded_purge());
 }
 
 static bool is_job(const struct workload *workload, struct slice bytes)

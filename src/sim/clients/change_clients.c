@@ -279,7 +279,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 bool change_clients_wrote(const struct command *command)
 {
     struct reader arguments = reader_of(command->arguments);
-    return command->operation == OPERATION_CALL &&
+    return command_is_call(command->operation) &&
            slice_is_word(reader_sized(&arguments), "changes-stream");
 }
 

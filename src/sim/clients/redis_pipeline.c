@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "protocol/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/redis_replies.h"
 #include "sim/clients/redis_scripts.h"
 
 #include <inttypes.h>
@@ -200,6 +201,29 @@ static void put_note(struct redis_pipeline *pipeline, struct operation_note *not
     put(pipeline, words, note->operation == OPERATION_GET ? 2 : 3);
     want(pipeline, note, &command);
     buf_done(&value);
+}
+
+bool redis_pipeline_read_reply(struct operation_note *note, const struct redis_reply *value,
+                               int *status)
+{
+    *status = 0;
+    switch (note->operation) {
+    case OPERATION_GET:
+        note->data = workload_copy(value->text);
+        *status = value->null ? KV_ERR_NOT_FOUND : 0;
+        return value->kind == '$';
+    case OPERATION_PUT:
+        *status = value->null ? KV_ERR_CONDITION : 0;
+        return value->null ? value->kind == '$' && note->options != 0
+                           : value->kind == '+' && redis_reply_starts_with(value, "OK");
+    case OPERATION_DELETE:
+        note->count = (uint64_t)value->number;
+        *status = value->number == 0 ? KV_ERR_NOT_FOUND : 0;
+        return value->kind == ':';
+    default:
+        note->count = (uint64_t)value->number;
+        return value->kind == ':';
+    }
 }
 
 static void put_any(struct redis_pipeline *pipeline, size_t actor)

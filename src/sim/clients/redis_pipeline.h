@@ -18,6 +18,7 @@
 #ifndef SIM_CLIENTS_REDIS_PIPELINE_H
 #define SIM_CLIENTS_REDIS_PIPELINE_H
 
+#include "sim/clients/redis_replies.h"
 #include "sim/clients/workload.h"
 
 enum {
@@ -91,6 +92,10 @@ void redis_pipeline_end_batch(struct redis_pipeline *pipeline);
 
 /* Adds a command that the log must contain, for a request that is no operation_note. */
 void redis_pipeline_want(struct redis_pipeline *pipeline, const struct command *command);
+
+/* Reads the reply to a request. Returns false if it has the wrong type. */
+bool redis_pipeline_read_reply(struct operation_note *note, const struct redis_reply *value,
+                               int *status);
 
 /* Checks the replies at the front of `bytes` and returns their size. Returns false if they do not
  * match the requests. */

@@ -54,11 +54,8 @@ static void want_library(struct redis_pipeline *pipeline, const struct slice loa
     buf_put_sized(&arguments, load[1]);
     buf_put_sized(&arguments, load[2]);
     buf_put_sized(&arguments, buf_slice(&record));
-    const struct command command = {
-        .operation = OPERATION_CALL,
-        .number = command_row_of(subcommand[0], subcommand[1])->number,
-        .arguments = buf_slice(&arguments),
-    };
+    const struct command command =
+        command_call(command_row_of(subcommand[0], subcommand[1]), 0, buf_slice(&arguments));
     redis_pipeline_want(pipeline, &command);
     buf_done(&arguments);
     buf_done(&record);
@@ -66,8 +63,7 @@ static void want_library(struct redis_pipeline *pipeline, const struct slice loa
 
 uint64_t redis_scripts_loaded(const struct command *command)
 {
-    if (command->operation != OPERATION_CALL ||
-        strcmp(call_row(command->number)->name, "function|load") != 0) {
+    if (strcmp(command_name(command), "function|load") != 0) {
         return 0;
     }
     struct reader reader = reader_of(command->arguments);
@@ -141,12 +137,12 @@ static bool read_entry(const struct command *command, int64_t *ret_number)
 {
     struct command put;
     struct reader commands = reader_of(command->commands);
-    if (command->operation != OPERATION_BATCH || !command_next(&commands, &put) ||
-        !slice_equal(put.key, slice_of_string(key))) {
+    if (!command_next(&commands, &put) || !slice_equal(put.key, slice_of_string(key))) {
         return false;
     }
     const bool is_whole = commands.left == 0 || (command->options & OPTION_CONTINUED) != 0;
-    if (put.operation != OPERATION_PUT || !is_whole || !number_parse(put.value, ret_number)) {
+    if (strcmp(command_name(&put), "put") != 0 || !is_whole ||
+        !number_parse(put.value, ret_number)) {
         *ret_number = -1;
     }
     return true;
@@ -161,7 +157,7 @@ bool redis_scripts_wrote(const struct workload *workload, struct slice encoded)
     CHECK(entry_decode(encoded, &entry, &size) == 0);
     /* A script that has changed nothing logs a PURGE. */
     return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
-           (command.operation == OPERATION_PURGE || (command.options & OPTION_CONTINUES) != 0 ||
+           (operation_is_purge(command.operation) || (command.options & OPTION_CONTINUES) != 0 ||
             read_entry(&command, &number) || script_clients_wrote(&command) ||
             upload_client_scripted(&command) || job_client_wrote(workload->job_client, &command) ||
             generated_client_wrote(workload->generated_client, &command));

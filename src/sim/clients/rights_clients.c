@@ -128,8 +128,7 @@ static void on_lost(struct redis_link *link)
 bool rights_clients_wrote(const struct command *command)
 {
     return slice_equal(command->key, slice_of_string(key)) ||
-           (command->operation == OPERATION_CALL &&
-            (call_row(command->number)->flags & ROW_CHANGES_USERS) != 0);
+           command_has(command, ROW_CHANGES_USERS);
 }
 
 struct rights_clients *rights_clients_new(struct workload *workload)

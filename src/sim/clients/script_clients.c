@@ -268,19 +268,9 @@ static size_t worker_received(struct redis_link *link, struct slice bytes)
     return used;
 }
 
-static struct command first_of(const struct command *command)
-{
-    struct command first = *command;
-    struct reader commands = reader_of(command->commands);
-    if (command->operation == OPERATION_BATCH) {
-        (void)command_next(&commands, &first);
-    }
-    return first;
-}
-
 bool script_clients_wrote(const struct command *command)
 {
-    return slice_has_prefix(first_of(command).key, slice_of_string(prefix));
+    return slice_has_prefix(command_first(command).key, slice_of_string(prefix));
 }
 
 bool script_clients_applied(struct workload *workload, uint64_t index,
@@ -292,7 +282,7 @@ bool script_clients_applied(struct workload *workload, uint64_t index,
     uint64_t until = 0;
     int64_t count = 0;
     const struct version *version = model_at(workload->simulation->reference_log->model, 0,
-                                             first_of(command).key, index, &until);
+                                             command_first(command).key, index, &until);
     if (version != NULL && number_parse(version->value, &count) && count >= HALF_DONE) {
         simulation_fail(workload->simulation, "integrity",
                         "entry %" PRIu64 " has only a part of a transaction", index);

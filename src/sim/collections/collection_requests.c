@@ -461,13 +461,10 @@ static uint64_t request_of(const struct command *command)
     struct reader reader = reader_of(command->arguments);
     const struct slice key = reader_sized(&reader);
     const struct slice second = reader_sized(&reader);
-    if (command->operation != OPERATION_CALL) {
-        return 0;
-    }
     if (slice_has_prefix(second, slice_of_string(mark))) {
         return number_of(slice_of(second.data + strlen(mark), second.size - strlen(mark)));
     }
-    if ((call_row(command->number)->flags & ROW_BLOCKING) != 0) {
+    if (command_has(command, ROW_BLOCKING)) {
         return number_in_timeout(command->arguments);
     }
     const bool has_number_first = strcmp(call_row(command->number)->name, "zadd") != 0 &&
@@ -517,10 +514,9 @@ static void check_silent(const struct collection_requests *requests,
 bool collection_requests_applied(struct collection_requests *requests, uint64_t index,
                                  const struct command *command, const struct model_reply *reply)
 {
-    struct command first = *command;
-    struct reader commands = reader_of(command->commands);
-    if ((command->operation == OPERATION_BATCH && !command_next(&commands, &first)) ||
-        first.operation != OPERATION_CALL || redis_scripts_loaded(&first) != 0) {
+    const struct command first = command_first(command);
+    if (!command_is_call(first.operation) || !operation_is_write(first.operation) ||
+        redis_scripts_loaded(&first) != 0) {
         return false;
     }
     const uint64_t number = request_of(&first);
@@ -555,7 +551,7 @@ bool collection_requests_applied(struct collection_requests *requests, uint64_t 
     if (request->index_min >= index) {
         fail(requests, request, "linearizability", "its entry is older than the request");
     }
-    if (command->operation == OPERATION_BATCH) {
+    if (operation_is_batch(command->operation)) {
         render_batch(reply->data, &request->expected);
     } else {
         render(reply->data, &request->expected);

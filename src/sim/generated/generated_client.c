@@ -188,8 +188,7 @@ static void on_lost(struct redis_link *link)
 
 static uint64_t counter(const struct generated_client *client, const char *key)
 {
-    const struct command get = {
-        .operation = OPERATION_GET, .database = DATABASE, .key = slice_of_string(key)};
+    const struct command get = command_read_key(DATABASE, slice_of_string(key), true);
     struct reply reply;
     uint64_t count = 0;
     kv_query(client->link.simulation->reference_log->reference, &get, REPLY_SIZE_MAX, &reply);
@@ -306,7 +305,7 @@ bool generated_client_applied(struct generated_client *client, struct slice entr
     }
     check_counters(client);
     client->has_level = client->has_level || command.budget.work_max != 0;
-    if (command.operation == OPERATION_JOIN) {
+    if (operation_has(command.operation, RUNS_UPLOAD)) {
         simulation_reached(client->link.simulation, REACHED_JOINED_PARTS);
     }
     return true;

@@ -15,9 +15,7 @@ bool unmodelled_client_may_run(const struct simulation *simulation)
 
 bool unmodelled_command(const struct command *command, uint8_t database)
 {
-    struct command first = *command;
-    struct reader batch = reader_of(command->commands);
-    (void)command_next(&batch, &first);
-    return first.database == database || first.operation == OPERATION_PART ||
-           first.operation == OPERATION_DROP_PARTS || first.operation == OPERATION_JOIN;
+    const struct command first = command_first(command);
+    return first.database == database ||
+           operation_has(first.operation, CHANGES_UPLOAD | RUNS_UPLOAD);
 }

@@ -7,6 +7,7 @@
 #include "sim/cluster.h"
 #include "sim/uploads/model_uploads.h"
 #include "state/commands/call.h"
+#include "state/commands/command_row.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -212,10 +213,8 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 bool upload_client_scripted(const struct command *command)
 {
-    struct command first;
-    struct reader commands = reader_of(command->commands);
-    return command->operation == OPERATION_BATCH && command_next(&commands, &first) &&
-           slice_has_prefix(first.key, slice_of_string(prefix));
+    return operation_is_batch(command->operation) &&
+           slice_has_prefix(command_first(command).key, slice_of_string(prefix));
 }
 
 bool upload_client_applied(struct upload_client *client, const struct command *command,
@@ -225,23 +224,20 @@ bool upload_client_applied(struct upload_client *client, const struct command *c
         return false;
     }
     struct simulation *simulation = client->link.simulation;
-    struct command first = *command;
-    struct reader commands = reader_of(command->commands);
-    (void)command_next(&commands, &first);
+    const bool is_drop =
+        operation_has(command->operation, CHANGES_UPLOAD) && command->value.size == 0;
     if (reply->status == 0 && (command->options & OPTION_UPLOADED) != 0) {
         simulation_reached(simulation, REACHED_UPLOADED);
-    } else if (reply->status == 0 && command->operation == OPERATION_JOIN) {
+    } else if (reply->status == 0 && operation_has(command->operation, RUNS_UPLOAD)) {
         simulation_reached(simulation, REACHED_JOINED_PARTS);
-    } else if (command->operation == OPERATION_DROP_PARTS && reply->count > 0 &&
-               client->step == NEXT_ID) {
+    } else if (is_drop && reply->count > 0 && client->step == NEXT_ID) {
         simulation_reached(simulation, REACHED_PARTS_DROPPED);
     }
     if (model_uploads_of(simulation->reference_log->model)->expired_count > 0) {
         simulation_reached(simulation, REACHED_PARTS_EXPIRED);
     }
-    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS ||
-           command->operation == OPERATION_JOIN ||
-           slice_has_prefix(first.key, slice_of_string(prefix));
+    return operation_has(command->operation, CHANGES_UPLOAD | RUNS_UPLOAD) ||
+           slice_has_prefix(command_first(command).key, slice_of_string(prefix));
 }
 
 /* ---- the client ---- */

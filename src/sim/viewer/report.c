@@ -166,11 +166,8 @@ static void describe_command(struct slice bytes, char text[LABEL_SIZE])
         (void)snprintf(text, LABEL_SIZE, "a command");
         return;
     }
-    const bool is_call = command.operation == OPERATION_CALL;
-    const struct command_row *row = is_call ? call_row(command.number) : NULL;
     const struct slice key = command.key;
-    (void)snprintf(text, LABEL_SIZE, "%s %.*s",
-                   row != NULL ? row->name : operation_name(command.operation),
+    (void)snprintf(text, LABEL_SIZE, "%s %.*s", command_name(&command),
                    (int)(key.size < LABEL_SIZE / 2 ? key.size : LABEL_SIZE / 2),
                    key.size > 0 ? (const char *)key.data : "");
 }

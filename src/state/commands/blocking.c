@@ -5,6 +5,7 @@
  */
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/commands/effects/verbatim.h"
 #include "state/commands/list/list_commands.h"
 #include "state/commands/sorted_set/sorted_set_reply.h"
 #include "state/commands/waits.h"
@@ -140,6 +141,45 @@ bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsi
     return item != NULL && (item->type & ITEM_TYPE) == type;
 }
 
+/* ---- for replicas ---- */
+
+/* The blocking commands lose their timeout. */
+
+static void emit_blmove(struct emitter *out, const struct executed_write *write)
+{
+    verbatim_call_as(out, write->command, "LMOVE", 0, 4);
+}
+
+static void emit_brpoplpush(struct emitter *out, const struct executed_write *write)
+{
+    verbatim_call_as(out, write->command, "RPOPLPUSH", 0, 2);
+}
+
+static void emit_blmpop(struct emitter *out, const struct executed_write *write)
+{
+    verbatim_call_as(out, write->command, "LMPOP", 1, SIZE_MAX);
+}
+
+/* The reply is an array that begins with the key. */
+static void emit_pop(struct emitter *out, const struct executed_write *write, const char *name)
+{
+    struct reader reply = reader_of(write->reply->data);
+    struct reply_value array;
+    struct reply_value key;
+    CHECK(reply_value_next(&reply, &array) && reply_value_next(&reply, &key));
+    emitter_key_command(out, name, (struct emitter_key){write->command->database, key.bytes});
+}
+
+static void emit_blpop(struct emitter *out, const struct executed_write *write)
+{
+    emit_pop(out, write, "LPOP");
+}
+
+static void emit_brpop(struct emitter *out, const struct executed_write *write)
+{
+    emit_pop(out, write, "RPOP");
+}
+
 static const struct command_row rows[] = {
     {.name = "blmove",
      .number = 901,
@@ -150,6 +190,7 @@ static const struct command_row rows[] = {
      .waits_for = TYPE_LIST,
      .key_uses = {"RW access delete", "RW insert"},
      .elements.are_returned = true,
+     .verbatim.emit = emit_blmove,
      .group = "list",
      .since = "6.2.0",
      .complexity = "O(log n)",
@@ -165,6 +206,7 @@ static const struct command_row rows[] = {
      .waits_for = TYPE_LIST,
      .key_uses = {"RW access delete"},
      .elements.are_returned = true,
+     .verbatim.emit = emit_blmpop,
      .group = "list",
      .since = "7.0.0",
      .complexity = "O(k + m) for k keys and m elements",
@@ -180,6 +222,7 @@ static const struct command_row rows[] = {
      .waits_for = TYPE_LIST,
      .key_uses = {"RW access delete"},
      .elements.are_returned = true,
+     .verbatim.emit = emit_blpop,
      .group = "list",
      .since = "2.0.0",
      .complexity = "O(k) for k keys",
@@ -197,6 +240,7 @@ static const struct command_row rows[] = {
      .waits_for = TYPE_LIST,
      .key_uses = {"RW access delete"},
      .elements.are_returned = true,
+     .verbatim.emit = emit_brpop,
      .group = "list",
      .since = "2.0.0",
      .complexity = "O(k) for k keys",
@@ -214,6 +258,7 @@ static const struct command_row rows[] = {
      .waits_for = TYPE_LIST,
      .key_uses = {"RW access delete", "RW insert"},
      .elements.are_returned = true,
+     .verbatim.emit = emit_brpoplpush,
      .group = "list",
      .since = "2.2.0",
      .complexity = "O(log n)",

@@ -101,10 +101,13 @@ const struct command_row *call_at(size_t index)
 
 const struct command_row *command_row_named(struct slice name)
 {
+    if (name.size == 0 || name.size >= sizeof((struct command_row *)0)->name) {
+        return NULL;
+    }
     for (size_t file = 1; file < FILES; file++) {
         for (size_t i = 0; i < files[file]->count; i++) {
             const struct command_row *row = &files[file]->rows[i];
-            if (strlen(row->name) == name.size &&
+            if (row->name[name.size] == '\0' && row->name[name.size - 1] != '\0' &&
                 strncasecmp(row->name, (const char *)name.data, name.size) == 0) {
                 return row;
             }

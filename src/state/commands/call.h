@@ -14,6 +14,26 @@
 /* Returns the row with a number, or NULL. */
 const struct command_row *call_row(int64_t number);
 
+/* Returns the row of a command in either encoding; NULL only if it has not passed command_check. */
+static inline const struct command_row *command_row(const struct command *command)
+{
+    return command_is_call(command->operation) ? call_row(command->number)
+                                               : operation_row(command->operation);
+}
+
+/* Whether the row of a checked command has all of these flags: enum command_row_flag. */
+static inline bool command_has(const struct command *command, uint32_t flags)
+{
+    return (command_row(command)->flags & flags) == flags;
+}
+
+/* Returns the name of the command's row, or that of its operation if it has no row. */
+static inline const char *command_name(const struct command *command)
+{
+    const struct command_row *row = command_row(command);
+    return row != NULL ? row->name : operation_name(command->operation);
+}
+
 /* Returns the number for a call of the row with these arguments. `level` is the feature level that
  * the cluster uses, or 0 if it is not known. */
 uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level);

@@ -160,12 +160,20 @@ static inline __attribute__((always_inline)) void read_parts(struct reader *read
 
 /* ---- commands ---- */
 
+const struct command command_barrier = {.operation = OPERATION_COUNT};
+
+struct slice command_encoded_purge(void)
+{
+    static const uint8_t header[COMMAND_HEADER_SIZE] = {OPERATION_PURGE};
+    return slice_of(header, sizeof header);
+}
+
 void command_encode(const struct command *command, struct buf *out)
 {
-    const struct operation_row *row = operation_row(command->operation);
+    const struct command_row *row = operation_row(command->operation);
     CHECK(row != NULL);
-    unsigned parts = command_parts(command) | row->required;
-    CHECK((parts & ~((unsigned)row->required | row->optional)) == 0);
+    unsigned parts = command_parts(command) | row->native.required;
+    CHECK((parts & ~((unsigned)row->native.required | row->native.optional)) == 0);
     buf_put_u8(out, (uint8_t)command->operation);
     buf_put_u16(out, (uint16_t)parts);
     buf_put_u8(out, command->database);
@@ -174,7 +182,7 @@ void command_encode(const struct command *command, struct buf *out)
 
 size_t command_begin_arguments(const struct command *call, struct buf *out)
 {
-    CHECK((operation_row(call->operation)->required & COMMAND_ARGUMENTS) != 0);
+    CHECK((operation_row(call->operation)->native.required & COMMAND_ARGUMENTS) != 0);
     CHECK(call->arguments.size == 0 && call->budget.weight_max == 0);
     command_encode(call, out);
     return out->size;
@@ -188,7 +196,7 @@ void command_end_arguments(struct buf *out, size_t mark)
 bool command_takes_budget(struct slice bytes)
 {
     const unsigned parts = get_u16(bytes.data + 1);
-    return (operation_row(bytes.data[0])->optional & ~parts & COMMAND_BUDGET) != 0;
+    return (operation_row(bytes.data[0])->native.optional & ~parts & COMMAND_BUDGET) != 0;
 }
 
 void command_encode_with_budget(struct slice bytes, const struct entry_budget *budget,
@@ -202,14 +210,14 @@ void command_encode_with_budget(struct slice bytes, const struct entry_budget *b
 }
 
 /* Whether a batch may have the operation. */
-static bool is_batched(const struct operation_row *row)
+static bool is_batched(const struct command_row *row)
 {
-    return row->execute != NULL || row == operation_row(OPERATION_GUARD);
+    return row->native.execute != NULL || row == operation_row(OPERATION_GUARD);
 }
 
 /* Whether a command with this operation may name this database. Only operations that a batch can
  * contain use keys, so only these have a database. CLEAR may also name all of them. */
-static bool has_database(const struct operation_row *row, unsigned operation, unsigned database)
+static bool has_database(const struct command_row *row, unsigned operation, unsigned database)
 {
     return database == 0 || (is_batched(row) && database < DATABASES) ||
            (operation == OPERATION_CLEAR && database == ALL_DATABASES);
@@ -225,12 +233,12 @@ static inline int decode_into(struct slice bytes, struct command *command)
     if (reader.failed) {
         return KV_ERR_MALFORMED;
     }
-    const struct operation_row *row = operation_row(operation);
+    const struct command_row *row = operation_row(operation);
     if (row == NULL) {
         return KV_ERR_COMMAND_UNKNOWN;
     }
-    bool allowed = (flags & ~((unsigned)row->required | row->optional)) == 0;
-    bool complete = (flags & row->required) == row->required;
+    bool allowed = (flags & ~((unsigned)row->native.required | row->native.optional)) == 0;
+    bool complete = (flags & row->native.required) == row->native.required;
     if (!has_database(row, operation, database) || !allowed || !complete) {
         return KV_ERR_MALFORMED;
     }
@@ -274,13 +282,13 @@ struct slice command_key(struct slice bytes, struct slice *ret_element)
 bool command_has_key(const struct command *command)
 {
     return command->key.size > 0 ||
-           (operation_rows[command->operation].required & COMMAND_KEY) != 0;
+           (operation_rows[command->operation].native.required & COMMAND_KEY) != 0;
 }
 
 bool command_has_target(const struct command *command)
 {
     return command->target.size > 0 || (command->options & OPTION_EMPTY_TARGET) != 0 ||
-           (operation_rows[command->operation].required & COMMAND_TARGET) != 0;
+           (operation_rows[command->operation].native.required & COMMAND_TARGET) != 0;
 }
 
 int64_t command_call_number(struct slice bytes)
@@ -315,8 +323,7 @@ static int command_check_session(const struct command *command)
     return command->acknowledged < command->sequence ? 0 : KV_ERR_INVALID;
 }
 
-static int check_sizes(const struct operation_row *row, const struct command *command,
-                       bool is_large)
+static int check_sizes(const struct command_row *row, const struct command *command, bool is_large)
 {
     const bool is_match = command->operation == OPERATION_MATCH;
     size_t bound_size_max =
@@ -330,7 +337,7 @@ static int check_sizes(const struct operation_row *row, const struct command *co
     }
     /* The operations that can take an upload are those that store the value of a string. */
     if (command->value.size > VALUE_SIZE_MAX &&
-        (!is_large || (row->options & OPTION_UPLOADED) == 0 ||
+        (!is_large || (row->native.options & OPTION_UPLOADED) == 0 ||
          command->value.size > STRING_SIZE_MAX)) {
         return KV_ERR_VALUE_TOO_LARGE;
     }
@@ -357,15 +364,15 @@ static bool is_expiry_valid(const struct command *command)
 }
 
 /* Most commands have neither options nor an expiry, and every command is checked often. */
-static int check_options(const struct operation_row *row, const struct command *command,
+static int check_options(const struct command_row *row, const struct command *command,
                          unsigned parts)
 {
     const uint32_t options = command->options;
     if (options == OPTION_LARGE && (parts & COMMAND_EXPIRY) == 0) { /* as every pop has */
-        return (row->options & OPTION_LARGE) != 0 ? 0 : KV_ERR_INVALID;
+        return (row->native.options & OPTION_LARGE) != 0 ? 0 : KV_ERR_INVALID;
     }
-    if ((parts & COMMAND_OPTIONS) != 0 &&
-        ((options & ~row->options) != 0 || is_contradictory(options, command->session != 0))) {
+    if ((parts & COMMAND_OPTIONS) != 0 && ((options & ~row->native.options) != 0 ||
+                                           is_contradictory(options, command->session != 0))) {
         return KV_ERR_INVALID;
     }
     if ((options & OPTION_UPLOADED) != 0 && command->operation != OPERATION_BATCH &&
@@ -376,10 +383,10 @@ static int check_options(const struct operation_row *row, const struct command *
 }
 
 /* Checks rules that only some operations have. */
-static int check_meaning(const struct operation_row *row, const struct command *command,
+static int check_meaning(const struct command_row *row, const struct command *command,
                          unsigned parts, bool is_large)
 {
-    bool is_write = (row->traits & IS_WRITE) != 0;
+    bool is_write = (row->flags & ROW_WRITES) != 0;
     bool is_range = (row->traits & IS_RANGE) != 0;
     if (is_write && is_range && (parts & COMMAND_RANGE) == 0) {
         return KV_ERR_INVALID;
@@ -413,14 +420,13 @@ static int check_meaning(const struct operation_row *row, const struct command *
 }
 
 /* Checks everything except the commands of a batch. */
-static int check_alone(const struct operation_row *row, const struct command *command,
-                       bool is_large)
+static int check_alone(const struct command_row *row, const struct command *command, bool is_large)
 {
     unsigned parts = command_parts(command);
-    if ((parts & ~((unsigned)row->required | row->optional)) != 0) {
+    if ((parts & ~((unsigned)row->native.required | row->native.optional)) != 0) {
         return KV_ERR_INVALID;
     }
-    if ((row->required & ~parts & COMMAND_SESSION) != 0) {
+    if ((row->native.required & ~parts & COMMAND_SESSION) != 0) {
         return KV_ERR_INVALID;
     }
     int err = check_meaning(row, command, parts, is_large);
@@ -433,12 +439,6 @@ static int check_alone(const struct operation_row *row, const struct command *co
     return err == 0 ? command_check_session(command) : err;
 }
 
-/* A batch must not have these, since no budget limits their work. */
-static bool changes_uploads(const struct command *command)
-{
-    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS;
-}
-
 static int check_batched(struct slice bytes, bool may_write, bool is_large)
 {
     struct command command;
@@ -446,11 +446,12 @@ static int check_batched(struct slice bytes, bool may_write, bool is_large)
     if (err != 0) {
         return err;
     }
-    const struct operation_row *row = operation_row(command.operation);
+    const struct command_row *row = operation_row(command.operation);
+    /* No budget limits the work of changing an upload. */
     const bool allowed = is_batched(row) && command.session == 0 &&
-                         !command_is_internal(&command) && !changes_uploads(&command) &&
+                         !command_is_internal(&command) && (row->traits & CHANGES_UPLOAD) == 0 &&
                          command.budget.weight_max == 0 &&
-                         (may_write || (row->traits & IS_WRITE) == 0);
+                         (may_write || (row->flags & ROW_WRITES) == 0);
     return allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
 }
 
@@ -480,7 +481,7 @@ static int check_commands(const struct command *batch, bool is_large)
 
 static int check(const struct command *command, bool is_large)
 {
-    const struct operation_row *row = operation_row(command->operation);
+    const struct command_row *row = operation_row(command->operation);
     if (row == NULL) {
         return KV_ERR_COMMAND_UNKNOWN;
     }
@@ -488,7 +489,7 @@ static int check(const struct command *command, bool is_large)
         return KV_ERR_INVALID; /* A guard has a meaning only in a batch. */
     }
     int err = check_alone(row, command, is_large);
-    bool is_batch = (row->required & COMMAND_COMMANDS) != 0;
+    bool is_batch = (row->native.required & COMMAND_COMMANDS) != 0;
     return err == 0 && is_batch ? check_commands(command, is_large) : err;
 }
 
@@ -536,12 +537,11 @@ void command_encode_into_batch(const struct command *command, struct buf *comman
     put_u32(commands->data + at, (uint32_t)(commands->size - at - 4));
 }
 
-struct slice command_encode_around(enum operation operation, uint32_t options, uint8_t *commands,
-                                   size_t size)
+struct slice command_encode_around(bool writes, uint32_t options, uint8_t *commands, size_t size)
 {
     const unsigned parts = COMMAND_COMMANDS | (options != 0 ? COMMAND_OPTIONS : 0);
     uint8_t *at = commands - (options != 0 ? BATCH_HEADER_MAX : BATCH_HEADER_MAX - 4);
-    at[0] = (uint8_t)operation;
+    at[0] = writes ? OPERATION_BATCH : OPERATION_READ_BATCH;
     put_u16(at + 1, (uint16_t)parts);
     at[DATABASE_OFFSET] = 0;
     if (options != 0) {
@@ -570,4 +570,12 @@ bool command_next(struct reader *commands, struct command *ret_command)
         CHECK(decode_into(bytes, ret_command) == 0);
     }
     return true;
+}
+
+struct command command_first(const struct command *command)
+{
+    struct command first = *command;
+    struct reader commands = reader_of(command->commands);
+    (void)command_next(&commands, &first);
+    return first;
 }

@@ -16,7 +16,7 @@
  *     │ [BUDGET: weight_max u64, evictable u64; from LEVEL_WORK on: work_max u64, replies u8,
  *     │  [scratch u64, unless 0]]
  *
- * A table in command.c says which parts an operation needs and which ones it may have.
+ * An operation's row in operations.c says which parts it needs and which ones it may have.
  */
 #ifndef STATE_COMMANDS_COMMAND_H
 #define STATE_COMMANDS_COMMAND_H
@@ -62,6 +62,8 @@ enum operation {
     OPERATION_JOIN = 31, /* only in log entries: executes the commands in an upload */
 };
 
+enum { OPERATIONS = OPERATION_JOIN + 1 };
+
 /* The flags say which parts follow. The parts have the same order. */
 enum command_flag {
     COMMAND_SESSION = 1 << 0,
@@ -89,7 +91,7 @@ enum {
     DATABASE_OFFSET = 3, /* of the database in an encoded command */
 };
 
-/* The bits of a command's options. The table in command.c says which ones an operation takes. */
+/* The bits of a command's options. An operation's row says which ones it takes. */
 enum command_option {
     OPTION_ABSENT = 1 << 0,  /* PUT, RENAME: only if the key, or the target, does not exist */
     OPTION_PRESENT = 1 << 1, /* PUT, GUARD: only if the key exists */
@@ -255,6 +257,72 @@ static inline bool command_is_call(unsigned operation)
     return operation == OPERATION_CALL || operation == OPERATION_READ_CALL;
 }
 
+/* The hot path asks the next questions, so they compare instead of reading the command's row. */
+
+/* Whether the operation contains other commands. */
+static inline bool operation_is_batch(unsigned operation)
+{
+    return operation == OPERATION_BATCH || operation == OPERATION_READ_BATCH;
+}
+
+/* Whether it is a condition for the next commands, which is only valid in a batch. */
+static inline bool operation_is_guard(unsigned operation)
+{
+    return operation == OPERATION_GUARD;
+}
+
+/* Whether it is the operation of command_encoded_purge. */
+static inline bool operation_is_purge(unsigned operation)
+{
+    return operation == OPERATION_PURGE;
+}
+
+/* Whether the data of its reply are a struct key_stat. */
+static inline bool operation_returns_stat(unsigned operation)
+{
+    return operation == OPERATION_STAT;
+}
+
+/* ---- making commands; command_row.h makes calls, and large/uploads.h parts ---- */
+
+/* Returns the read of a key's value, or only of its revisions, expiry and size. */
+static inline struct command command_read_key(uint8_t database, struct slice key, bool with_value)
+{
+    return (struct command){
+        .operation = with_value ? OPERATION_GET : OPERATION_STAT, .database = database, .key = key};
+}
+
+/* Returns the batch of these encoded commands. `writes`: one of them may be a write. */
+static inline struct command command_batch(struct slice commands, bool writes)
+{
+    return (struct command){.operation = writes ? OPERATION_BATCH : OPERATION_READ_BATCH,
+                            .commands = commands};
+}
+
+/* Returns the guard that skips the next `count` commands unless the key has this revision. */
+static inline struct command command_guard(struct slice key, uint64_t revision, int64_t count)
+{
+    return (struct command){.operation = OPERATION_GUARD,
+                            .has_expected = true,
+                            .expected_revision = revision,
+                            .key = key,
+                            .number = count};
+}
+
+/* Returns the command that removes all uploads with this id. */
+static inline struct command command_drop_uploads(uint64_t id)
+{
+    return (struct command){.operation = OPERATION_DROP_PARTS, .last = (int64_t)id};
+}
+
+/* The cheapest read, for callers that only need their server to be up to date. */
+extern const struct command command_barrier;
+
+/* Returns a write that only advances cluster time and removes expired keys. */
+struct slice command_encoded_purge(void);
+
+/* ---- encoding and checking ---- */
+
 /* Whether the command has a key, or a target. Either may be empty. */
 bool command_has_key(const struct command *command);
 bool command_has_target(const struct command *command);
@@ -289,11 +357,13 @@ void command_encode_into_batch(const struct command *command, struct buf *comman
 /* Makes one command of encoded commands, which are not copied: writes what stands before them in a
  * BATCH or READ_BATCH to the BATCH_HEADER_MAX bytes in front of them. */
 enum { BATCH_HEADER_MAX = 12 };
-struct slice command_encode_around(enum operation operation, uint32_t options, uint8_t *commands,
-                                   size_t size);
+struct slice command_encode_around(bool writes, uint32_t options, uint8_t *commands, size_t size);
 
 /* Returns the next command of a batch that has passed command_check; false at the end. */
 bool command_next(struct reader *commands, struct command *ret_command);
+
+/* Returns the first command of such a batch, or the command itself if it is no batch. */
+struct command command_first(const struct command *command);
 
 /*
  * Decodes a command; its slices point into `bytes`. Returns 0, KV_ERR_COMMAND_UNKNOWN, or

@@ -2,12 +2,18 @@
  * One row says everything that is known of a command: what clients can ask about it, how it is
  * logged, and the function that executes it. The row and its function stand next to each other, in
  * the file of the value type that the command works on.
+ *
+ * The log and the native protocol name a command either by the number of its row (call.h) or by an
+ * operation, whose rows are in operations.c. command_row returns the row in both cases, so other
+ * modules ask for a property and not for an operation.
  */
 #ifndef STATE_COMMANDS_COMMAND_ROW_H
 #define STATE_COMMANDS_COMMAND_ROW_H
 
 #include "state/commands/command.h"
 
+struct emitter;
+struct executed_write;
 struct redis_handler;
 struct rendering;
 struct store;
@@ -60,6 +66,28 @@ enum command_row_flag {
     ROW_STORES = 1 << 29, /* the option STORE or STOREDIST names another key */
     ROW_CHANGES_USERS = 1 << 30,
 };
+
+/* What the server and its tools know of a command. Clients do not see these. */
+enum command_trait {
+    IS_RANGE = 1 << 0,
+    MAY_WAKE = 1 << 1,        /* It may store something for which clients wait. Strings never do. */
+    IS_OF_SESSION = 1 << 2,   /* It is about a session, and not about keys. */
+    HAS_POSITION = 1 << 3,    /* Its key only says where among the keys it begins. */
+    IS_TRIVIAL = 1 << 4,      /* It spends no work, and grows the state by no more than its size. */
+    IS_HEAVY = 1 << 5,        /* Its work or growth may be out of all proportion to its size. */
+    READS_VALUES = 1 << 6,    /* It is a read that returns the bytes of strings. */
+    DELETES_UNNAMED = 1 << 7, /* It may delete keys that it does not name. */
+    CHANGES_UPLOAD = 1 << 8,  /* It changes the upload whose id is in `last`, and no key. */
+    RUNS_UPLOAD = 1 << 9,     /* It executes the commands in the upload that its value refers to. */
+    /* Its work grows with the stored data, so a migration puts only a few into one transaction. */
+    IS_COSTLY = 1 << 10,
+};
+
+typedef void operation_function(struct store *store, const struct command *command,
+                                struct reply *reply);
+
+/* Emits the commands that repeat a write on a replica: effects/verbatim.h. */
+typedef void verbatim_function(struct emitter *out, const struct executed_write *write);
 
 /*
  * Reads the arguments, which have the right number and sizes, and executes the command. Writes the
@@ -161,7 +189,56 @@ struct command_row {
     uint8_t scanned;   /* whose elements a scan returns (enum value_type); TYPE_STRING: keys */
 
     const struct redis_handler *redis; /* for commands that the connection executes itself */
+
+    uint16_t traits; /* enum command_trait */
+    /*
+     * How replicas get the write, if not by a comparison of states. Set it for a call only if Redis
+     * 7.0 has all of its options, it uses no time and no random number, and it reads no keys but
+     * those that its row names.
+     */
+    struct {
+        verbatim_function *emit;
+        bool (*accepts)(struct reader arguments); /* NULL: any arguments */
+        uint16_t number_max; /* A call with a newer number is compared until this admits it. */
+        bool emits_result;   /* `emit` sends the key's new state, whatever the replica has. */
+    } verbatim;
+
+    /* Only the rows of operations have this. */
+    struct {
+        operation_function *execute; /* NULL: batch.c or src/state/machine executes it */
+        uint16_t required;           /* the parts that a command needs: bits of enum command_flag */
+        uint16_t optional;
+        uint32_t options; /* bits of enum command_option */
+        const char *like; /* the command of Redis whose permission a user needs; NULL: none */
+    } native;
 };
+
+extern const struct command_row operation_rows[OPERATIONS];
+
+/* Returns NULL for a number that is no operation. */
+static inline const struct command_row *operation_row(unsigned operation)
+{
+    return operation < OPERATIONS ? &operation_rows[operation] : NULL;
+}
+
+/* Whether the operation has one of these traits. It is the first byte of an encoded command. */
+static inline bool operation_has(unsigned operation, unsigned traits)
+{
+    const struct command_row *row = operation_row(operation);
+    return row != NULL && (row->traits & traits) != 0;
+}
+
+/* Returns a call of the row, with its first number. Each argument has its size in front. */
+static inline struct command command_call(const struct command_row *row, uint8_t database,
+                                          struct slice arguments)
+{
+    return (struct command){
+        .operation = (row->flags & ROW_WRITES) != 0 ? OPERATION_CALL : OPERATION_READ_CALL,
+        .database = database,
+        .number = row->number,
+        .arguments = arguments,
+    };
+}
 
 /* The rows of one file, sorted by name. */
 struct command_rows {

@@ -7,6 +7,7 @@
 #include "base/extended.h"
 #include "base/limits.h"
 #include "base/number.h"
+#include "state/commands/effects/verbatim.h"
 
 /* ---- writing ---- */
 
@@ -299,6 +300,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW delete"},
+     .verbatim.emit = verbatim_call,
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n) for each field",
@@ -344,6 +346,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
+     .verbatim.emit = verbatim_call,
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n)",
@@ -402,6 +405,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
      .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
+     .verbatim.emit = verbatim_call,
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n) for each field",
@@ -427,6 +431,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
      .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
+     .verbatim.emit = verbatim_call,
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n) for each field",
@@ -440,6 +445,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
      .elements = {.first = 3, .layout = ELEMENTS_IN_PAIRS},
+     .verbatim.emit = verbatim_call,
      .group = "hash",
      .since = "2.0.0",
      .complexity = "O(log n)",

@@ -255,6 +255,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_MOVABLE_KEYS | ROW_STORES,
      .key_uses = {"RO access", "OW update"},
      .elements.are_returned = true,
+     .traits = IS_COSTLY,
      .group = "generic",
      .since = "1.0.0",
      .complexity = "O(n log n)",

@@ -10,105 +10,157 @@
 
 #include "base/limits.h"
 #include "base/pause.h"
+#include "state/commands/effects/verbatim.h"
 #include "state/commands/executor/drain.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/reply_value.h"
 
-/* Name, function, traits, the parts of a command (those that it needs, those that it may have, and
- * its options), and the command of Redis that does the same. */
-const struct operation_row operation_rows[OPERATION_JOIN + 1] = {
-    [OPERATION_GET] = {"get", string_get, IS_TRIVIAL, COMMAND_KEY, 0, 0, "get"},
-    [OPERATION_PUT] = {"put", string_put, IS_WRITE | NEEDS_SPACE | IS_TRIVIAL,
-                       COMMAND_KEY | COMMAND_VALUE,
-                       COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS | COMMAND_EXPIRY,
-                       OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE |
-                           OPTION_UPLOADED,
-                       "set"},
-    [OPERATION_DELETE] = {"delete", key_delete, IS_WRITE | IS_TRIVIAL, COMMAND_KEY,
-                          COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS,
-                          OPTION_RETURN | OPTION_LARGE, "del"},
-    [OPERATION_LIST] = {"list", range_list, IS_RANGE | HAS_POSITION, 0,
-                        COMMAND_LIMIT | COMMAND_RANGE, 0, "scan"},
-    [OPERATION_SCAN] = {"scan", range_list, IS_RANGE | HAS_POSITION, 0,
-                        COMMAND_LIMIT | COMMAND_RANGE, 0, "scan"},
-    [OPERATION_DELETE_RANGE] = {"delete-range", range_delete,
-                                IS_WRITE | IS_RANGE | HAS_POSITION | IS_HEAVY, 0,
-                                COMMAND_SESSION | COMMAND_RANGE, 0, "del"},
-    [OPERATION_OPEN_SESSION] = {"open-session", NULL, IS_WRITE | IS_OF_SESSION, 0, 0, 0, NULL},
-    [OPERATION_CLOSE_SESSION] = {"close-session", NULL, IS_WRITE | IS_OF_SESSION, COMMAND_SESSION,
-                                 0, 0, NULL},
-    [OPERATION_OUTCOME] = {"outcome", NULL, IS_OF_SESSION, COMMAND_SESSION, 0, 0, NULL},
-    [OPERATION_ADD] = {"add", string_add, IS_WRITE | NEEDS_SPACE | IS_TRIVIAL,
-                       COMMAND_KEY | COMMAND_NUMBER, COMMAND_SESSION, 0, "incrby"},
-    [OPERATION_ADD_FLOAT] = {"add-float", string_add_float, IS_WRITE | NEEDS_SPACE,
-                             COMMAND_KEY | COMMAND_VALUE, 0, 0, "incrbyfloat"},
-    [OPERATION_APPEND] = {"append", string_append, IS_WRITE | NEEDS_SPACE,
-                          COMMAND_KEY | COMMAND_VALUE, COMMAND_SESSION | COMMAND_OPTIONS,
-                          OPTION_LARGE | OPTION_UPLOADED, "append"},
-    [OPERATION_SET_RANGE] = {"set-range", string_set_range, IS_WRITE | NEEDS_SPACE | IS_HEAVY,
-                             COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER,
-                             COMMAND_OPTIONS | COMMAND_BUDGET, OPTION_LARGE | OPTION_UPLOADED,
-                             "setrange"},
-    [OPERATION_EXPIRE] = {"expire", key_expire, IS_WRITE, COMMAND_KEY | COMMAND_EXPIRY,
-                          COMMAND_SESSION | COMMAND_OPTIONS,
-                          OPTION_UNLIMITED | OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER |
-                              OPTION_RETURN | OPTION_LARGE,
-                          "pexpire"},
-    [OPERATION_RENAME] = {"rename", key_rename, IS_WRITE | MAY_WAKE, COMMAND_KEY | COMMAND_TARGET,
-                          COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_ABSENT, "rename"},
-    [OPERATION_COPY] = {"copy", key_copy, IS_WRITE | NEEDS_SPACE | MAY_WAKE | IS_HEAVY,
-                        COMMAND_KEY | COMMAND_TARGET,
-                        COMMAND_OPTIONS | COMMAND_NUMBER | COMMAND_BUDGET, OPTION_REPLACE, "copy"},
-    [OPERATION_CLEAR] = {"clear", keyspace_clear, IS_WRITE, 0, 0, 0, "flushdb"},
-    [OPERATION_PURGE] = {"purge", NULL, IS_WRITE, 0, 0, 0, NULL},
-    [OPERATION_BATCH] = {"batch", NULL, IS_WRITE, COMMAND_COMMANDS,
-                         COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
-                         OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE | OPTION_UPLOADED, NULL},
-    [OPERATION_GUARD] = {"guard", NULL, IS_TRIVIAL, COMMAND_KEY | COMMAND_NUMBER,
-                         COMMAND_EXPECT | COMMAND_OPTIONS, OPTION_PRESENT, "watch"},
-    [OPERATION_STAT] = {"stat", key_stat_read, IS_TRIVIAL, COMMAND_KEY, 0, 0, "exists"},
-    [OPERATION_GET_RANGE] = {"get-range", string_get_range, 0,
-                             COMMAND_KEY | COMMAND_NUMBER | COMMAND_LAST, 0, 0, "getrange"},
-    [OPERATION_COUNT] = {"count", keyspace_count, 0, 0, 0, 0, "dbsize"},
-    [OPERATION_RANDOM] = {"random", keyspace_random, 0, COMMAND_NUMBER, 0, 0, "randomkey"},
-    [OPERATION_MATCH] = {"match", range_match, HAS_POSITION | IS_HEAVY, COMMAND_PATTERN,
-                         COMMAND_KEY | COMMAND_LIMIT | COMMAND_NUMBER | COMMAND_TARGET |
-                             COMMAND_OPTIONS,
-                         OPTION_EMPTY_TARGET, "scan"},
-    [OPERATION_LCS] = {"lcs", string_lcs, IS_HEAVY, COMMAND_KEY | COMMAND_TARGET,
-                       COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_MATCHES, "lcs"},
-    [OPERATION_READ_BATCH] = {"read-batch", NULL, 0, COMMAND_COMMANDS, COMMAND_OPTIONS,
-                              OPTION_PARTLY, NULL},
-    [OPERATION_CALL] = {"call", call_execute, IS_WRITE | MAY_WAKE,
-                        COMMAND_NUMBER | COMMAND_ARGUMENTS,
-                        COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS | COMMAND_VALUE |
-                            COMMAND_BUDGET,
-                        OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS, NULL},
-    [OPERATION_READ_CALL] = {"read-call", call_execute, 0, COMMAND_NUMBER | COMMAND_ARGUMENTS,
-                             COMMAND_LAST | COMMAND_OPTIONS, OPTION_LARGE | OPTION_LARGE_MEMBERS,
-                             NULL},
-    [OPERATION_PART] = {"part", upload_add_part, IS_WRITE | NEEDS_SPACE,
-                        COMMAND_VALUE | COMMAND_LAST,
-                        COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS |
-                            COMMAND_NUMBER,
-                        OPTION_MAY_FREE, "set"},
-    [OPERATION_DROP_PARTS] = {"drop-parts", upload_drop_parts, IS_WRITE, COMMAND_LAST,
-                              COMMAND_SESSION, 0, "set"},
-    [OPERATION_JOIN] = {"join", NULL, IS_WRITE | NEEDS_SPACE | MAY_WAKE, COMMAND_VALUE,
-                        COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS | COMMAND_NUMBER |
-                            COMMAND_BUDGET,
-                        OPTION_MAY_FREE | OPTION_EFFECTS, NULL},
+/* `native` has the function, the parts of a command (those that it needs, those that it may have,
+ * and its options), and the command of Redis that does the same. The rows of CALL and READ_CALL say
+ * what holds for all calls. */
+const struct command_row operation_rows[OPERATIONS] = {
+    [OPERATION_GET] = {"get", .traits = IS_TRIVIAL | READS_VALUES,
+                       .native = {string_get, COMMAND_KEY, 0, 0, "get"}},
+    [OPERATION_PUT] = {"put", .flags = ROW_WRITES | ROW_DENYOOM, .traits = IS_TRIVIAL,
+                       .verbatim = {verbatim_string, .emits_result = true},
+                       .native = {string_put, COMMAND_KEY | COMMAND_VALUE,
+                                  COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS |
+                                      COMMAND_EXPIRY,
+                                  OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE |
+                                      OPTION_UPLOADED,
+                                  "set"}},
+    [OPERATION_DELETE] = {"delete", .flags = ROW_WRITES, .traits = IS_TRIVIAL,
+                          .verbatim = {verbatim_string, .emits_result = true},
+                          .native = {key_delete, COMMAND_KEY,
+                                     COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS,
+                                     OPTION_RETURN | OPTION_LARGE, "del"}},
+    [OPERATION_LIST] = {"list", .traits = IS_RANGE | HAS_POSITION,
+                        .native = {range_list, 0, COMMAND_LIMIT | COMMAND_RANGE, 0, "scan"}},
+    [OPERATION_SCAN] = {"scan", .traits = IS_RANGE | HAS_POSITION | READS_VALUES,
+                        .native = {range_list, 0, COMMAND_LIMIT | COMMAND_RANGE, 0, "scan"}},
+    [OPERATION_DELETE_RANGE] = {"delete-range", .flags = ROW_WRITES,
+                                .traits = IS_RANGE | HAS_POSITION | IS_HEAVY | DELETES_UNNAMED,
+                                .native = {range_delete, 0, COMMAND_SESSION | COMMAND_RANGE, 0,
+                                           "del"}},
+    [OPERATION_OPEN_SESSION] = {"open-session", .flags = ROW_WRITES, .traits = IS_OF_SESSION,
+                                .native = {NULL, 0, 0, 0, NULL}},
+    [OPERATION_CLOSE_SESSION] = {"close-session", .flags = ROW_WRITES, .traits = IS_OF_SESSION,
+                                 .native = {NULL, COMMAND_SESSION, 0, 0, NULL}},
+    [OPERATION_OUTCOME] = {"outcome", .traits = IS_OF_SESSION,
+                           .native = {NULL, COMMAND_SESSION, 0, 0, NULL}},
+    [OPERATION_ADD] = {"add", .flags = ROW_WRITES | ROW_DENYOOM, .traits = IS_TRIVIAL,
+                       .verbatim = {verbatim_string, .emits_result = true},
+                       .native = {string_add, COMMAND_KEY | COMMAND_NUMBER, COMMAND_SESSION, 0,
+                                  "incrby"}},
+    [OPERATION_ADD_FLOAT] = {"add-float", .flags = ROW_WRITES | ROW_DENYOOM,
+                             .verbatim = {verbatim_string, .emits_result = true},
+                             .native = {string_add_float, COMMAND_KEY | COMMAND_VALUE, 0, 0,
+                                        "incrbyfloat"}},
+    [OPERATION_APPEND] = {"append", .flags = ROW_WRITES | ROW_DENYOOM,
+                          .verbatim.emit = verbatim_append,
+                          .native = {string_append, COMMAND_KEY | COMMAND_VALUE,
+                                     COMMAND_SESSION | COMMAND_OPTIONS,
+                                     OPTION_LARGE | OPTION_UPLOADED, "append"}},
+    [OPERATION_SET_RANGE] = {"set-range", .flags = ROW_WRITES | ROW_DENYOOM, .traits = IS_HEAVY,
+                             .verbatim.emit = verbatim_set_range,
+                             .native = {string_set_range,
+                                        COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER,
+                                        COMMAND_OPTIONS | COMMAND_BUDGET,
+                                        OPTION_LARGE | OPTION_UPLOADED, "setrange"}},
+    [OPERATION_EXPIRE] = {"expire", .flags = ROW_WRITES,
+                          .verbatim = {verbatim_expiry, .emits_result = true},
+                          .native = {key_expire, COMMAND_KEY | COMMAND_EXPIRY,
+                                     COMMAND_SESSION | COMMAND_OPTIONS,
+                                     OPTION_UNLIMITED | OPTION_LIMITED | OPTION_LATER |
+                                         OPTION_EARLIER | OPTION_RETURN | OPTION_LARGE,
+                                     "pexpire"}},
+    [OPERATION_RENAME] = {"rename", .flags = ROW_WRITES, .traits = MAY_WAKE,
+                          .verbatim.emit = verbatim_rename,
+                          .native = {key_rename, COMMAND_KEY | COMMAND_TARGET,
+                                     COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_ABSENT, "rename"}},
+    [OPERATION_COPY] = {"copy", .flags = ROW_WRITES | ROW_DENYOOM, .traits = MAY_WAKE | IS_HEAVY,
+                        .verbatim.emit = verbatim_copy,
+                        .native = {key_copy, COMMAND_KEY | COMMAND_TARGET,
+                                   COMMAND_OPTIONS | COMMAND_NUMBER | COMMAND_BUDGET,
+                                   OPTION_REPLACE, "copy"}},
+    [OPERATION_CLEAR] = {"clear", .flags = ROW_WRITES, .traits = DELETES_UNNAMED,
+                         .native = {keyspace_clear, 0, 0, 0, "flushdb"}},
+    [OPERATION_PURGE] = {"purge", .flags = ROW_WRITES, .native = {NULL, 0, 0, 0, NULL}},
+    [OPERATION_BATCH] =
+        {"batch", .flags = ROW_WRITES,
+         .native = {NULL, COMMAND_COMMANDS, COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
+                    OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE | OPTION_UPLOADED, NULL}},
+    [OPERATION_GUARD] = {"guard", .traits = IS_TRIVIAL,
+                         .native = {NULL, COMMAND_KEY | COMMAND_NUMBER,
+                                    COMMAND_EXPECT | COMMAND_OPTIONS, OPTION_PRESENT, "watch"}},
+    [OPERATION_STAT] = {"stat", .traits = IS_TRIVIAL,
+                        .native = {key_stat_read, COMMAND_KEY, 0, 0, "exists"}},
+    [OPERATION_GET_RANGE] = {"get-range", .traits = READS_VALUES,
+                             .native = {string_get_range,
+                                        COMMAND_KEY | COMMAND_NUMBER | COMMAND_LAST, 0, 0,
+                                        "getrange"}},
+    [OPERATION_COUNT] = {"count", .native = {keyspace_count, 0, 0, 0, "dbsize"}},
+    [OPERATION_RANDOM] = {"random", .flags = ROW_USES_RANDOM,
+                          .native = {keyspace_random, COMMAND_NUMBER, 0, 0, "randomkey"}},
+    [OPERATION_MATCH] = {"match", .traits = HAS_POSITION | IS_HEAVY,
+                         .native = {range_match, COMMAND_PATTERN,
+                                    COMMAND_KEY | COMMAND_LIMIT | COMMAND_NUMBER | COMMAND_TARGET |
+                                        COMMAND_OPTIONS,
+                                    OPTION_EMPTY_TARGET, "scan"}},
+    [OPERATION_LCS] = {"lcs", .traits = IS_HEAVY,
+                       .native = {string_lcs, COMMAND_KEY | COMMAND_TARGET,
+                                  COMMAND_OPTIONS | COMMAND_NUMBER, OPTION_MATCHES, "lcs"}},
+    [OPERATION_READ_BATCH] = {"read-batch", .native = {NULL, COMMAND_COMMANDS, COMMAND_OPTIONS,
+                                                       OPTION_PARTLY, NULL}},
+    [OPERATION_CALL] = {"call", .flags = ROW_WRITES, .traits = MAY_WAKE,
+                        .native = {call_execute, COMMAND_NUMBER | COMMAND_ARGUMENTS,
+                                   COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS |
+                                       COMMAND_VALUE | COMMAND_BUDGET,
+                                   OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS, NULL}},
+    [OPERATION_READ_CALL] = {"read-call",
+                             .native = {call_execute, COMMAND_NUMBER | COMMAND_ARGUMENTS,
+                                        COMMAND_LAST | COMMAND_OPTIONS,
+                                        OPTION_LARGE | OPTION_LARGE_MEMBERS, NULL}},
+    [OPERATION_PART] = {"part", .flags = ROW_WRITES | ROW_DENYOOM, .traits = CHANGES_UPLOAD,
+                        .native = {upload_add_part, COMMAND_VALUE | COMMAND_LAST,
+                                   COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT |
+                                       COMMAND_OPTIONS | COMMAND_NUMBER,
+                                   OPTION_MAY_FREE, "set"}},
+    [OPERATION_DROP_PARTS] = {"drop-parts", .flags = ROW_WRITES, .traits = CHANGES_UPLOAD,
+                              .native = {upload_drop_parts, COMMAND_LAST, COMMAND_SESSION, 0,
+                                         "set"}},
+    [OPERATION_JOIN] = {"join", .flags = ROW_WRITES | ROW_DENYOOM, .traits = MAY_WAKE | RUNS_UPLOAD,
+                        .native = {NULL, COMMAND_VALUE,
+                                   COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS |
+                                       COMMAND_NUMBER | COMMAND_BUDGET,
+                                   OPTION_MAY_FREE | OPTION_EFFECTS, NULL}},
 };
 
 bool operation_is_write(enum operation operation)
 {
-    return operation_has(operation, IS_WRITE);
+    const struct command_row *row = operation_row(operation);
+    return row != NULL && (row->flags & ROW_WRITES) != 0;
 }
 
 const char *operation_name(enum operation operation)
 {
-    const struct operation_row *row = operation_row(operation);
+    const struct command_row *row = operation_row(operation);
     return row != NULL ? row->name : "unknown";
+}
+
+const char *operation_redis_name(const struct command *command)
+{
+    const bool returns = (command->options & OPTION_RETURN) != 0;
+    if (returns && command->operation == OPERATION_PUT) {
+        return "getset";
+    }
+    if (returns && command->operation == OPERATION_DELETE) {
+        return "getdel";
+    }
+    if (command->operation == OPERATION_MATCH && command_has_target(command)) {
+        return "hscan"; /* the elements of any collection */
+    }
+    return operation_rows[command->operation].native.like;
 }
 
 /* A CLEAR of all databases selects them itself. */
@@ -125,7 +177,7 @@ void operation_write(struct store *store, const struct command *command, struct 
     if ((command->options & OPTION_UPLOADED) != 0) {
         upload_execute(store, command, reply);
     } else {
-        operation_rows[command->operation].execute(store, command, reply);
+        operation_rows[command->operation].native.execute(store, command, reply);
     }
     subject_set_command(NULL);
 }
@@ -136,7 +188,7 @@ void operation_read(struct store *store, const struct command *command, struct r
     buf_clear(&store->page);
     buf_shrink(&store->page, FRAME_SIZE_MAX);
     subject_set_command(command);
-    operation_rows[command->operation].execute(store, command, reply);
+    operation_rows[command->operation].native.execute(store, command, reply);
     subject_set_command(NULL);
     if (reply->data.size > WORK_FREE_SIZE && command->operation != OPERATION_READ_CALL) {
         note_new_work(store, 2 * (uint64_t)reply->data.size);

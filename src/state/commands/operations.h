@@ -9,52 +9,14 @@
 #ifndef STATE_COMMANDS_OPERATIONS_H
 #define STATE_COMMANDS_OPERATIONS_H
 
-#include "state/commands/command.h"
+#include "state/commands/command_row.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/executor/work.h"
 #include "state/commands/large/loans.h"
 #include "state/commands/store.h"
 
-typedef void operation_function(struct store *store, const struct command *command,
-                                struct reply *reply);
-
-enum operation_trait {
-    IS_WRITE = 1 << 0,
-    IS_RANGE = 1 << 1,
-    /* It is refused when memory or disk are full. Clients need deletes and sessions to make room.
-     */
-    NEEDS_SPACE = 1 << 2,
-    MAY_WAKE = 1 << 3,      /* It may store something for which clients wait. Strings never do. */
-    IS_OF_SESSION = 1 << 4, /* It is about a session, and not about keys. */
-    HAS_POSITION = 1 << 5,  /* Its key only says where among the keys it begins. */
-    IS_TRIVIAL = 1 << 6,    /* It spends no work, and grows the state by no more than its size. */
-    IS_HEAVY = 1 << 7,      /* Its work or growth may be out of all proportion to its size. */
-};
-
-/* What is known of an operation. */
-struct operation_row {
-    const char *name;
-    operation_function *execute; /* NULL: batch.c or src/state/machine executes it */
-    unsigned traits;
-    uint16_t required; /* the parts that a command needs: bits of enum command_flag */
-    uint16_t optional;
-    uint32_t options; /* bits of enum command_option */
-    const char *like; /* the command of Redis whose right a user needs for it; NULL: none */
-};
-
-extern const struct operation_row operation_rows[OPERATION_JOIN + 1];
-
-/* Returns NULL for a number that is no operation. */
-static inline const struct operation_row *operation_row(unsigned operation)
-{
-    return operation <= OPERATION_JOIN ? &operation_rows[operation] : NULL;
-}
-
-static inline bool operation_has(unsigned operation, enum operation_trait trait)
-{
-    const struct operation_row *row = operation_row(operation);
-    return row != NULL && (row->traits & trait) != 0;
-}
+/* Returns the name of the command that does the same in Redis; NULL: there is none. */
+const char *operation_redis_name(const struct command *command);
 
 /* Executes a write that is no batch and not about sessions. Only executor.c calls this. */
 void operation_write(struct store *store, const struct command *command, struct reply *reply);

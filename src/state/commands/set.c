@@ -5,6 +5,7 @@
 #include "state/values/collection.h"
 
 #include "base/limits.h"
+#include "state/commands/effects/verbatim.h"
 
 #include <stdlib.h>
 
@@ -336,6 +337,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
+     .verbatim.emit = verbatim_call,
      .group = "set",
      .since = "1.0.0",
      .complexity = "O(log n) for each member",
@@ -372,6 +374,8 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_uses = {"OW update", "RO access"},
+     .verbatim.emit = verbatim_call,
+     .traits = IS_COSTLY,
      .group = "set",
      .since = "1.0.0",
      .complexity = "same as SDIFF, and O(log n) for each member of the result",
@@ -408,6 +412,8 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_uses = {"RW update", "RO access"},
+     .verbatim.emit = verbatim_call,
+     .traits = IS_COSTLY,
      .group = "set",
      .since = "1.0.0",
      .complexity = "same as SINTER, and O(log n) for each member of the result",
@@ -455,6 +461,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_FAST,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"RW access delete", "RW insert"},
+     .verbatim.emit = verbatim_call,
      .group = "set",
      .since = "1.0.0",
      .complexity = "O(log n)",
@@ -490,6 +497,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW delete"},
+     .verbatim.emit = verbatim_call,
      .group = "set",
      .since = "1.0.0",
      .complexity = "O(log n) for each member",
@@ -514,6 +522,8 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = -1, .step = 1},
      .key_uses = {"OW update", "RO access"},
+     .verbatim.emit = verbatim_call,
+     .traits = IS_COSTLY,
      .group = "set",
      .since = "1.0.0",
      .complexity = "same as SUNION, and O(log n) for each member of the result",

@@ -82,12 +82,9 @@ enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summa
 
 struct command etcd_call_head(enum etcd_call_number number, uint64_t random)
 {
-    const bool writes = (internal_call_row(number)->flags & ROW_WRITES) != 0;
-    return (struct command){
-        .operation = writes ? OPERATION_CALL : OPERATION_READ_CALL,
-        .number = number,
-        .last = number == ETCD_CALL_LEASE_GRANT ? (int64_t)random : 0,
-    };
+    struct command call = command_call(internal_call_row(number), 0, slice_of(NULL, 0));
+    call.last = number == ETCD_CALL_LEASE_GRANT ? (int64_t)random : 0;
+    return call;
 }
 
 struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,

@@ -128,7 +128,7 @@ void kv_fork_release_reply(struct kv *fork)
 void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
                      struct reply *ret_reply)
 {
-    const struct command batch = {.operation = OPERATION_BATCH, .commands = commands};
+    const struct command batch = command_batch(commands, true);
     struct reply reply = {0};
     fork->store.map.counts = (struct map_counts){0};
     /* Below LEVEL_WORK, a write must have the room that it will have when it is applied. */

@@ -29,8 +29,8 @@ static int check_one(struct map *map, struct slice bytes)
     if (err != 0) {
         return err;
     }
-    const bool is_for_map =
-        command.operation == OPERATION_BATCH || operation_row(command.operation)->execute != NULL;
+    const bool is_for_map = operation_is_batch(command.operation) ||
+                            operation_row(command.operation)->native.execute != NULL;
     if (!is_for_map || !operation_is_write(command.operation) || command.session != 0) {
         return KV_ERR_INVALID;
     }

@@ -44,10 +44,7 @@ static void execute_kept(struct kv *kv)
     struct reader batches = reader_of(buf_slice(&kv->series));
     const size_t room = kv->store.room;
     while (batches.left > 0) {
-        const struct command batch = {
-            .operation = OPERATION_BATCH,
-            .commands = reader_sized(&batches),
-        };
+        const struct command batch = command_batch(reader_sized(&batches), true);
         struct reply unused = {0};
         batch_execute(&kv->store, &batch, &unused);
         kv->store.room = room;

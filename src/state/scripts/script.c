@@ -181,7 +181,7 @@ static bool put_series(const struct kv *fork, struct slice effects, struct buf *
         return false;
     }
     for (size_t count = 0; batches.left > 0; count++) {
-        struct command batch = {.operation = OPERATION_BATCH, .commands = reader_sized(&batches)};
+        struct command batch = command_batch(reader_sized(&batches), true);
         batch.budget = kv_fork_effects_budget(fork);
         batch.options =
             (batches.left > 0 ? OPTION_CONTINUED : 0) | (count > 0 ? OPTION_CONTINUES : 0);
@@ -202,8 +202,7 @@ static void put_upload(struct script_state *state, struct slice effects, struct 
     uint32_t count = 0;
     uint32_t level = 0;
     for (struct reader batches = reader_of(effects); batches.left > 0; count++) {
-        const struct command batch = {.operation = OPERATION_BATCH,
-                                      .commands = reader_sized(&batches)};
+        const struct command batch = command_batch(reader_sized(&batches), true);
         const uint32_t needed = command_level(&batch);
         level = needed > level ? needed : level;
         buf_prefault(&state->upload_bytes, batch.commands.size);

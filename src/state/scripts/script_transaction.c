@@ -81,7 +81,7 @@ int script_transaction_check(struct slice request)
             (parts.inner.at != NULL && request.data[0] != SCRIPT_PIPELINE)) {
             return KV_ERR_MALFORMED;
         }
-        const struct command command = {.operation = OPERATION_BATCH, .commands = as_batch(part)};
+        const struct command command = command_batch(as_batch(part), true);
         err = script_is_request(part) ? script_request_check(part) : command_check_large(&command);
     } while (err == 0 && parts.outer.left + parts.inner.left > 0);
     return err;
@@ -116,7 +116,7 @@ static void refuse(struct slice request, int status, struct slice stopped, size_
     struct slice part;
     for (size_t i = 0; script_parts_next(&parts, &part); i++) {
         /* A failed guard would tell the client that a watched key has changed. */
-        const bool holds = part.data[0] == OPERATION_GUARD;
+        const bool holds = operation_is_guard(part.data[0]);
         if (stopped.size > 0 && i == number) {
             buf_append_slice(replies, stopped);
         } else {
@@ -174,7 +174,7 @@ static bool execute(struct execution *execution, struct reader *parts)
     struct reader reader = reader_of(reply.data);
     CHECK(reply_decode(reader_sized(&reader), &reply) == 0);
     execution->lacks_upload = reply.status == KV_ERR_UPLOAD_GONE;
-    if (part.data[0] == OPERATION_GUARD && reply.status != 0) {
+    if (operation_is_guard(part.data[0]) && reply.status != 0) {
         struct command guard;
         CHECK(command_decode(part, &guard) == 0);
         (void)batch_skip(&guard, parts, execution->replies);

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "state/commands/call.h"
 #include "state/commands/functions.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
@@ -169,12 +170,7 @@ static bool wait_for(struct import_keys *keys, size_t count_max, size_t bytes_ma
 
 static struct command call_of(struct slice arguments, unsigned database)
 {
-    return (struct command){
-        .operation = OPERATION_CALL,
-        .number = LOAD_NUMBER,
-        .database = (uint8_t)database,
-        .arguments = arguments,
-    };
+    return command_call(call_row(LOAD_NUMBER), (uint8_t)database, arguments);
 }
 
 /* Sends a call without waiting for its answer. Takes the arguments out of `load`. */
@@ -230,8 +226,7 @@ static bool begin_large(struct importing *importing)
 {
     struct import_keys *keys = importing->keys;
     const struct rdb_key *key = importing->key;
-    const struct command stat = {
-        .operation = OPERATION_STAT, .key = key->name, .database = (uint8_t)key->database};
+    const struct command stat = command_read_key((uint8_t)key->database, key->name, false);
     struct kvapp_reply reply;
     if (!keys->replaces) {
         const int status = call(keys, &stat, &reply);
@@ -348,7 +343,7 @@ static bool end_large(struct importing *importing)
     struct kvapp_reply reply;
     command_encode_into_batch(&expire, &commands);
     command_encode_into_batch(&rename, &commands);
-    const struct command both = {.operation = OPERATION_BATCH, .commands = buf_slice(&commands)};
+    const struct command both = command_batch(buf_slice(&commands), true);
     const int status = call(keys, &both, &reply);
     buf_done(&commands);
     if (status != 0) {
@@ -503,8 +498,7 @@ enum import_result import_function(struct import_keys *keys, struct slice librar
         buf_put_sized(&arguments, slice_of_string("REPLACE"));
     }
     buf_put_sized(&arguments, library);
-    const struct command load = {
-        .operation = OPERATION_CALL, .number = row->number, .arguments = buf_slice(&arguments)};
+    const struct command load = command_call(row, 0, buf_slice(&arguments));
     (void)call(keys, &load, &reply);
     buf_done(&arguments);
     const enum import_result result = result_of(keys, &reply);

@@ -242,7 +242,7 @@ static void any_admin_request(struct prng *prng, struct admin_request *request)
     }
     for (size_t i = 0; i < request->edit_count; i++) {
         struct membership_edit *edit = &request->edits[i];
-        edit->operation = (enum edit_operation)prng_between(prng, 0, EDIT_OPERATION_COUNT - 1);
+        edit->operation = (enum edit_operation)prng_between(prng, 0, EDIT_OPERATIONS - 1);
         edit->id = any_id(prng);
         if (edit->operation != EDIT_PROMOTE && edit->operation != EDIT_REMOVE) {
             any_port(prng, edit->address);

@@ -528,7 +528,7 @@ static void admin_messages_that_contradict_themselves_are_malformed(void **state
                                      {16, 1},
                                      {24, 0},
                                      {24, ADMIN_EDITS_MAX + 1},
-                                     {28, EDIT_OPERATION_COUNT},
+                                     {28, EDIT_OPERATIONS},
                                      {28, EDIT_REMOVE},
                                      {32, 0},
                                      {46, 'x'},

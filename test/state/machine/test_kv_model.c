@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-enum { BATCH_MAX = 9, OPERATIONS = OPERATION_READ_BATCH + 1 };
+enum { BATCH_MAX = 9, DRAWN_OPERATIONS = OPERATION_READ_BATCH + 1 };
 
 /* ---- random commands ---- */
 
@@ -174,9 +174,9 @@ struct run {
     struct model *model;
     struct driver one;
     struct driver two;
-    struct kv_snapshot *snapshot; /* of the first replica, or NULL */
-    struct buf log;               /* entries since the snapshot: size, bytes, time */
-    uint64_t seen[OPERATIONS][2]; /* how often each operation succeeded, and failed */
+    struct kv_snapshot *snapshot;       /* of the first replica, or NULL */
+    struct buf log;                     /* entries since the snapshot: size, bytes, time */
+    uint64_t seen[DRAWN_OPERATIONS][2]; /* how often each operation succeeded, and failed */
     uint64_t restored;
     uint64_t session; /* session of some batches */
     uint64_t sequence;
@@ -492,7 +492,7 @@ static void random_operations_behave_as_in_the_model_on_all_replicas(void **stat
     }
     /* Checks that each operation succeeded, and failed if it can, often enough. */
     assert_true(run.restored > 50);
-    for (unsigned operation = 0; operation < OPERATIONS; operation++) {
+    for (unsigned operation = 0; operation < DRAWN_OPERATIONS; operation++) {
         uint64_t done = run.seen[operation][0];
         uint64_t refused = run.seen[operation][1];
         print_message("# %s: %llu, refused %llu\n", operation_name((enum operation)operation),

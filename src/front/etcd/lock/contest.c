@@ -21,7 +21,7 @@ enum {
     COMPARE_CREATE_REVISION = 5,
     COMPARE_RANGE_END = 64
 };
-enum { OPERATION_OF_RANGE = 1, OPERATION_OF_PUT, OPERATION_OF_DELETE, OPERATION_OF_TXN };
+enum { TXN_OP_RANGE = 1, TXN_OP_PUT, TXN_OP_DELETE, TXN_OP_TXN };
 enum { PUT_KEY = 1, PUT_VALUE, PUT_LEASE };
 enum {
     RANGE_KEY = 1,
@@ -66,7 +66,7 @@ void contest_then_put(struct slice key, struct slice value, int64_t lease, struc
     protobuf_put_bytes(&request, PUT_KEY, key);
     protobuf_put_bytes(&request, PUT_VALUE, value);
     protobuf_put_number(&request, PUT_LEASE, (uint64_t)lease);
-    put_operation(TXN_SUCCESS, OPERATION_OF_PUT, &request, txn);
+    put_operation(TXN_SUCCESS, TXN_OP_PUT, &request, txn);
 }
 
 static void use_key(uint32_t branch, uint32_t kind, struct slice key, struct buf *txn)
@@ -78,7 +78,7 @@ static void use_key(uint32_t branch, uint32_t kind, struct slice key, struct buf
 
 void contest_then_delete(struct slice key, struct buf *txn)
 {
-    use_key(TXN_SUCCESS, OPERATION_OF_DELETE, key, txn);
+    use_key(TXN_SUCCESS, TXN_OP_DELETE, key, txn);
 }
 
 void contest_set_range(struct slice name, struct buf *room, struct indexed_range *range)
@@ -105,7 +105,7 @@ static void then_get_first(struct slice name, unsigned order, uint32_t field, in
     protobuf_put_number(&request, RANGE_SORT_ORDER, order);
     protobuf_put_number(&request, RANGE_SORT_TARGET, BY_CREATE);
     protobuf_put_number(&request, field, (uint64_t)revision);
-    put_operation(TXN_SUCCESS, OPERATION_OF_RANGE, &request, txn);
+    put_operation(TXN_SUCCESS, TXN_OP_RANGE, &request, txn);
     buf_done(&room);
 }
 
@@ -136,7 +136,7 @@ bool contest_has_succeeded(const struct etcd_reply *txn)
 struct slice contest_found(const struct etcd_reply *txn)
 {
     const struct slice last = protobuf_bytes(txn->fields, TXN_RESPONSES);
-    return protobuf_bytes(protobuf_bytes(last, OPERATION_OF_RANGE), RANGE_KVS);
+    return protobuf_bytes(protobuf_bytes(last, TXN_OP_RANGE), RANGE_KVS);
 }
 
 /* ---- a contender: lease ──► key ──► find the predecessor ⇄ wait until it changes ──► won ---- */
@@ -244,8 +244,8 @@ static void put_key(struct etcd_call *call)
     const struct slice key = buf_slice(&contender->key);
     contest_if_created(key, 0, &txn);
     contest_then_put(key, buf_slice(&contender->value), contender->lease, &txn);
-    use_key(TXN_SUCCESS, OPERATION_OF_RANGE, key, &txn);
-    use_key(TXN_FAILURE, OPERATION_OF_RANGE, key, &txn);
+    use_key(TXN_SUCCESS, TXN_OP_RANGE, key, &txn);
+    use_key(TXN_FAILURE, TXN_OP_RANGE, key, &txn);
     contest_submit(call, &txn, on_entered);
 }
 
@@ -291,7 +291,7 @@ static void withdraw(const struct contender *contender, struct front *front)
     put_compare((struct span){range.key, range.end}, COMPARE_GREATER, contender->created - 1, &txn);
     contest_if_created(buf_slice(&contender->key), contender->created, &nested);
     contest_then_delete(buf_slice(&contender->key), &nested);
-    put_operation(TXN_FAILURE, OPERATION_OF_TXN, &nested, &txn);
+    put_operation(TXN_FAILURE, TXN_OP_TXN, &nested, &txn);
     etcd_submit_cleanup(front, buf_slice(&txn));
     buf_done(&txn);
     buf_done(&room);

@@ -251,7 +251,7 @@ void tracking_after_replies(const struct redis_answered *answered)
 /* Whether the key exists, and was last written before this revision. */
 static bool is_older(struct front *front, uint8_t database, struct slice key, uint64_t revision)
 {
-    const struct command command = {.operation = OPERATION_STAT, .database = database, .key = key};
+    const struct command command = command_read_key(database, key, false);
     struct reply reply;
     view_query(front->node, &command, &reply);
     return reply.status == 0 && reply.revision < revision;

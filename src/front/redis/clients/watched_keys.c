@@ -56,14 +56,10 @@ void watched_keys_put_guards(const struct watched_keys *keys, uint32_t command_c
     int64_t skipped = (int64_t)keys->count + command_count;
     for (const struct watched_key *key = keys->newest; key != NULL; key = key->older) {
         skipped--;
-        const struct command guard = {
-            .operation = OPERATION_GUARD,
-            .has_expected = true,
-            .expected_revision = key->revision,
-            .database = key->database,
-            .key = slice_of(key->name, key->size),
-            .number = skipped == 0 ? 1 : skipped, /* 0 is not valid. */
-        };
+        /* A guard cannot skip 0 commands. */
+        struct command guard = command_guard(slice_of(key->name, key->size), key->revision,
+                                             skipped == 0 ? 1 : skipped);
+        guard.database = key->database;
         command_encode_into_batch(&guard, commands);
     }
 }

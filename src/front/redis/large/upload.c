@@ -130,8 +130,7 @@ static void step(struct front *front)
     struct redis_server *server = front->redis;
     struct reader ids = reader_of(buf_slice(&server->dropped_uploads));
     while (ids.left > 0 && view_is_serving(front->node)) {
-        const struct command drop = {.operation = OPERATION_DROP_PARTS,
-                                     .last = (int64_t)reader_u64(&ids)};
+        const struct command drop = command_drop_uploads(reader_u64(&ids));
         submit_own((struct request){.caller = &server->uploads_caller}, &drop);
     }
     buf_clear(&server->dropped_uploads);

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "front/redis/replication/replica.h"
+#include "state/commands/call.h"
 #include "state/commands/effects/effects.h"
 
 #include <inttypes.h>
@@ -216,8 +217,7 @@ void source_submit(struct request request, const char *const words[])
     for (; *words != NULL; words++) {
         buf_put_sized(&arguments, slice_of_string(*words));
     }
-    const struct command command = {
-        .operation = OPERATION_CALL, .number = SOURCE_NUMBER, .arguments = buf_slice(&arguments)};
+    const struct command command = command_call(call_row(SOURCE_NUMBER), 0, buf_slice(&arguments));
     submit_own(request, &command);
     buf_done(&arguments);
 }

@@ -27,9 +27,7 @@ static unsigned keyspace_written(const struct command *command)
         }
         return is_admin && command->number != EVICT_NUMBER ? 0 : FOLLOWED_REDIS;
     }
-    const bool is_upload =
-        command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS;
-    return is_upload ? 0 : FOLLOWED_REDIS;
+    return operation_has(command->operation, CHANGES_UPLOAD) ? 0 : FOLLOWED_REDIS;
 }
 
 /* Whether the link of a followed entry belongs to another keyspace. */
@@ -85,10 +83,7 @@ void follow_check_result(struct store *store, const struct command *command,
     if (failure.size > 0 && link_find(&store->map, store->following.link, &link) &&
         link.error[0] == '\0') {
         char text[LINK_TEXT_SIZE];
-        (void)snprintf(text, sizeof text, "%s: %.*s",
-                       command->operation == OPERATION_CALL ? call_row(command->number)->name
-                                                            : operation_name(command->operation),
-                       TEXT(failure));
+        (void)snprintf(text, sizeof text, "%s: %.*s", command_name(command), TEXT(failure));
         link_set_text(link.error, slice_of_string(text));
         link_store(&store->map, &link);
     }

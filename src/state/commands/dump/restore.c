@@ -220,12 +220,7 @@ static bool add_calls(struct translation *translation, const struct restoring *r
     struct reader calls = reader_of(buf_slice(&restoring->calls));
     const size_t count = reader_count_sized(calls);
     if (count > 1 && !options->replaces) {
-        const struct command guard = {
-            .operation = OPERATION_GUARD,
-            .key = translation->arguments[1],
-            .number = (int64_t)count,
-            .has_expected = true,
-        };
+        const struct command guard = command_guard(translation->arguments[1], 0, (int64_t)count);
         if (!translation_add(translation, &guard)) {
             return false;
         }

@@ -206,8 +206,7 @@ static void emit_swap(struct emitter *out, struct reader arguments, struct repli
 /* Whether the write is to uploads or to etcd's keyspace. */
 static bool is_invisible(const struct command *command)
 {
-    return command->operation == OPERATION_PART || command->operation == OPERATION_DROP_PARTS ||
-           command_is_internal(command);
+    return operation_has(command->operation, CHANGES_UPLOAD) || command_is_internal(command);
 }
 
 static bool is_load(const struct command *command)

@@ -12,7 +12,7 @@
  *
  * A write is translated in one of two ways:
  *
- * - The commands listed in verbatim.c are passed on, since Redis executes them identically.
+ * - Commands whose rows have `verbatim` are passed on, since Redis executes them identically.
  * - For everything else, compare.c compares the state with a savepoint from before the write, and
  *   emits the difference. So a new command or option needs no code here.
  *

@@ -31,22 +31,15 @@ enum {
 
 /* ---- kinds of commands ---- */
 
-static bool one_needs_space(const struct command *command)
-{
-    return command->operation == OPERATION_CALL
-               ? (call_row(command->number)->flags & ROW_DENYOOM) != 0
-               : operation_has(command->operation, NEEDS_SPACE);
-}
-
 bool command_needs_space(const struct command *command)
 {
     struct reader commands = reader_of(command->commands);
     for (struct command one; command_next(&commands, &one);) {
-        if (one_needs_space(&one)) {
+        if (command_has(&one, ROW_DENYOOM)) {
             return true;
         }
     }
-    return one_needs_space(command);
+    return command_has(command, ROW_DENYOOM);
 }
 
 /* Whether the work or growth of a command may be out of proportion to its size. That is assumed for
@@ -75,7 +68,7 @@ static bool may_exceed_budget(const struct store *store, const struct command *t
             continue;
         }
         light_count +=
-            counts_deletes || one_needs_space(&one) || !operation_is_write(one.operation);
+            counts_deletes || command_has(&one, ROW_DENYOOM) || !operation_is_write(one.operation);
         if (is_heavy(&one) || light_count > LIGHT_COUNT_MAX) {
             return true;
         }
@@ -221,7 +214,7 @@ static void write_and_check(struct store *store, const struct command *command, 
         *reply = store->notes->refusal; /* A script may ignore errors. */
         return;
     }
-    const bool may_grow = executor_has_budget(store) && one_needs_space(command);
+    const bool may_grow = executor_has_budget(store) && command_has(command, ROW_DENYOOM);
     const bool is_undone_whole = store->map.keeps_old_root;
     const bool is_near_ceiling =
         may_grow && !is_undone_whole && is_heavy(command) && growth_left(store) < SHORT_GROWTH;

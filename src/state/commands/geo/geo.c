@@ -315,6 +315,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"OW update", "RO access"},
+     .traits = IS_COSTLY,
      .group = "geo",
      .since = "6.2.0",
      .complexity = SEARCH_COMPLEXITY,

@@ -326,7 +326,7 @@ void upload_execute(struct store *store, const struct command *command, struct r
     if (command->operation == OPERATION_APPEND || command->operation == OPERATION_SET_RANGE) {
         overlay(store, command, reply);
     } else {
-        operation_row(command->operation)->execute(store, command, reply);
+        operation_row(command->operation)->native.execute(store, command, reply);
     }
     if (string_value_has_blocks(&store->uploaded)) {
         string_value_drop(&store->uploaded, &store->map.garbage);

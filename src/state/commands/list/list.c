@@ -1,6 +1,8 @@
 /* Lists: the commands of Redis's group "list". */
+#include "base/number.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/commands/effects/verbatim.h"
 #include "state/commands/list/list_commands.h"
 
 /* Reads LEFT or RIGHT. */
@@ -222,6 +224,16 @@ void execute_rpoplpush(struct store *store, struct reader *arguments, struct rep
     move(store, source, reader_sized(arguments), RIGHT, LEFT, reply);
 }
 
+/* ---- for replicas ---- */
+
+/* Later versions than Redis 7.0 reject a count that cannot be negated. */
+static bool lrem_has_plain_count(struct reader arguments)
+{
+    int64_t count = 0;
+    (void)reader_sized(&arguments);
+    return number_parse(reader_sized(&arguments), &count) && count != INT64_MIN;
+}
+
 static const struct command_row rows[] = {
     {.name = "lindex",
      .number = 601,
@@ -241,6 +253,8 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .key_uses = {"RW insert"},
      .elements.first = 3,
+     .verbatim.emit = verbatim_call,
+     .traits = IS_COSTLY,
      .group = "list",
      .since = "2.2.0",
      .complexity = "O(n)",
@@ -267,6 +281,7 @@ static const struct command_row rows[] = {
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"RW access delete", "RW insert"},
      .elements.are_returned = true,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "6.2.0",
      .complexity = "O(log n)",
@@ -282,6 +297,7 @@ static const struct command_row rows[] = {
      .key_count_at = 1,
      .key_uses = {"RW access delete"},
      .elements.are_returned = true,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "7.0.0",
      .complexity = "O(k + m) for k keys and m elements",
@@ -295,6 +311,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access delete"},
      .elements.are_returned = true,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(m) for m elements",
@@ -320,6 +337,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
      .elements.first = 2,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(log n) for each element",
@@ -333,6 +351,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
      .elements.first = 2,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "2.2.0",
      .complexity = "O(log n) for each element",
@@ -358,6 +377,8 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES,
      .key_uses = {"RW delete"},
      .elements.first = 3,
+     .verbatim = {.emit = verbatim_call, .accepts = lrem_has_plain_count},
+     .traits = IS_COSTLY,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(n)",
@@ -371,6 +392,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .key_uses = {"RW update"},
      .elements.first = 3,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(log n)",
@@ -383,6 +405,7 @@ static const struct command_row rows[] = {
      .arity = 4,
      .flags = ROW_WRITES,
      .key_uses = {"RW delete"},
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(m) for m removed elements",
@@ -396,6 +419,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access delete"},
      .elements.are_returned = true,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(m) for m elements",
@@ -410,6 +434,7 @@ static const struct command_row rows[] = {
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"RW access delete", "RW insert"},
      .elements.are_returned = true,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "1.2.0",
      .complexity = "O(log n)",
@@ -423,6 +448,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
      .elements.first = 2,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "1.0.0",
      .complexity = "O(log n) for each element",
@@ -436,6 +462,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
      .elements.first = 2,
+     .verbatim.emit = verbatim_call,
      .group = "list",
      .since = "2.2.0",
      .complexity = "O(log n) for each element",

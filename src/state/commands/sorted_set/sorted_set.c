@@ -10,6 +10,7 @@
 
 #include "base/number.h"
 #include "base/pause.h"
+#include "state/commands/effects/verbatim.h"
 
 #include <math.h>
 
@@ -376,6 +377,29 @@ static void execute_zrandmember(struct store *store, struct reader *arguments, s
                       put_member_and_score, reply);
 }
 
+/* ---- for replicas ---- */
+
+static bool is_zadd_option(struct slice word)
+{
+    return slice_is_word(word, "nx") || slice_is_word(word, "xx") || slice_is_word(word, "gt") ||
+           slice_is_word(word, "lt") || slice_is_word(word, "ch") || slice_is_word(word, "incr");
+}
+
+/* For ZADD and ZINCRBY. */
+static bool members_have_plain_scores(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    while (arguments.left > 0) {
+        const struct slice word = reader_sized(&arguments);
+        if (verbatim_accepts_score(word)) {
+            (void)reader_sized(&arguments);
+        } else if (!is_zadd_option(word)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static const struct command_row rows[] = {
     {.name = "zadd",
      .number = 501,
@@ -383,6 +407,7 @@ static const struct command_row rows[] = {
      .arity = -4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
+     .verbatim = {.emit = verbatim_call, .accepts = members_have_plain_scores},
      .group = "sorted-set",
      .since = "1.2.0",
      .complexity = "O(log n) for each member",
@@ -406,6 +431,7 @@ static const struct command_row rows[] = {
      .level = LEVEL_COLLECTIONS,
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
+     .verbatim = {.emit = verbatim_call, .accepts = members_have_plain_scores},
      .group = "sorted-set",
      .since = "1.2.0",
      .complexity = "O(log n)",
@@ -420,6 +446,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_MOVABLE_KEYS,
      .key_count_at = 1,
      .key_uses = {"RW access delete"},
+     .verbatim.emit = verbatim_call,
      .group = "sorted-set",
      .since = "7.0.0",
      .complexity = "O(k + m log n) for k keys and m removed members",
@@ -444,6 +471,7 @@ static const struct command_row rows[] = {
      .arity = -2,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access delete"},
+     .verbatim.emit = verbatim_call,
      .group = "sorted-set",
      .since = "5.0.0",
      .complexity = "O(m log n) for m removed members",
@@ -456,6 +484,7 @@ static const struct command_row rows[] = {
      .arity = -2,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW access delete"},
+     .verbatim.emit = verbatim_call,
      .group = "sorted-set",
      .since = "5.0.0",
      .complexity = "O(m log n) for m removed members",
@@ -491,6 +520,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW delete"},
+     .verbatim.emit = verbatim_call,
      .group = "sorted-set",
      .since = "1.2.0",
      .complexity = "O(log n) for each member",

@@ -335,6 +335,7 @@ static const struct command_row rows[] = {
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_count_at = 2,
      .key_uses = {"OW update", "RO access"},
+     .traits = IS_COSTLY,
      .group = "sorted-set",
      .since = "6.2.0",
      .complexity = "O(n k log n + m log m) for n members of the first set, k sets and m members of "
@@ -378,6 +379,7 @@ static const struct command_row rows[] = {
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_count_at = 2,
      .key_uses = {"OW update", "RO access"},
+     .traits = IS_COSTLY,
      .group = "sorted-set",
      .since = "2.0.0",
      .complexity = "O(n k log n + m log m) for n members of the smallest set, k sets and m members "
@@ -409,6 +411,7 @@ static const struct command_row rows[] = {
      .keys = {.first = 1, .last = 1, .step = 1},
      .key_count_at = 2,
      .key_uses = {"OW update", "RO access"},
+     .traits = IS_COSTLY,
      .group = "sorted-set",
      .since = "2.0.0",
      .complexity = "O(n log k + m log m) for n members of all k sets and m members of the result",

@@ -9,6 +9,7 @@
 #include "state/values/collection.h"
 
 #include "base/number.h"
+#include "state/commands/effects/verbatim.h"
 
 enum range_kind { BY_RANK, BY_SCORE, BY_MEMBER };
 
@@ -405,6 +406,15 @@ static void execute_zremrangebylex(struct store *store, struct reader *arguments
     remove_range(store, arguments, BY_MEMBER, reply);
 }
 
+/* ---- for replicas ---- */
+
+static bool range_has_plain_scores(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    const struct slice min = reader_sized(&arguments);
+    return verbatim_accepts_score(min) && verbatim_accepts_score(reader_sized(&arguments));
+}
+
 static const struct command_row rows[] = {
     {.name = "zcount",
      .number = 701,
@@ -469,6 +479,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 1, .last = 2, .step = 1},
      .key_uses = {"OW update", "RO access"},
+     .traits = IS_COSTLY,
      .group = "sorted-set",
      .since = "6.2.0",
      .complexity = "O(log n + m log m) for m stored members",
@@ -494,6 +505,7 @@ static const struct command_row rows[] = {
      .arity = 4,
      .flags = ROW_WRITES,
      .key_uses = {"RW delete"},
+     .verbatim.emit = verbatim_call,
      .group = "sorted-set",
      .since = "2.0.0",
      .complexity = "O(m log n) for m removed members",
@@ -506,6 +518,7 @@ static const struct command_row rows[] = {
      .arity = 4,
      .flags = ROW_WRITES,
      .key_uses = {"RW delete"},
+     .verbatim = {.emit = verbatim_call, .accepts = range_has_plain_scores},
      .group = "sorted-set",
      .since = "1.2.0",
      .complexity = "O(m log n) for m removed members",

@@ -1,7 +1,29 @@
 /* The table of the commands of streams. Containers with subcommands have their own rows in
  * src/state/redis/container_rows.c. */
 #include "state/commands/call.h"
+#include "state/commands/effects/verbatim.h"
+#include "state/commands/reply_value.h"
 #include "state/commands/stream/stream_commands.h"
+
+/* ---- for replicas ---- */
+
+/* The reply is the id. */
+static void emit_xadd(struct emitter *out, const struct executed_write *write)
+{
+    struct reader reply = reader_of(write->reply->data);
+    struct reply_value id;
+    CHECK(reply_value_next(&reply, &id));
+    verbatim_call_as(out, write->command, "XADD", 0, 1);
+    emitter_bytes(out, id.bytes);
+    verbatim_arguments(out, write->command, 2, SIZE_MAX);
+}
+
+static bool xadd_has_no_options(struct reader arguments)
+{
+    (void)reader_sized(&arguments);
+    const struct slice id = reader_sized(&arguments);
+    return id.size > 0 && (id.data[0] == '*' || (id.data[0] >= '0' && id.data[0] <= '9'));
+}
 
 static const struct command_row rows[] = {
     {.name = "xack",
@@ -10,6 +32,7 @@ static const struct command_row rows[] = {
      .arity = -4,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW update"},
+     .verbatim.emit = verbatim_call,
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(log n) for each id",
@@ -37,6 +60,7 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW update"},
      .elements = {.first = 4, .layout = ELEMENTS_IN_PAIRS},
+     .verbatim = {.emit = emit_xadd, .number_max = 1031, .accepts = xadd_has_no_options},
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(log n), and O(m) for m removed entries",
@@ -92,6 +116,7 @@ static const struct command_row rows[] = {
      .arity = -3,
      .flags = ROW_WRITES | ROW_FAST,
      .key_uses = {"RW delete"},
+     .verbatim.emit = verbatim_call,
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(log n) for each id",

@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "base/pause.h"
 #include "state/commands/arguments.h"
+#include "state/commands/effects/verbatim.h"
 #include "state/commands/string/bitmap.h"
 #include "state/commands/string/string_edit.h"
 
@@ -324,6 +325,7 @@ static const struct command_row rows[] = {
      .newer = {.number = 2103, .level = 7},
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM,
+     .verbatim = {.emit = verbatim_call, .number_max = 2103},
      .group = "bitmap",
      .since = "3.2.0",
      .complexity = "O(1) for each part",

@@ -8,6 +8,7 @@
 #include "base/number.h"
 #include "state/commands/arguments.h"
 #include "state/commands/command_row.h"
+#include "state/commands/effects/verbatim.h"
 #include "state/commands/string/string_edit.h"
 
 /* ---- one bit ---- */
@@ -343,6 +344,15 @@ static void execute_bitpos(struct store *store, struct reader *arguments, struct
 
 /* ---- rows ---- */
 
+/* ---- for replicas ---- */
+
+static bool bitop_is_classic(struct reader arguments)
+{
+    const struct slice operation = reader_sized(&arguments);
+    return slice_is_word(operation, "and") || slice_is_word(operation, "or") ||
+           slice_is_word(operation, "xor") || slice_is_word(operation, "not");
+}
+
 static const struct command_row rows[] = {
     {.name = "bitcount",
      .number = 2001,
@@ -363,6 +373,10 @@ static const struct command_row rows[] = {
      .flags = ROW_WRITES | ROW_DENYOOM,
      .keys = {.first = 2, .last = -1, .step = 1},
      .key_uses = {"OW update", "RO access"},
+     .verbatim = {.emit = verbatim_call,
+                  .number_max = BITOP_NEWER_NUMBER,
+                  .accepts = bitop_is_classic},
+     .traits = IS_COSTLY,
      .group = "bitmap",
      .since = "2.6.0",
      .complexity = "O(N), N bytes of all values",
@@ -398,6 +412,7 @@ static const struct command_row rows[] = {
      .newer = {.number = 2006, .level = 7, .is_needed = setbit_is_far},
      .arity = 4,
      .flags = ROW_WRITES | ROW_DENYOOM,
+     .verbatim = {.emit = verbatim_call, .number_max = 2006},
      .group = "bitmap",
      .since = "2.2.0",
      .complexity = "O(1)",

@@ -4,6 +4,7 @@
 #include "base/pause.h"
 #include "state/commands/arguments.h"
 #include "state/commands/command_row.h"
+#include "state/commands/effects/verbatim.h"
 #include "state/commands/string/hyperloglog.h"
 
 #include <stdlib.h>
@@ -146,6 +147,7 @@ static const struct command_row rows[] = {
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
      .key_uses = {"RW insert"},
+     .verbatim.emit = verbatim_call,
      .group = "hyperloglog",
      .since = "2.8.9",
      .complexity = "O(1) for each element",

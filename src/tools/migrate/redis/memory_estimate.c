@@ -50,9 +50,7 @@ struct loading {
 static bool apply_part(struct load_arguments *load)
 {
     struct kv *kv = CONTAINER_OF(load, struct loading, load)->kv;
-    const struct command call = {.operation = OPERATION_CALL,
-                                 .number = LOAD_NUMBER,
-                                 .arguments = buf_slice(&load->arguments)};
+    const struct command call = command_call(call_row(LOAD_NUMBER), 0, buf_slice(&load->arguments));
     struct buf encoded = {0};
     struct reply reply = {.status = command_check(&call)};
     if (reply.status == 0) {

@@ -4,6 +4,8 @@
  */
 #include "tools/migrate/redis/follower.h"
 
+#include "state/commands/command_row.h"
+
 /* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
  * is passed on unchanged. */
 typedef bool (*filter_fn)(struct follower *follower, struct response arguments);
@@ -52,13 +54,6 @@ static bool refuse_resharding(struct follower *follower, struct response argumen
     return applier_fail(&follower->base.applier,
                         "the Redis Cluster is moving slots; start again with "
                         "--replace when it has finished");
-}
-
-static bool count_costly(struct follower *follower, struct response arguments)
-{
-    (void)arguments;
-    follower->base.applier.costly_count++;
-    return true;
 }
 
 /* Returns the last expiry among the options of SET or MSETEX, as encoded words. */
@@ -168,6 +163,7 @@ static bool filter_hpersist(struct follower *follower, struct response arguments
         (const uint8_t *)(text), sizeof(text) - 1                                                  \
     }
 
+/* The commands that the stream has in another form than kvapp needs, or that only concern it. */
 static const struct {
     struct slice name;
     filter_fn filter;
@@ -187,18 +183,6 @@ static const struct {
     {NAME("lset"), wrap_index},
     {NAME("hgetdel"), filter_hgetdel},
     {NAME("hpersist"), filter_hpersist},
-    {NAME("bitop"), count_costly},
-    {NAME("geosearchstore"), count_costly},
-    {NAME("linsert"), count_costly},
-    {NAME("lrem"), count_costly},
-    {NAME("sdiffstore"), count_costly},
-    {NAME("sinterstore"), count_costly},
-    {NAME("sort"), count_costly},
-    {NAME("sunionstore"), count_costly},
-    {NAME("zdiffstore"), count_costly},
-    {NAME("zinterstore"), count_costly},
-    {NAME("zrangestore"), count_costly},
-    {NAME("zunionstore"), count_costly},
 };
 
 static bool passes(struct follower *follower, struct response command)
@@ -210,6 +194,8 @@ static bool passes(struct follower *follower, struct response command)
             return filters[i].filter(follower, command);
         }
     }
+    const struct command_row *row = command_row_named(name);
+    follower->base.applier.costly_count += row != NULL && (row->traits & IS_COSTLY) != 0;
     return true;
 }
 
