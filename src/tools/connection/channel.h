@@ -58,7 +58,8 @@ struct channel {
 
 /* Closes the previous connection, and connects to host:port. Does not await the TLS handshake. */
 bool channel_connect(struct channel *channel, const char *address);
-/* Starts TLS on a channel that is up and drained. The certificate must be valid for `host`. */
+/* Starts TLS on a channel that is up and drained, and discards `in`. The certificate must be valid
+ * for `host`. */
 void channel_start_tls(struct channel *channel, const struct io_tls *tls, const char *host);
 /* Also frees the buffers. `error` remains. */
 void channel_close(struct channel *channel);
