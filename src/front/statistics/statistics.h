@@ -33,8 +33,8 @@ enum statistic_format {
 /* A row. An output omits the rows that have no name for it. */
 struct statistic {
     const char *info; /* the field of INFO */
-    const char
-        *metric; /* Consecutive rows with the same metric are series with different labels. */
+    /* Consecutive rows with the same metric are series with different labels. */
+    const char *metric;
     enum metric_type type;
     const char *help; /* Only the first series of a metric needs one. */
     const char *json; /* the name in /status, /cluster and /history, which list what they show */

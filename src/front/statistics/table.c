@@ -51,7 +51,9 @@ static void copy_config_file(void *path, const struct kvapp_setting *setting)
 
 static void server_rows(struct front *front, struct renderer *renderer)
 {
-    const struct io_process process = front_process(front);
+    /* Only INFO shows the fields that need system calls or the list of settings. */
+    const bool is_info = renderer->output == OUTPUT_INFO;
+    const struct io_process process = is_info ? front_process(front) : (struct io_process){0};
     const char *colon = strrchr(front->config->client_address, ':');
     const uint64_t uptime_ms = view_of(front->node).uptime_ms;
     const uint32_t turns_per_second = 1000 / front->config->timing.event_loop_ms;
@@ -59,7 +61,7 @@ static void server_rows(struct front *front, struct renderer *renderer)
     char id[MEMBER_ID_SIZE];
     char config_file[PATH_MAX] = "";
     members_redis_id(front, front->config->id, id);
-    if (renderer->output == OUTPUT_INFO && front->options->settings != NULL) {
+    if (is_info && front->options->settings != NULL) {
         front->options->settings->list(front->options->settings->context, copy_config_file,
                                        config_file);
     }
@@ -78,7 +80,7 @@ static void server_rows(struct front *front, struct renderer *renderer)
 #ifndef __clang__
         {"gcc_version", .text = gcc},
 #endif
-        {"process_id", .value = (uint64_t)getpid()},
+        {"process_id", .value = is_info ? (uint64_t)getpid() : 0},
         {"run_id", .text = id},
         {"tcp_port", .text = colon == NULL ? "" : colon + 1},
         {"server_time_usec", .value = 1000 * io_wall_ms(front->io)},

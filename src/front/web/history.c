@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* Positions in `names`, and their number. */
 enum { COLUMN_WRITE_P50 = 7, COLUMN_WRITE_P99, COLUMNS = 12 };
 
 /* JSON names in the table of statistics, except for the two percentiles. Those are of the writes
