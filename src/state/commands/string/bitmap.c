@@ -342,8 +342,6 @@ static void execute_bitpos(struct store *store, struct reader *arguments, struct
     reply_put_integer(&store->page, is_found ? (int64_t)found : -1);
 }
 
-/* ---- rows ---- */
-
 /* ---- for replicas ---- */
 
 static bool bitop_is_classic(struct reader arguments)
@@ -352,6 +350,8 @@ static bool bitop_is_classic(struct reader arguments)
     return slice_is_word(operation, "and") || slice_is_word(operation, "or") ||
            slice_is_word(operation, "xor") || slice_is_word(operation, "not");
 }
+
+/* ---- rows ---- */
 
 static const struct command_row rows[] = {
     {.name = "bitcount",
