@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <float.h>
+#include <inttypes.h>
 #include <locale.h>
 #include <math.h>
 #include <stdio.h>
@@ -344,4 +345,15 @@ size_t number_format_double(double value, char text[DOUBLE_TEXT_SIZE_MAX])
 size_t number_format_fixed(double value, int digits, char text[FIXED_TEXT_SIZE_MAX])
 {
     return print_double(value, "%.*f", digits, text, FIXED_TEXT_SIZE_MAX);
+}
+
+const char *number_describe_size(uint64_t bytes, char text[SIZE_TEXT])
+{
+    const uint64_t tenths = bytes / (1024 * 1024 / 10);
+    if (tenths < 100) {
+        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 ".%" PRIu64 " MiB", tenths / 10, tenths % 10);
+    } else {
+        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 " MiB", tenths / 10);
+    }
+    return text;
 }

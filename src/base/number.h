@@ -49,6 +49,11 @@ enum { DURATION_TEXT_SIZE = 32 };
  * Returns `text`. */
 const char *number_describe_duration(uint64_t ms, char text[DURATION_TEXT_SIZE]);
 
+enum { SIZE_TEXT = 32 };
+
+/* Formats a size as "512 MiB" or "3.9 MiB", and returns `text`. */
+const char *number_describe_size(uint64_t bytes, char text[SIZE_TEXT]);
+
 enum { FLOAT_TEXT_SIZE_MAX = 5119 }; /* bytes; a longer text is not a number */
 
 /* Parses the text of a double, such as the score of a member of a sorted set, in the forms that

@@ -2,8 +2,8 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "front/front.h"
-#include "node/memory/refusal.h"
 
 #include <stdlib.h>
 
@@ -115,8 +115,8 @@ void client_buffers_evict(struct client_connection *connection)
     TRACE(front->trace, TRACE_WARN,
           "closing the connection of %s, which holds %s of requests and unread replies: memory is "
           "short, and clients take %s; fix that client or add memory",
-          address, memory_size_text(client_buffers_of(connection), own),
-          memory_size_text(front->memory->clients.buffers, all));
+          address, number_describe_size(client_buffers_of(connection), own),
+          number_describe_size(front->memory->clients.buffers, all));
     front->buffers.evicted++;
     io_stream_discard_on_close(front->io, connection->stream);
     connection_abort(connection);

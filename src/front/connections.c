@@ -154,7 +154,7 @@ static void start_receiving(struct client_connection *connection)
 {
     struct front *front = connection->front;
     connection->active_us = io_now_us(front->io);
-    connection->receive.is_frugal = memory_is_tight(front->memory);
+    connection->receive.is_frugal = front->memory->is_tight;
     io_receive_start(front->io, connection->stream, &connection->receive);
 }
 

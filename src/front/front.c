@@ -60,11 +60,26 @@ void front_free(struct front *front)
     free(front);
 }
 
+/* Returns io_accept.buffer_size for the ports of clients. */
+static size_t socket_size(const struct front *front)
+{
+    enum { SOCKET_PARTS = 2048 /* of a container, for each direction of a socket */ };
+    struct io_memory system; /* The ports open before the first reading. */
+    io_memory(front->io, &system);
+    uint64_t container = UINT64_MAX;
+    for (size_t i = 0; i < system.limit_count; i++) {
+        if (system.limits[i].kind == IO_MEMORY_GROUP) {
+            container = least(container, system.limits[i].size);
+        }
+    }
+    return container == UINT64_MAX ? 0 : container / SOCKET_PARTS;
+}
+
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
     struct front *front = front_of(node);
     front->clients->accept.uses_threads = true;
-    front->clients->accept.buffer_size = memory_socket_size(front->memory);
+    front->clients->accept.buffer_size = socket_size(front);
     return io_listen_all(front->io, addresses, &front->clients->accept, &front->clients->listeners);
 }
 
@@ -72,7 +87,7 @@ int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *ad
 {
     struct front *front = front_of(node);
     front->clients->etcd_accept.uses_threads = true;
-    front->clients->etcd_accept.buffer_size = memory_socket_size(front->memory);
+    front->clients->etcd_accept.buffer_size = socket_size(front);
     return io_listen_all(front->io, addresses, &front->clients->etcd_accept,
                          &front->clients->etcd_listeners);
 }

@@ -11,12 +11,12 @@
 #include "front/native/backup.h"
 #include "front/native/native_stats.h"
 #include "node/config.h"
+#include "node/interface/feature_level.h"
 #include "node/interface/observe.h"
 #include "node/interface/submit.h"
 #include "node/interface/view.h"
 #include "node/latency_monitor.h"
 #include "node/memory/account.h"
-#include "node/memory/key_uses.h"
 #include "node/tls.h"
 
 struct io_process;
@@ -74,9 +74,10 @@ struct front {
     struct memory_account *memory;
     struct loans *loans;
     struct latency_monitor *latency;
-    struct peers *peers;       /* for peers/messages.h */
-    struct reports *reports;   /* of the other members, for /cluster */
-    struct reports *histories; /* the same for /history */
+    struct peers *peers;                   /* for peers/messages.h */
+    struct reports *reports;               /* of the other members, for /cluster */
+    struct reports *histories;             /* the same for /history */
+    void (*stop)(struct kvapp_node *node); /* kvapp_node_stop, for SHUTDOWN */
     /* io_process, or NULL in the simulator, where the process is not this server */
     void (*process)(struct io_process *ret_process);
     uint64_t process_start_ms; /* io_process_start_ms */

@@ -24,7 +24,7 @@ static bool is_out_of_memory(const struct port *port)
 {
     const struct memory_account *memory = port->front->memory;
     return port->read_ahead_size > least(memory->available_if_empty, memory->free) / 2 &&
-           port->read_ahead_size > memory_request_limit(port->front->node);
+           port->read_ahead_size > port->front->memory->request_limit;
 }
 
 static bool may_grow(const struct client_connection *connection)
@@ -41,7 +41,7 @@ void read_ahead_start(struct client_connection *connection)
     if (!ahead->is_receiving && !ahead->has_end && connection->protocol->reads_ahead &&
         !connection->must_log_in) {
         ahead->is_receiving = true;
-        connection->receive.is_frugal = memory_is_tight(connection->front->memory);
+        connection->receive.is_frugal = connection->front->memory->is_tight;
         io_receive_start(connection->front->io, connection->stream, &connection->receive);
     }
 }

@@ -90,11 +90,9 @@ static void answer_health(struct kvapp_node *node, struct admin_wait *wait)
         .leader = node->core.leader,
         .has_health = true,
     };
-    struct last_backup backup;
-    health_last_backup(node, &backup);
-    response.text = slice_of_string(backup.by);
-    response.index = response.text.size > 0 ? backup.age_ms : 0;
-    health_check(node, &health);
+    view_health(node, HEALTH_WITH_KEYS, &health);
+    response.text = slice_of_string(health.backup.by);
+    response.index = response.text.size > 0 ? health.backup.age_ms : 0;
     response.health.serves_reads = health.serves_reads;
     response.health.serves_writes = health.serves_writes;
     response.health.finding_count = health.count;

@@ -18,8 +18,6 @@ struct peers;
 struct request;
 
 struct node_callbacks {
-    /* Ends the node cleanly: kvapp_node_stop. */
-    void (*stop)(struct kvapp_node *node);
     /* The node has failed: ends all requests and closes everything. */
     void (*close)(struct kvapp_node *node);
 

@@ -18,40 +18,13 @@ enum {
     FRESH_HEARTBEATS = 60,
 };
 
-static const char *const names[HEALTH_PROBLEM_COUNT] = {
-    [HEALTH_STARTING] = "starting",
-    [HEALTH_STOPPING] = "stopping",
-    [HEALTH_NO_MEMBER] = "no_member",
-    [HEALTH_NO_LEADER] = "no_leader",
-    [HEALTH_REPAIRING] = "repairing",
-    [HEALTH_DISK_FULL] = "disk_full",
-    [HEALTH_MEMORY_FULL] = "memory_full",
-    [HEALTH_MEMORY_LOW] = "memory_low",
-    [HEALTH_MEMBER_AWAY] = "member_away",
-    [HEALTH_MEMBER_BEHIND] = "member_behind",
-    [HEALTH_AUDIT] = "audit_waits",
-    [HEALTH_LOG] = "log_waits",
-    [HEALTH_CERTIFICATE] = "certificate",
-    [HEALTH_OPEN] = "open",
-    [HEALTH_OTHER_CLUSTER] = "other_cluster",
-    [HEALTH_BACKUP] = "backup_overdue",
-    [HEALTH_HELD] = "held",
-    [HEALTH_QUARANTINE] = "quarantine",
-    [HEALTH_LINK_BROKEN] = "migration_broken",
-    [HEALTH_LINK_SILENT] = "migration_silent",
-};
-
-const char *health_problem_name(enum health_problem problem)
-{
-    return names[problem];
-}
-
 __attribute__((format(printf, 4, 5))) static void
 add(struct health *health, enum health_problem problem, uint64_t member, const char *format, ...)
 {
     struct health_finding *finding = &health->findings[health->count];
     CHECK(health->count < HEALTH_FINDINGS_MAX);
     health->count++;
+    health->has[problem] = true;
     finding->problem = problem;
     finding->member = member;
     va_list arguments;
@@ -265,7 +238,7 @@ bool health_audit_waits(const struct kvapp_node_options *options,
     return ret_unwritten->waiting_ms >= UNWRITTEN_MS;
 }
 
-bool health_log_waits(const struct kvapp_node_options *options,
+static bool log_waits(const struct kvapp_node_options *options,
                       struct kvapp_unwritten *ret_unwritten)
 {
     *ret_unwritten = (struct kvapp_unwritten){0};
@@ -284,7 +257,7 @@ static void check_lines(const struct shared *shared, struct health *health)
             " lines have been dropped so far",
             shared->config->id, unwritten.cause, unwritten.missing);
     }
-    if (health_log_waits(shared->options, &unwritten)) {
+    if (log_waits(shared->options, &unwritten)) {
         add(health, HEALTH_LOG, shared->config->id,
             "the log of node %" PRIu64 " cannot be written (standard error): %s; %" PRIu64
             " lines have been dropped so far",
@@ -298,7 +271,7 @@ static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-void health_last_backup(struct kvapp_node *node, struct last_backup *ret_backup)
+static void find_last_backup(struct kvapp_node *node, struct last_backup *ret_backup)
 {
     *ret_backup = (struct last_backup){0};
     if (node->core.raft == NULL || node->machine.kv == NULL || node->load.has_dropped_state) {
@@ -322,10 +295,9 @@ void health_last_backup(struct kvapp_node *node, struct last_backup *ret_backup)
 
 static void check_backup(struct kvapp_node *node, struct health *health)
 {
-    struct last_backup backup;
+    const struct last_backup backup = health->backup;
     char age[DURATION_TEXT_SIZE];
     char every[DURATION_TEXT_SIZE];
-    health_last_backup(node, &backup);
     if (backup.is_overdue) {
         add(health, HEALTH_BACKUP, node->config.id,
             "there has been no successful backup for %s, though the interval is %s: start `kvapp "
@@ -368,16 +340,6 @@ static void check_migration(struct kvapp_node *node, struct health *health)
             "clients still cannot write: run `kvapp migrate` again to resume",
             migration.worst.source, number_describe_duration(migration.silent_ms, silence));
     }
-}
-
-struct quarantine_counts health_quarantine(const struct kvapp_node *node)
-{
-    return (struct quarantine_counts){
-        .held_index = node->quarantine.held.index,
-        .crashes = node->quarantine.record->crash_count,
-        .voided = node->quarantine.voided_count,
-        .refused = node->quarantine.refused_count,
-    };
 }
 
 static void check_serving(struct kvapp_node *node, struct health *health)
@@ -455,20 +417,24 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
     return reason == NULL;
 }
 
-static bool has(const struct health *health, enum health_problem problem)
+/* Fills the fields that do not depend on the findings. */
+static void measure(struct kvapp_node *node, struct health *health)
 {
-    for (size_t i = 0; i < health->count; i++) {
-        if (health->findings[i].problem == problem) {
-            return true;
-        }
-    }
-    return false;
+    struct kvapp_unwritten unwritten;
+    (void)health_audit_waits(&node->options, &unwritten);
+    health->audit_missing = unwritten.missing;
+    (void)log_waits(&node->options, &unwritten);
+    health->log_missing = unwritten.missing;
+    health->certificate_s = node_tls_seconds_left(&node->tls);
+    find_last_backup(node, &health->backup);
+    (void)health_counts(node, health->not_voting);
 }
 
-void health_check(struct kvapp_node *node, struct health *ret_health)
+void view_health(struct kvapp_node *node, enum health_detail detail, struct health *ret_health)
 {
     struct health *health = ret_health;
-    health->count = 0;
+    *health = (struct health){0};
+    measure(node, health);
     if (node->shared.state == NODE_SERVING) {
         check_serving(node, health);
     } else if (node->shared.state == NODE_STARTING) {
@@ -483,21 +449,16 @@ void health_check(struct kvapp_node *node, struct health *ret_health)
     }
     const bool leads = node->core.role == RAFT_LEADER;
     health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(&node->core) &&
-                           !has(health, HEALTH_NO_MEMBER) && !has(health, HEALTH_HELD) &&
+                           !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
                            !state_machine_lacks_memory(&node->machine);
     health->takes_clients =
         health->serves_reads && !other_cluster_refuses_writes(&node->other_cluster);
-    health->serves_writes = health->takes_clients && !has(health, HEALTH_MEMORY_FULL) &&
+    health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&
-                            !(leads && (has(health, HEALTH_DISK_FULL) ||
+                            !(leads && (health->has[HEALTH_DISK_FULL] ||
                                         node->disk_full.quorum != PEER_DISK_HAS_SPACE));
-}
-
-void health_check_redacted(struct kvapp_node *node, struct health *ret_health)
-{
-    health_check(node, ret_health);
-    for (size_t i = 0; i < ret_health->count; i++) {
-        struct health_finding *finding = &ret_health->findings[i];
+    for (size_t i = 0; detail == HEALTH_REDACTED && i < health->count; i++) {
+        struct health_finding *finding = &health->findings[i];
         if (finding->problem == HEALTH_HELD || finding->problem == HEALTH_QUARANTINE) {
             quarantine_remove_key(finding->sentence);
         }

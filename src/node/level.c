@@ -96,16 +96,11 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
                : level_raise(node, level, sentence, sentence_size);
 }
 
-uint32_t level_needed(struct slice bytes)
-{
-    struct command command;
-    return command_decode(bytes, &command) == 0 ? command_level(&command) : 0;
-}
-
 bool level_allows(const struct level *level, struct slice command)
 {
     return level->used == LEVEL_NEWEST ||
-           level_needed(command) <= level_of(&raft_membership(level->core->raft)->membership);
+           encoded_command_level(command) <=
+               level_of(&raft_membership(level->core->raft)->membership);
 }
 
 /* Whether a new cluster has not yet logged the membership that also gives it the newest level. */
@@ -142,7 +137,7 @@ bool level_rejects_write(struct kvapp_node *node, const struct request *request,
                          struct slice command)
 {
     if (!backups_is_note(command)) {
-        return level_rejects(node, request, level_needed(command));
+        return level_rejects(node, request, encoded_command_level(command));
     }
     request_fail(request, KV_ERR_REFUSED,
                  "the cluster remembers backups only after `kvapp client upgrade finish`");

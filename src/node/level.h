@@ -12,34 +12,13 @@
 #ifndef NODE_LEVEL_H
 #define NODE_LEVEL_H
 
-#include "protocol/peer/peer.h"
+#include "kvapp/raft.h"
+#include "node/interface/feature_level.h"
 
 struct core;
 struct kvapp_node;
 struct request;
 struct shared;
-
-enum feature_level {
-    LEVEL_FIRST = PEER_PROTOCOL_MIN, /* the first release */
-    LEVEL_SECTORS = 3,               /* log batches do not share a physical sector of the disk */
-    LEVEL_MEMORY = 3,                /* members tell the leader what memory they have left */
-    LEVEL_PUBSUB = 3,                /* messages about subscriptions, and published messages */
-    LEVEL_FORWARDED = 5,  /* The log says which commands were forwarded: ENTRY_FORWARDED. */
-    LEVEL_OFFERS = 6,     /* The leader offers elements to waiting clients: waits.h. */
-    LEVEL_FULL_DISKS = 6, /* A server whose disk is full forwards reads to the leader. */
-    LEVEL_REPLICAS = 6, /* A leader tells which entries its followers have: forward_ask_replicas. */
-    LEVEL_REPORTS = 6,  /* Servers tell each other how they are, for the web page. */
-    LEVEL_ADMISSION = 6,     /* A server without data asks to be admitted in place of a lost one. */
-    LEVEL_LARGE_ANSWERS = 7, /* The answer to a forwarded script may come in parts. */
-    LEVEL_MESSAGES = 7,      /* The log has the messages of scripts: ENTRY_PUBLISHING. */
-    LEVEL_RIGHTS = 7,        /* Servers tell the leader which users they know: user_changes.h. */
-    LEVEL_STEPS = 7,         /* The leader tells its steps for a forwarded write that is traced. */
-    LEVEL_ADMIN = 7,         /* The leader takes requests of operators from other servers. */
-    LEVEL_SMALL_DISKS = 8,   /* A member reports that its disk limits a cache. */
-    LEVEL_QUARANTINE = 8,    /* ENTRY_DECISION, and the reports of quarantine/quarantine.h */
-    LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
-    LEVEL_NEWEST = PEER_PROTOCOL_MAX,
-};
 
 struct level {
     const struct shared *shared;
@@ -79,9 +58,6 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
  * An older server stops at a command that it does not know. So a command may only be logged after
  * an entry that raises the cluster to the command's level.
  */
-
-/* Returns the level that servers must understand for a write; 0 if all do. */
-uint32_t level_needed(struct slice command);
 
 /* Whether the log already has the level that a write needs. */
 bool level_allows(const struct level *level, struct slice command);

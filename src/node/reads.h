@@ -121,4 +121,11 @@ void read_index_answer(struct reads *reads, const struct buf *questions, uint64_
  * it with the next write or heartbeat. */
 void reads_announce_commit(struct reads *reads, uint64_t index);
 
+/* See `late_since_ms` in interface/view.h. */
+uint64_t reads_late_since_ms(const struct kvapp_node *node);
+
+/* Follower: whether the leader should answer reads, because this server lags a second behind, or
+ * its disk is full and it stores no new entries. */
+bool reads_need_leader(const struct kvapp_node *node);
+
 #endif

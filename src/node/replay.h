@@ -66,4 +66,7 @@ bool replay_is_awaited(const struct replay *replay);
  * subscription here, so it publishes nothing. */
 bool replay_is_old(const struct replay *replay, const struct entry *entry);
 
+/* See `delays_status` in interface/view.h. */
+bool replay_delays_status(const struct kvapp_node *node);
+
 #endif

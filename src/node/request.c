@@ -135,13 +135,3 @@ bool request_next(struct reader *records, struct request *ret_request, struct sl
     CHECK(!records->failed);
     return true;
 }
-
-const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE])
-{
-    if (!result->is_out_of_memory) {
-        return result->sentence;
-    }
-    (void)snprintf(ret_text, OUT_OF_MEMORY_SIZE,
-                   "command not allowed when used memory > 'maxmemory'. %s", result->sentence);
-    return ret_text;
-}

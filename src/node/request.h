@@ -13,6 +13,7 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
+#include "kvapp/err.h"
 #include "kvapp/reads.h"
 #include "node/read_delay.h"
 #include "protocol/native/timeline.h"
@@ -122,6 +123,12 @@ static inline size_t request_cost(const struct request *request)
     return request->is_parked ? 0 : request->size + REQUEST_COST;
 }
 
+/* Whether a request that ended with this status was certainly not logged, and may succeed later. */
+static inline bool retry_is_safe(int status)
+{
+    return status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY;
+}
+
 /* Counts a request for backpressure, until it is finished or released. */
 void request_accept(const struct request *request);
 /* Stops counting a request for backpressure. request_finish does the same, and calls the caller's
@@ -133,13 +140,6 @@ struct request request_park(const struct request *request);
 void request_finish(const struct request *request, const struct result *result);
 /* Ends the request with an error. `sentence` explains it; NULL: kvapp_err_sentence(err). */
 void request_fail(const struct request *request, int err, const char *sentence);
-
-/*
- * Returns the result's sentence for Redis clients, also on a server that only forwards it. If
- * memory is short, the sentence begins with the same words as Redis's error.
- */
-enum { OUT_OF_MEMORY_SIZE = 256 };
-const char *out_of_memory_sentence(const struct result *result, char ret_text[OUT_OF_MEMORY_SIZE]);
 
 /*
  * A timeline tells the caller what happened to its request. Most requests end without anybody who

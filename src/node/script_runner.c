@@ -26,6 +26,7 @@
 #include "base/pause.h"
 #include "io/fiber.h"
 #include "node/interface/script_host.h"
+#include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/store.h"
 
@@ -64,7 +65,7 @@ static bool needs_level(struct kvapp_node *node, struct slice entries)
     while (reader.left > 0) {
         const struct slice command = reader_sized(&reader);
         if (!level_allows(&node->level, command)) {
-            node->proposer.script_level = level_needed(command);
+            node->proposer.script_level = encoded_command_level(command);
             return true;
         }
     }
@@ -216,10 +217,10 @@ static bool read_script(struct script_runner *runner, const struct request *requ
  * script may store them. Changes are only buffered briefly, so they may also use scratch memory. */
 static size_t changes_size_max(const struct script_runner *runner)
 {
-    const size_t size = memory_request_max(runner->node);
+    const size_t size = runner->node->memory.request_max;
     const size_t of_arguments = runner->script.size + runner->script.size / 4;
     const size_t of_request =
-        least(size > of_arguments ? size : of_arguments, memory_request_limit(runner->node));
+        least(size > of_arguments ? size : of_arguments, runner->node->memory.request_limit);
     const size_t of_scratch =
         least(kv_store(runner->state.kv)->budget.scratch / 2, STRING_SIZE_MAX);
     return of_request > of_scratch ? of_request : of_scratch;
@@ -387,19 +388,19 @@ static bool continue_scripts(struct script_runner *runner, int64_t budget)
     return has_ended;
 }
 
-struct kvapp_node *script_runner_node(const struct script_state *state)
+static struct kvapp_node *node_of(const struct script_state *state)
 {
     return CONTAINER_OF(state, struct script_runner, state)->node;
 }
 
 static uint64_t clock_us(const struct script_state *state)
 {
-    return io_clock_us(script_runner_node(state)->io);
+    return io_clock_us(node_of(state)->io);
 }
 
 static bool is_waited(struct script_state *state)
 {
-    const struct kvapp_node *node = script_runner_node(state);
+    const struct kvapp_node *node = node_of(state);
     struct reader written = reader_of(kv_take_written(state->kv, WAITS_FOR_ELEMENTS));
     while (written.left > 0) {
         const uint8_t database = reader_u8(&written);
@@ -526,11 +527,11 @@ void script_runner_cancel(struct kvapp_node *node)
     }
 }
 
-void script_runner_start(struct kvapp_node *node, const struct script_host *host)
+void script_runner_start(struct kvapp_node *node, struct script_host host)
 {
     node->scripts = memory_new(1, sizeof *node->scripts);
     node->scripts->node = node;
-    node->scripts->host = *host;
+    node->scripts->host = host;
 }
 
 void script_runner_stop(struct kvapp_node *node)

@@ -18,9 +18,11 @@
 #include "node/waits/held_replies.h"
 
 struct user_changes {
-    uint64_t digest;         /* users_digest after the last applied entry */
-    uint64_t etcd_digest;    /* the same for etcd's users */
-    const uint64_t *checked; /* submit_check_users */
+    uint64_t digest;      /* users_digest after the last applied entry */
+    uint64_t etcd_digest; /* the same for etcd's users */
+    /* The users_digest by which the fronts check permissions; set by src/server. The leader refuses
+     * forwarded requests with KV_ERR_BUSY if its users are newer. */
+    const uint64_t *checked;
     struct held_replies held;
     /* Leader: the newest change that each follower has applied. */
     struct {

@@ -16,20 +16,13 @@
 
 #include "base/bytes.h"
 #include "base/histogram.h"
+#include "node/interface/view.h"
 
 struct core;
 struct kvapp_node;
 struct shared;
 struct state_machine;
 struct timeline;
-
-enum write_phase {
-    WRITE_PHASE_QUEUE,
-    WRITE_PHASE_DISK,
-    WRITE_PHASE_REPLICATION,
-    WRITE_PHASE_APPLY,
-    WRITE_PHASES,
-};
 
 /* An answer of another server: it has stored the log up to `index`. */
 struct acknowledgement {

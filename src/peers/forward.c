@@ -109,7 +109,8 @@ static uint32_t missing_level(const struct kvapp_node *node, struct slice comman
     if (node->level.used == LEVEL_NEWEST) {
         return 0;
     }
-    const uint32_t needed = is_script ? script_request_level(command) : level_needed(command);
+    const uint32_t needed =
+        is_script ? script_request_level(command) : encoded_command_level(command);
     return level_of_peer(&node->level, node->core.leader) < needed ? needed : 0;
 }
 

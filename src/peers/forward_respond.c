@@ -4,6 +4,7 @@
 #include "node/node.h"
 #include "peers/peers.h"
 #include "protocol/peer/forward.h"
+#include "protocol/resp/resp_write.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/internal_call.h"
 #include "state/scripts/script.h"
@@ -29,7 +30,7 @@ void forward_respond(struct caller *caller, const struct request *request,
         reads_announce_commit(&node->reads, kv_applied_index(node->machine.kv));
     }
     char text[OUT_OF_MEMORY_SIZE];
-    const char *sentence = out_of_memory_sentence(result, text);
+    const char *sentence = resp_error_sentence(result->sentence, result->is_out_of_memory, text);
     struct forward_response response = {
         .tag = request->id,
         .reply = result->reply,

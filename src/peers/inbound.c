@@ -42,7 +42,10 @@ static void start_close(struct inbound *inbound)
             forward_lost(inbound->node, inbound->from);
             inbox_drop_waits(inbound->node, inbound->from);
             waits_lost(&inbound->node->waits, inbound->from);
-            inbound->node->peers->events->on_lost(inbound->node->front, inbound->from);
+            /* If there is a newer connection, its first message replaces the subscriptions. */
+            if (!inbound_is_connected(inbound->node->peers, inbound->from)) {
+                inbound->node->peers->events->on_lost(inbound->node->front, inbound->from);
+            }
         }
         io_timer_cancel(inbound->node->io, &inbound->deadline);
         io_stream_close(inbound->node->io, inbound->stream, &inbound->close);

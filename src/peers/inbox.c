@@ -78,7 +78,10 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
     case FRAME_FORWARD_REQUEST:
     case FRAME_FORWARD_RESPONSE:
         return forward_frame(node, from, frame);
-    case FRAME_SUBSCRIPTIONS:
+    case FRAME_SUBSCRIPTIONS: /* They are void if their connection was lost meanwhile. */
+        return inbound_is_connected(node->peers, from)
+                   ? node->peers->events->on_frame(node->front, from, frame)
+                   : 0;
     case FRAME_PUBLICATION:
     case FRAME_PUBSUB_PROGRESS:
         return node->peers->events->on_frame(node->front, from, frame);

@@ -20,7 +20,7 @@ struct peer_events {
     /* This server has a connection to the peer, or has it no more. */
     void (*on_connected)(struct front *front, uint64_t id);
     void (*on_disconnected)(struct front *front, uint64_t id);
-    /* A connection from the peer is closed. */
+    /* The last connection from the peer is closed. */
     void (*on_lost)(struct front *front, uint64_t id);
     /* Takes a received message. Returns an error if it is malformed. */
     int (*on_frame)(struct front *front, uint64_t from, const struct frame *frame);
@@ -32,9 +32,6 @@ struct send_buffer *peers_send_buffer(struct peers *peers, uint64_t to);
 
 /* The same for a reply. It needs no limit, since the peer limits its requests. */
 struct send_buffer *peers_reply_buffer(struct peers *peers, uint64_t to);
-
-/* Whether the peer has a connection to this server. */
-bool inbound_is_connected(const struct peers *peers, uint64_t from);
 
 /* Accepts a question that changes nothing, and sends it to a server. The request ends as a
  * forwarded read does. Returns false if it was neither accepted nor sent. */

@@ -204,6 +204,9 @@ void snapshot_sends_stop(struct peers *peers);
 
 /* ---- inbound.c: a connection on which a peer sends ---- */
 
+/* Whether the peer has a connection to this server. */
+bool inbound_is_connected(const struct peers *peers, uint64_t from);
+
 struct inbound {
     struct list link; /* in peers.inbound */
     struct kvapp_node *node;

@@ -15,6 +15,7 @@ protocol_lib = static_library(
     'native/config.c',
     'native/frame.c',
     'native/frame_reader.c',
+    'native/health_problem.c',
     'native/native.c',
     'native/timeline.c',
     'peer/admission.c',

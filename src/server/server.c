@@ -6,10 +6,13 @@
 #include "front/front.h"
 #include "front/native/native.h"
 #include "front/redis/connection.h"
+#include "front/redis/execute.h"
 #include "front/statistics/statistics.h"
+#include "front/users/login.h"
 #include "front/web/history.h"
 #include "front/web/http_cluster.h"
 #include "io/process.h"
+#include "node/interface/script_host.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "server/options.h"
@@ -176,7 +179,6 @@ static struct client_totals measure_clients(const struct kvapp_node *node)
 }
 
 static const struct node_callbacks callbacks = {
-    .stop = kvapp_node_stop,
     .close = server_close,
     .find_peer = peers_find,
     .reconnect = peers_reconnect_to,
@@ -301,10 +303,13 @@ static void init_rooms(struct kvapp_node *node)
                                             .latency = &node->latency,
                                             .peers = node->peers,
                                             .reports = &node->peers->reports,
-                                            .histories = &node->peers->histories});
+                                            .histories = &node->peers->histories,
+                                            .stop = kvapp_node_stop});
     port_add_protocol(node->front->clients, &native_protocol);
     redis_server_init(node->front);
     etcd_front_init(node->front);
+    script_runner_start(node, script_host_of(node->front));
+    node->user_changes.checked = &node->front->users->accounts.digest;
     observers_add_all(node);
     node->peers->events = &pubsub_peer_events;
     node->peers->reports.write_own = http_cluster_write_own;
@@ -324,6 +329,7 @@ static void free_parts(struct kvapp_node *node)
     log_done(&node->log);
     if (node->peers != NULL) {
         etcd_front_done(node->front);
+        script_runner_stop(node);
         redis_server_done(node->front);
         front_free(node->front);
         peers_free(node->peers);

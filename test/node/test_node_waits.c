@@ -2,6 +2,7 @@
  * with messages that arrive late. */
 #include "node/node.h"
 #include "state/commands/call.h"
+#include "state/commands/reply_value.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -178,7 +179,7 @@ static void count_answer(struct caller *caller, const struct request *request,
                          const struct result *result)
 {
     (void)request;
-    assert_true(waits_is_nothing(&result->reply));
+    assert_true(reply_is_null(&result->reply));
     caller->write_index++;
 }
 

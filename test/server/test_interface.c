@@ -35,8 +35,8 @@ static void on_done(struct caller *caller, const struct request *request,
     group->cluster.status = result->reply.status;
     group->reply_index = result->reply.revision;
     group->was_forwarded = request->is_forwarded;
-    group->is_retried =
-        result->reply.status != 0 && retry_after(&group->retry, request, result->reply.status);
+    group->is_retried = result->reply.status != 0 &&
+                        retry_after(&group->retry, request, result->reply.status) == RETRY_AGAIN;
 }
 
 static bool is_answered(struct cluster *cluster)
@@ -151,12 +151,12 @@ static void only_an_idempotent_write_is_retried_after_an_unknown_outcome(void **
     run_until(&groups[0].cluster, all_have_applied);
     caller_init(&caller, groups[0].cluster.nodes[0], on_done);
     retry_begin(&retry, caller.node);
-    assert_false(retry_after(&retry, &request, KV_ERR_OUTCOME_UNKNOWN));
+    assert_int_equal(retry_after(&retry, &request, KV_ERR_OUTCOME_UNKNOWN), RETRY_NEVER);
     retry.is_idempotent = true;
-    assert_true(retry_after(&retry, &request, KV_ERR_OUTCOME_UNKNOWN));
-    assert_false(retry_after(&retry, &request, KV_ERR_FULL));
+    assert_int_equal(retry_after(&retry, &request, KV_ERR_OUTCOME_UNKNOWN), RETRY_AGAIN);
+    assert_int_equal(retry_after(&retry, &request, KV_ERR_FULL), RETRY_NEVER);
     retry.deadline_ms = 0;
-    assert_false(retry_after(&retry, &request, KV_ERR_BUSY));
+    assert_int_equal(retry_after(&retry, &request, KV_ERR_BUSY), RETRY_TOO_LATE);
     caller_done(&caller);
 }
 

@@ -482,7 +482,7 @@ static void a_leader_without_memory_transfers_leadership_and_applies_later(void 
     put_something(&scene);
     assert_true(state_machine_lacks_memory(&full->node->machine));
     struct health health;
-    health_check(full->node, &health);
+    view_health(full->node, HEALTH_WITH_KEYS, &health);
     assert_false(health.serves_reads);
     assert_int_equal(health.findings[0].problem, HEALTH_MEMORY_FULL);
 

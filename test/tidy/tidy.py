@@ -22,11 +22,10 @@ FUNCTION_LINES_MAX = 80
 
 # What fronts may know: the interface of the replicated group, and the parts of the process.
 FOR_FRONTS = ["node/interface/%s.h" % name
-              for name in ("submit", "view", "observe", "snapshot_reader", "script_host",
-                           "migration")] + [
-    "node/request.h", "node/config.h", "node/health.h", "node/latency_monitor.h", "node/tls.h",
-    "node/memory/account.h", "node/memory/key_uses.h", "node/memory/refusal.h",
-    "peers/messages.h", "peers/reports.h"]
+              for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
+                           "migration", "feature_level")] + [
+    "node/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
+    "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 
 STATE = ["state/" + name for name in "access tree values rdb etcd commands machine".split()]
 
@@ -242,16 +241,23 @@ def statements(code):
 
 # ---- the rules ----
 
+def included_by(tree, path):
+    """The headers that a file includes, directly or through other headers."""
+    seen, left = set(), [path]
+    while left:
+        names = set(re.findall(r'#\s*include\s+"([^"]+)"', tree.get(left.pop(), ""))) - seen
+        seen |= names
+        left += ["src/" + name for name in names]
+    return sorted(seen)
+
+
 def fronts_do_not_see_the_node(tree):
-    """Not even through another header."""
-    wrong = []
+    """Not even through another header. The view also hides the types of Raft and storage."""
+    view = "src/node/interface/view.h"
+    wrong = ["%s: includes %s" % (view, name) for name in included_by(tree, view)
+             if name == "kvapp/raft.h" or name.startswith(("raft/", "storage/"))]
     for path in sources(tree, "src/front/*.[ch]"):
-        seen, left = set(), [path]
-        while left:
-            names = set(re.findall(r'#\s*include\s+"([^"]+)"', tree.get(left.pop(), ""))) - seen
-            seen |= names
-            left += ["src/" + name for name in names]
-        wrong += ["%s: includes %s" % (path, name) for name in sorted(seen)
+        wrong += ["%s: includes %s" % (path, name) for name in included_by(tree, path)
                   if name in ("node/node.h", "peers/peers.h") or name.startswith("raft/")]
     return wrong
 

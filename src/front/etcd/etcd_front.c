@@ -38,7 +38,7 @@ void etcd_front_step(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
     struct etcd_front *etcd = front->etcd;
-    if (view_state(front->node) == NODE_DRAINING && !etcd->is_leaving) {
+    if (!view_is_serving(node) && view_of(node).state == NODE_DRAINING && !etcd->is_leaving) {
         etcd->is_leaving = true;
         http2_send_away(front);
         calls_end_streams(&etcd->calls);

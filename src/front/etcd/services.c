@@ -75,7 +75,7 @@ static void end_lasting(struct etcd_services *services, enum etcd_error error)
 static bool is_stuck(const struct front *front)
 {
     return view_of(front->node).drops_entries &&
-           front_now_ms(front) >= reads_late_since_ms(front->node) + STUCK_MS;
+           front_now_ms(front) >= view_lag(front->node).late_since_ms + STUCK_MS;
 }
 
 void etcd_services_step(struct front *front)

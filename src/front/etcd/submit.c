@@ -73,6 +73,7 @@ static void set_deadline(const struct front *front, struct pending *pending)
 {
     pending->retry.patience_ms =
         REQUEST_WAIT_MS + 2 * (uint64_t)front->config->timing.election_max_ms;
+    pending->retry.outlasts_outage = pending->call != NULL && pending->call->method->is_lasting;
     retry_begin(&pending->retry, front->node);
 }
 
@@ -189,7 +190,7 @@ static void end_with(struct pending *pending, int status)
 static void put_off(struct front *front, struct pending *pending, uint64_t delay_ms)
 {
     struct etcd_submitter *submitter = submitter_of(front);
-    if (view_state(front->node) == NODE_CLOSING) {
+    if (!view_is_serving(front->node) && view_of(front->node).state == NODE_CLOSING) {
         end_with(pending, KV_ERR_STOPPED);
     } else if (delay_ms == 0) {
         list_push(&submitter->due, &pending->link);
@@ -209,17 +210,12 @@ static void on_result(struct caller *caller, const struct request *request,
     struct front *front = front_of(caller->node);
     struct pending *pending = (struct pending *)(uintptr_t)request->id;
     const int status = result->reply.status;
-    /* A follower that is behind may catch up soon, unless its disk is full. */
-    const bool is_behind =
-        status == KV_ERR_NOT_LEADER && pending->is_read && reads_need_leader(front->node);
-    if (status == KV_ERR_NO_LEADER && pending->call != NULL && pending->call->method->is_lasting) {
-        set_deadline(front, pending);
-    }
-    if (status != 0 && !is_unwanted(pending) &&
-        !(is_behind && view_of(front->node).drops_entries) &&
-        retry_after(&pending->retry, request, status)) {
+    const enum retry_verdict verdict = status == 0 || is_unwanted(pending)
+                                           ? RETRY_NEVER
+                                           : retry_after(&pending->retry, request, status);
+    if (verdict == RETRY_AGAIN) {
         put_off(front, pending, front->config->timing.heartbeat_ms);
-    } else if (is_behind) {
+    } else if (verdict == RETRY_BEHIND) {
         end_with(pending, KV_ERR_TIMEOUT);
     } else {
         end(pending, result);

@@ -32,17 +32,17 @@ struct native_connection {
 
 static void put_redirect(const struct front *front, uint64_t request_id, struct buf *out)
 {
-    const struct raft_member *leader = view_member(front->node, view_leader(front->node));
+    const struct member_view leader = view_of_member(front->node, view_leader(front->node));
     struct leader_redirect redirect = {.request_id = request_id};
     char address[ADDRESS_SIZE_MAX];
     char text[ADDRESS_SIZE_MAX + 128];
-    if (leader != NULL && leader->id != front->config->id &&
-        address_add_port(leader->address, front->config->client_port_offset, address) == 0) {
+    if (leader.address != NULL && leader.id != front->config->id &&
+        address_add_port(leader.address, front->config->client_port_offset, address) == 0) {
         redirect.has_leader = true;
-        redirect.leader_id = leader->id;
+        redirect.leader_id = leader.id;
         redirect.address = slice_of_string(address);
         (void)snprintf(text, sizeof text, "this server is not the leader; node %llu at %s is",
-                       (unsigned long long)leader->id, address);
+                       (unsigned long long)leader.id, address);
     } else {
         (void)snprintf(text, sizeof text, "no leader is known; an election may be under way");
     }
@@ -174,13 +174,13 @@ static void refuse(struct client_connection *connection, const char *sentence)
 static void reply_status(struct client_connection *connection, uint64_t request_id)
 {
     const struct front *front = connection->front;
-    const struct storage_stats stats = view_stats(front->node).log;
+    const struct log_counts stats = view_stats(front->node).log;
     const struct status_response status = {
         .request_id = request_id,
         .cluster_id = view_of(front->node).cluster_id,
         .id = front->config->id,
         .address = slice_of_string(front->config->address),
-        .role = (uint8_t)kvapp_node_role(front->node),
+        .role = view_of(front->node).role_code,
         .term = view_of(front->node).term,
         .leader = view_leader(front->node),
         .commit_index = view_of(front->node).commit_index,

@@ -1,6 +1,7 @@
 #include "front/redis/blocking_batch.h"
 
 #include "state/commands/rendering.h"
+#include "state/commands/reply_value.h"
 
 static uint64_t shared_max(const struct redis_connection *redis)
 {
@@ -27,7 +28,7 @@ uint64_t blocking_batch_count_found(struct redis_connection *redis, const struct
                                     .alone = is_list ? NULL : reply};
     for (uint64_t found = 0; found < (is_list ? reply->count : 1); found++) {
         const struct reply one = store_replies_next(&replies);
-        if (waits_is_nothing(&one)) {
+        if (reply_is_null(&one)) {
             redis->sent.found_count = 0;
             return found;
         }

@@ -16,7 +16,7 @@ static void cmd_cluster_info(struct client_connection *connection,
     (void)request;
     const struct front *front = connection->front;
     struct member_address leader;
-    struct member_address members[RAFT_MEMBERS_MAX];
+    struct member_address members[MEMBERS_MAX];
     bool has_leader = members_find_leader(front, &leader);
     struct buf text = {0};
     buf_print(&text, "cluster_enabled:1\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n",
@@ -63,7 +63,7 @@ static void cmd_cluster_nodes(struct client_connection *connection,
 {
     (void)request;
     struct front *front = connection->front;
-    struct member_address members[RAFT_MEMBERS_MAX];
+    struct member_address members[MEMBERS_MAX];
     size_t count = members_list(front, 0, members);
     uint64_t leader = view_leader(front->node);
     char leader_id[MEMBER_ID_SIZE];
@@ -88,8 +88,7 @@ static void cmd_cluster_nodes(struct client_connection *connection,
 
 /* Lists the leader first, as clients expect it. Returns 0 after appending an error if there is no
  * leader: some clients would keep an empty list, and never find a server again. */
-static size_t list_leader_first(struct front *front,
-                                struct member_address members[RAFT_MEMBERS_MAX + 1],
+static size_t list_leader_first(struct front *front, struct member_address members[MEMBERS_MAX + 1],
                                 const struct resp_writer *writer)
 {
     if (!members_find_leader(front, &members[0])) {
@@ -104,7 +103,7 @@ static void cmd_cluster_slots(struct client_connection *connection,
 {
     (void)request;
     struct front *front = connection->front;
-    struct member_address members[RAFT_MEMBERS_MAX + 1];
+    struct member_address members[MEMBERS_MAX + 1];
     size_t count = list_leader_first(front, members, writer);
     if (count == 0) {
         return;
@@ -130,7 +129,7 @@ static void cmd_cluster_shards(struct client_connection *connection,
 {
     (void)request;
     struct front *front = connection->front;
-    struct member_address members[RAFT_MEMBERS_MAX + 1];
+    struct member_address members[MEMBERS_MAX + 1];
     size_t count = list_leader_first(front, members, writer);
     if (count == 0) {
         return;

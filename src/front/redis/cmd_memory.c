@@ -3,7 +3,7 @@
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
 #include "io/process.h"
-#include "node/health.h"
+#include "node/interface/health.h"
 
 #include "base/memory.h"
 
@@ -59,7 +59,7 @@ static void cmd_memory_doctor(struct client_connection *connection,
     (void)request;
     struct health health;
     struct buf text = {0};
-    health_check(connection->front->node, &health);
+    view_health(connection->front->node, HEALTH_WITH_KEYS, &health);
     for (size_t i = 0; i < health.count; i++) {
         const enum health_problem problem = health.findings[i].problem;
         if (problem == HEALTH_MEMORY_FULL || problem == HEALTH_MEMORY_LOW) {

@@ -9,7 +9,6 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
-#include "node/interface/script_host.h"
 #include "state/commands/call.h"
 #include "state/commands/functions.h"
 #include "state/redis/secrets.h"
@@ -279,13 +278,11 @@ static void done(struct front *front)
 {
     struct redis_server *server = front->redis;
     script_cache_clear(&server->script_cache);
-    script_runner_stop(front->node);
     lua_interpreter_done(&server->interpreter);
     lua_interpreter_done(&server->compiler);
 }
 
-const struct redis_feature scripts_feature = {
-    .init = script_host_init, .done = done, .before = take_kill};
+const struct redis_feature scripts_feature = {.done = done, .before = take_kill};
 
 /* ---- rows ---- */
 

@@ -27,7 +27,7 @@ static void put_instance(struct front *front, const struct member_address *membe
                    is_reachable ? "" : ",disconnected");
     char id[MEMBER_ID_SIZE];
     members_redis_id(front, member->id, id);
-    const uint64_t others = view_members(front->node)->count - 1;
+    const uint64_t others = view_members(front->node).count - 1;
     resp_map(writer, 8);
     resp_bulk_string(writer, "name");
     resp_bulk_string(writer, name);
@@ -136,7 +136,7 @@ static void cmd_sentinel_replicas(struct client_connection *connection,
     struct member_address leader;
     note_name(connection, request);
     bool has_leader = members_find_leader(connection->front, &leader);
-    struct member_address replicas[RAFT_MEMBERS_MAX];
+    struct member_address replicas[MEMBERS_MAX];
     const size_t count =
         has_leader && lists_itself(connection, TOLD_REPLICA, &replicas[0])
             ? 1
@@ -149,7 +149,7 @@ static void cmd_sentinel_sentinels(struct client_connection *connection,
                                    const struct resp_writer *writer)
 {
     note_name(connection, request);
-    struct member_address others[RAFT_MEMBERS_MAX];
+    struct member_address others[MEMBERS_MAX];
     const size_t count = members_list(connection->front, connection->front->config->id, others);
     put_members(connection->front, others, count, "sentinel", writer);
 }

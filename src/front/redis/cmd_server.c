@@ -26,7 +26,7 @@ static void cmd_role(struct client_connection *connection, const struct resp_req
     }
     const uint64_t offset = replication_offset_of(front, view_of(front->node).commit_index);
     if (role == TOLD_MASTER) {
-        struct member_address replicas[RAFT_MEMBERS_MAX];
+        struct member_address replicas[MEMBERS_MAX];
         size_t count = members_list_replicas(front, replicas);
         resp_array(writer, 3);
         resp_bulk_string(writer, "master");

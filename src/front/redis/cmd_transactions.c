@@ -280,7 +280,7 @@ static void note_queued_select(struct redis_connection *redis, const struct comm
  * answer. */
 static bool lacks_space(const struct front *front)
 {
-    return view_is_leader(front->node) && view_is_full(front->node);
+    return view_is_leader(front->node) && view_space(front->node).is_full;
 }
 
 /* Whether the transaction comes from kvapp migrate. The state machine never sees a command with

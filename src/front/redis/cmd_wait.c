@@ -37,7 +37,7 @@ static void on_answer(struct caller *caller, const struct request *request,
     struct reader indexes = reader_of(result->reply.data);
     replicas->answered = request->id;
     replicas->count = 0;
-    while (indexes.left > 0 && replicas->count < RAFT_MEMBERS_MAX) {
+    while (indexes.left > 0 && replicas->count < MEMBERS_MAX) {
         replicas->indexes[replicas->count++] = reader_u64(&indexes);
     }
 }
@@ -77,25 +77,19 @@ static void ask(struct front *front)
 static uint64_t count_replicas(const struct front *front, uint64_t revision)
 {
     const uint64_t index = minus(revision, kv_skipped_revisions(view_keys(front->node)));
-    const struct raft_membership *members = view_members(front->node);
+    const struct members members = view_members(front->node);
     const struct replicas *replicas = replicas_of(front);
     const bool leads = view_is_leader(front->node);
     uint64_t count = 0;
-    for (size_t i = 0; leads && i < members->count; i++) {
-        const uint64_t id = members->members[i].id;
-        count += id != front->config->id && view_of_member(front->node, id).match_index >= index;
+    for (size_t i = 0; leads && i < members.count; i++) {
+        count += members.at[i].id != front->config->id && members.at[i].match_index >= index;
     }
     for (size_t i = 0; !leads && i < replicas->count; i++) {
         count += replicas->indexes[i] >= index;
     }
     /* A write that was answered is on a quorum of the voters. Without the leader, which is one of
      * them, that is half of the voters. */
-    const struct raft_membership *committed = view_committed_members(front->node);
-    uint64_t voters = 0;
-    for (size_t i = 0; i < committed->count; i++) {
-        voters += committed->members[i].voter ? 1 : 0;
-    }
-    return count > voters / 2 ? count : voters / 2;
+    return larger(count, members.committed_voter_count / 2);
 }
 
 /* ---- WAIT ---- */
@@ -104,7 +98,7 @@ static uint64_t count_replicas(const struct front *front, uint64_t revision)
 static bool is_mute(const struct front *front)
 {
     return !view_is_leader(front->node) && view_leader(front->node) != 0 &&
-           !view_speaks(front->node, view_leader(front->node), LEVEL_REPLICAS);
+           view_of_member(front->node, view_leader(front->node)).speaks < LEVEL_REPLICAS;
 }
 
 /* Whether the count contains every write that this connection has made before its WAIT. */

@@ -158,7 +158,7 @@ struct replicas {
     uint64_t ask_ms;         /* when to ask again */
     uint64_t question_count; /* all questions so far */
     uint64_t answered;       /* the newest one that was answered */
-    uint64_t indexes[RAFT_MEMBERS_MAX];
+    uint64_t indexes[MEMBERS_MAX];
     size_t count;
 };
 

@@ -45,7 +45,7 @@ static inline struct translation_context context_of(struct front *front,
         .level = view_level(front->node),
         .database = record->database,
         .map = (flags & ROW_HAS_CURSOR) != 0 ? kv_map(keys) : NULL,
-        .size_max = (flags & ROW_MAY_BE_LARGE) != 0 ? memory_request_max(front->node) : 0,
+        .size_max = (flags & ROW_MAY_BE_LARGE) != 0 ? front->memory->request_max : 0,
     };
 }
 
@@ -136,8 +136,8 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
 /* Whether the leader, which may be another server, runs requests with these traits together. */
 static bool leader_runs(const struct front *front, unsigned traits, unsigned other)
 {
-    const uint32_t level = view_level_of(front->node, view_leader(front->node));
-    if (view_level(front->node) >= LEVEL_MIXED || level >= LEVEL_MIXED) {
+    if (view_level(front->node) >= LEVEL_MIXED ||
+        view_of_member(front->node, view_leader(front->node)).level >= LEVEL_MIXED) {
         return ((traits | other) & TRAIT_NO_FORK) == 0;
     }
     return (traits & ~(unsigned)TRAIT_MESSAGE) == TRAIT_SCRIPT && other == TRAIT_SCRIPT &&
@@ -227,18 +227,19 @@ static bool may_be_large(const struct command_row *row)
     return !redis_is_administrative(row) && (row->flags & ROW_HAS_RULES) == 0;
 }
 
-/* Whether the request has crashed a server while it was translated or executed here, or while its
- * reply was rendered, for which only its text is left. */
-static bool is_quarantined(struct client_connection *connection, const struct resp_request *request)
+/* Returns a sentence if the request has crashed a server while it was translated or executed here,
+ * or while its reply was rendered, for which only its text is left. Otherwise returns NULL. */
+static const char *quarantine_refusal(struct client_connection *connection,
+                                      const struct resp_request *request)
 {
     if (!view_has_suspects(connection->front->node)) {
-        return false;
+        return NULL;
     }
     const struct redis_connection *redis = redis_of(connection);
     const struct raw_request arguments = redis_words(redis->request.form.row, request);
     const struct raw_request text = {.at = &redis->request_text, .count = 1};
-    return view_is_suspect(connection->front->node, &arguments) ||
-           view_is_suspect(connection->front->node, &text);
+    const char *refusal = view_refusal(connection->front->node, &arguments);
+    return refusal != NULL ? refusal : view_refusal(connection->front->node, &text);
 }
 
 /* Checks a request, and executes or translates it. */
@@ -263,8 +264,9 @@ static enum redis_taken handle(struct client_connection *connection,
                    RESP_REQUEST_SIZE_MAX);
         return REDIS_REJECTED;
     }
-    if (is_quarantined(connection, &request)) {
-        redis_error_of(KV_ERR_REFUSED, quarantine_refusal_sentence, writer);
+    const char *refusal = quarantine_refusal(connection, &request);
+    if (refusal != NULL) {
+        redis_error_of(KV_ERR_REFUSED, refusal, writer);
         return REDIS_REJECTED;
     }
     if (must_wait(connection, form->row)) {

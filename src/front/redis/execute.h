@@ -9,6 +9,7 @@
 
 #include "base/pause.h"
 #include "front/redis/connection.h"
+#include "node/interface/script_host.h"
 
 /* Executes a request whose command is not for the store. */
 void redis_execute(struct client_connection *connection, const struct command_row *row,
@@ -128,7 +129,7 @@ bool script_source_is_cached(const struct front *front, struct slice text);
 
 /* ---- script_host.c ---- */
 
-void script_host_init(struct front *front);
+struct script_host script_host_of(struct front *front);
 
 /* ---- cmd_function.c ---- */
 

@@ -35,7 +35,7 @@ static void put_replica(const struct front *front, size_t number,
 /* Lists disconnected members last, because clients may try as many replicas as are connected. */
 static void put_replicas(struct front *front, struct buf *out)
 {
-    struct member_address members[RAFT_MEMBERS_MAX];
+    struct member_address members[MEMBERS_MAX];
     const size_t count = members_list(front, front->config->id, members);
     size_t connected = 0;
     for (size_t i = 0; i < count; i++) {

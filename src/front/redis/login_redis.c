@@ -86,7 +86,7 @@ static bool waits_for_users(const struct client_connection *connection,
     }
     const bool needs_them = must_know_users(connection, row, request) || is_login(row, request) ||
                             is_about_messages(row);
-    return replay_delays_status(front->node) || (needs_them && login_awaits_users(front));
+    return view_freshness(front->node).delays_status || (needs_them && login_awaits_users(front));
 }
 
 /* Whether a connection with limits may make the request. If not, appends the error. */

@@ -11,10 +11,10 @@
 
 bool members_find(const struct front *front, uint64_t id, struct member_address *ret_member)
 {
-    const struct raft_member *member = id == 0 ? NULL : view_member(front->node, id);
+    const struct member_view member = view_of_member(front->node, id);
     char address[ADDRESS_SIZE_MAX];
-    if (member == NULL ||
-        address_add_port(member->address, front->config->client_port_offset, address) != 0) {
+    if (member.address == NULL ||
+        address_add_port(member.address, front->config->client_port_offset, address) != 0) {
         return false;
     }
     const char *colon = strrchr(address, ':');
@@ -38,10 +38,9 @@ bool members_find_leader(const struct front *front, struct member_address *ret_l
 
 bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX])
 {
-    const struct raft_member *leader =
-        view_leader(front->node) == 0 ? NULL : view_member(front->node, view_leader(front->node));
+    const char *leader = view_of_member(front->node, view_leader(front->node)).address;
     return leader != NULL &&
-           address_add_port(leader->address, front->config->client_port_offset, ret_address) == 0;
+           address_add_port(leader, front->config->client_port_offset, ret_address) == 0;
 }
 
 bool members_is_master(const struct front *front)
@@ -55,12 +54,12 @@ const char *members_redis_mode(const struct front *front)
 }
 
 size_t members_list(const struct front *front, uint64_t excluded,
-                    struct member_address ret_members[RAFT_MEMBERS_MAX])
+                    struct member_address ret_members[MEMBERS_MAX])
 {
-    const struct raft_membership *membership = view_members(front->node);
+    const struct members members = view_members(front->node);
     size_t count = 0;
-    for (size_t i = 0; i < membership->count; i++) {
-        uint64_t id = membership->members[i].id;
+    for (size_t i = 0; i < members.count; i++) {
+        uint64_t id = members.at[i].id;
         if (id != excluded && members_find(front, id, &ret_members[count])) {
             count++;
         }
@@ -68,8 +67,7 @@ size_t members_list(const struct front *front, uint64_t excluded,
     return count;
 }
 
-size_t members_list_replicas(struct front *front,
-                             struct member_address ret_members[RAFT_MEMBERS_MAX])
+size_t members_list_replicas(struct front *front, struct member_address ret_members[MEMBERS_MAX])
 {
     size_t count = members_list(front, front->config->id, ret_members);
     return members_remove_unreachable(front, ret_members, 0, count);

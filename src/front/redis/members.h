@@ -37,11 +37,10 @@ const char *members_redis_mode(const struct front *front);
 
 /* Lists all members except the one with the id `excluded`; 0 excludes none. Returns the count. */
 size_t members_list(const struct front *front, uint64_t excluded,
-                    struct member_address ret_members[RAFT_MEMBERS_MAX]);
+                    struct member_address ret_members[MEMBERS_MAX]);
 
 /* Lists the followers that the leader, which is this server, can reach. */
-size_t members_list_replicas(struct front *front,
-                             struct member_address ret_members[RAFT_MEMBERS_MAX]);
+size_t members_list_replicas(struct front *front, struct member_address ret_members[MEMBERS_MAX]);
 
 /* Removes the members from `first` on that this server cannot reach, since clients try every member
  * that they are told. Returns the new count. */

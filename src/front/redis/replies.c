@@ -362,7 +362,7 @@ void redis_reply(struct client_connection *connection, const struct request *req
         .replies = {.reader = reader_of(reply->data),
                     .alone = redis->sent.command.is_list ? NULL : reply},
         .status = reply->status,
-        .sentence = out_of_memory_sentence(result, text),
+        .sentence = resp_error_sentence(result->sentence, result->is_out_of_memory, text),
     };
     if (reply->is_continued) {
         take_continuation(connection, &writing);

@@ -9,12 +9,12 @@
 static void info(struct script_state *state, const struct resp_request *request,
                  const struct resp_writer *writer)
 {
-    info_write(front_of(script_runner_node(state)), request, writer);
+    info_write(state->host, request, writer);
 }
 
 static void on_refused(struct script_state *state, const char *reason, struct slice object)
 {
-    struct front *front = front_of(script_runner_node(state));
+    struct front *front = state->host;
     const struct acl_event event = {
         .reason = reason,
         .context = "lua",
@@ -26,7 +26,7 @@ static void on_refused(struct script_state *state, const char *reason, struct sl
 
 static void on_call(struct script_state *state, const struct resp_request *request)
 {
-    struct front *front = front_of(script_runner_node(state));
+    struct front *front = state->host;
     FEATURES_CALL(script_called, front, state->database, request)
 }
 
@@ -34,6 +34,7 @@ static void begin(struct kvapp_node *node, struct script_state *state)
 {
     struct front *front = front_of(node);
     login_update(front); /* The state has every change of a user. */
+    state->host = front;
     state->info = info;
     state->on_refused = on_refused;
     state->on_call = on_call;
@@ -51,12 +52,11 @@ static void end(struct kvapp_node *node, const struct script_state *state, bool 
     FEATURES_CALL(script_ended, front, counts)
 }
 
-void script_host_init(struct front *front)
+struct script_host script_host_of(struct front *front)
 {
-    const struct script_host host = {.index = redis_index_of(front),
-                                     .interpreter = &front->redis->interpreter,
-                                     .begin = begin,
-                                     .end = end,
-                                     .stage_messages = script_messages_stage};
-    script_runner_start(front->node, &host);
+    return (struct script_host){.index = redis_index_of(front),
+                                .interpreter = &front->redis->interpreter,
+                                .begin = begin,
+                                .end = end,
+                                .stage_messages = script_messages_stage};
 }

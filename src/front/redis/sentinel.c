@@ -41,7 +41,7 @@ static void publish(struct front *front, const char *channel, const struct buf *
 static void tell(struct front *front, const char *name, const struct member_address *before,
                  const struct member_address *leader)
 {
-    struct member_address members[RAFT_MEMBERS_MAX];
+    struct member_address members[MEMBERS_MAX];
     const size_t count = members_list(front, leader->id, members);
     struct buf text = {0};
     buf_print(&text, "%s %s %u %s %u", name, before->host, before->port, leader->host,

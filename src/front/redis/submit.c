@@ -74,7 +74,7 @@ static void on_result(struct client_connection *connection, const struct request
     if (connection->stream == NULL || connection->closing) {
         continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
-    } else if (status != 0 && retry_after(&redis->sent.retry, request, status)) {
+    } else if (status != 0 && retry_after(&redis->sent.retry, request, status) == RETRY_AGAIN) {
         redis_wait_for_leader(connection);
     } else if ((status == KV_ERR_FULL || status == KV_ERR_REFUSED) &&
                redis->sent.command.is_shared) {
@@ -170,7 +170,6 @@ static void send_command(struct client_connection *connection, struct slice comm
         const struct redis_request *first = pipeline_batch_requests(&redis->batch);
         redis->sent.retry.deadline_ms = 0; /* The wait itself looks for a leader. */
         accept_request(connection, &request);
-        request = request_park(&request);
         waits_add(&request, command, (uint64_t)first->form.number);
         if (connection->ended) { /* The client had left before the command began. */
             waits_give_up(&connection->caller);

@@ -45,11 +45,11 @@ struct other_member {
 
 static bool next_other(const struct front *front, struct other_member *other)
 {
-    const struct raft_membership *members = view_members(front->node);
-    while (other->next < members->count) {
-        const uint64_t id = members->members[other->next++].id;
+    const struct members members = view_members(front->node);
+    while (other->next < members.count) {
+        other->view = members.at[other->next++];
+        const uint64_t id = other->view.id;
         if (id != front->config->id) {
-            other->view = view_of_member(front->node, id);
             (void)snprintf(other->id, sizeof other->id, "%" PRIu64, id);
             (void)snprintf(other->etcd_id, sizeof other->etcd_id, "%" PRIx64, id);
             other->labels[0] = (struct metric_label){"member", other->id};

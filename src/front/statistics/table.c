@@ -21,7 +21,6 @@
 #include "front/statistics/statistics.h"
 #include "io/process.h"
 #include "node/interface/migration.h"
-#include "node/memory/refusal.h"
 #include "state/etcd/keyspace.h"
 
 #include <limits.h>
@@ -220,8 +219,9 @@ static void memory_rows(struct front *front, struct renderer *renderer)
     }
     struct memory_use use;
     memory_use(front, &use);
-    const struct memory_usage usage = memory_usage_now(front->node);
-    const uint64_t limit = memory_configured_max(front->memory);
+    const struct memory_view memory = view_memory(front->node);
+    const struct memory_usage usage = memory.usage;
+    const uint64_t limit = memory.max;
     const char *policy = kv_setting(kv, SETTING_MAXMEMORY_POLICY)->text;
     const bool has_ratio = use.resident >= use.used && use.used > 0;
     const struct statistic rows[] = {
@@ -328,7 +328,7 @@ static void write_rows(struct front *front, struct renderer *renderer)
         [WRITE_PHASE_REPLICATION] = "replication",
         [WRITE_PHASE_APPLY] = "apply",
     };
-    const struct write_phases *phases = view_stats(front->node).write_phases;
+    const struct view_stats stats = view_stats(front->node);
     for (size_t i = 0; i < WRITE_PHASES; i++) {
         const struct statistic row = {
             NULL,
@@ -337,13 +337,13 @@ static void write_rows(struct front *front, struct renderer *renderer)
             "Leader: how long each phase of a write batch took. The disk and replication "
             "phases start together.",
             .label = {"phase", names[i]},
-            .histogram = phases->durations[i],
-            .no_metric = phases->durations[i] == NULL};
+            .histogram = stats.phase_durations[i],
+            .no_metric = stats.phase_durations[i] == NULL};
         statistics_render(renderer, &row, 1);
     }
     const struct statistic rows[] = {
         {NULL, "kvapp_write_batch_entries", SIZES, "Leader: log entries in a write batch.",
-         .histogram = phases->entries, .no_metric = phases->entries == NULL},
+         .histogram = stats.batch_entries, .no_metric = stats.batch_entries == NULL},
     };
     RENDER(renderer, rows);
 }
@@ -405,28 +405,23 @@ static void cluster_rows(struct front *front, struct renderer *renderer)
 /* ---- health ---- */
 
 /* Figures that warn before a problem occurs, or explain one. */
-static void warning_rows(struct front *front, struct renderer *renderer)
+static void warning_rows(struct front *front, const struct health *health,
+                         struct renderer *renderer)
 {
-    const struct quarantine_counts quarantine = health_quarantine(front->node);
-    const uint64_t certificate_s = node_tls_seconds_left(front->tls);
+    const struct quarantine_counts quarantine = view_stats(front->node).quarantine;
     const uint64_t available = front->memory->own.available;
-    struct kvapp_unwritten audit;
-    struct kvapp_unwritten log;
-    struct last_backup backup;
-    (void)health_audit_waits(front->options, &audit);
-    (void)health_log_waits(front->options, &log);
-    health_last_backup(front->node, &backup);
+    const struct last_backup backup = health->backup;
     const struct statistic rows[] = {
         {NULL, "kvapp_memory_available_bytes", GAUGE,
          "Memory still available to this server under its tightest limit.", .value = available,
          .no_metric = available == UINT64_MAX},
         {NULL, "kvapp_lines_missing_total", COUNTER,
          "Audit log or server log lines that could not be written.", .label = {"of", "audit"},
-         .value = audit.missing},
-        {NULL, "kvapp_lines_missing_total", .label = {"of", "log"}, .value = log.missing},
+         .value = health->audit_missing},
+        {NULL, "kvapp_lines_missing_total", .label = {"of", "log"}, .value = health->log_missing},
         {NULL, "kvapp_certificate_remaining_seconds", GAUGE,
          "Time until this server's certificate, or a CA certificate in its chain, expires.",
-         .value = certificate_s, .no_metric = certificate_s == UINT64_MAX},
+         .value = health->certificate_s, .no_metric = health->certificate_s == UINT64_MAX},
         {NULL, "kvapp_backup_age_seconds", GAUGE,
          "Time since the start of the cluster's last successful backup.",
          .value = backup.age_ms * 1000, .format = FORMAT_SECONDS,
@@ -455,9 +450,8 @@ static void warning_rows(struct front *front, struct renderer *renderer)
 static void health_rows(struct front *front, struct renderer *renderer)
 {
     struct health health;
-    bool has[HEALTH_PROBLEM_COUNT] = {false};
     char field[64];
-    health_check(front->node, &health);
+    view_health(front->node, HEALTH_WITH_KEYS, &health);
     const struct statistic rows[] = {
         {"serves_reads", "kvapp_serves_reads", GAUGE, "Whether this server can serve reads now.",
          .value = health.serves_reads},
@@ -465,16 +459,13 @@ static void health_rows(struct front *front, struct renderer *renderer)
          .value = health.serves_writes},
     };
     RENDER(renderer, rows);
-    for (size_t i = 0; i < health.count; i++) {
-        has[health.findings[i].problem] = true;
-    }
     for (size_t i = 0; i < HEALTH_PROBLEM_COUNT; i++) {
         const char *problem = health_problem_name((enum health_problem)i);
         (void)snprintf(field, sizeof field, "problem_%s", problem);
         const struct statistic row[] = {
             {field, "kvapp_problem", GAUGE,
              "Whether this server has or detects the problem: `kvapp client health` explains it.",
-             .label = {"problem", problem}, .value = has[i]}};
+             .label = {"problem", problem}, .value = health.has[i]}};
         RENDER(renderer, row);
     }
     for (size_t i = 0; i < health.count; i++) {
@@ -482,7 +473,7 @@ static void health_rows(struct front *front, struct renderer *renderer)
         const struct statistic row[] = {{field, .text = health.findings[i].sentence}};
         RENDER(renderer, row);
     }
-    warning_rows(front, renderer);
+    warning_rows(front, &health, renderer);
 }
 
 /* ---- replicas and migration ---- */
@@ -506,7 +497,7 @@ static void migration_rows(struct front *front, struct renderer *renderer)
          .value = replication->dropped},
         {"migration_feature_level", .value = view_level(front->node)},
         {"migration_free_memory",
-         .value = kv == NULL ? 0 : least(memory_growth_left(front->memory), INT64_MAX)},
+         .value = kv == NULL ? 0 : least(view_space(front->node).growth_left, INT64_MAX)},
         {"migration_revision", .value = kv == NULL ? 0 : kv_revision(kv)},
     };
     RENDER(renderer, rows);
@@ -571,7 +562,7 @@ static void etcd_server_rows(struct front *front, struct renderer *renderer)
          "Latency of durable writes to the log.", .histogram = stats.log.write_durations},
         {NULL, "etcd_disk_backend_commit_duration_seconds", DURATIONS,
          "Leader: how long it took to apply a write batch.",
-         .histogram = stats.write_phases->durations[WRITE_PHASE_APPLY]},
+         .histogram = stats.phase_durations[WRITE_PHASE_APPLY]},
         {NULL, "etcd_network_peer_sent_failures_total", COUNTER,
          "Failed connections and dropped messages to a member.", .series = series_of_failures},
         {NULL, "etcd_network_peer_round_trip_time_seconds", DURATIONS,

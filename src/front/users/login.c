@@ -59,7 +59,7 @@ bool login_discovery_is_late(const struct front *front)
 
 bool login_awaits_users(const struct front *front)
 {
-    return view_freshness(front->node).is_replay_awaited ||
+    return view_lag(front->node).is_replay_awaited ||
            (view_leader(front->node) != 0 && !login_discovery_is_late(front));
 }
 
@@ -284,7 +284,6 @@ void login_init(struct front *front, const struct redis_index *index)
     front->users = users;
     users->index = index;
     accounts_init(&users->accounts, index);
-    submit_check_users(front->node, &users->accounts.digest);
     caller_init(&users->discovery.caller, front->node, on_discovered);
     caller_init(&users->discovery.leader_caller, front->node, on_leader_users);
 }

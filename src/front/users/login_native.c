@@ -279,7 +279,7 @@ int login_check_frame(struct client_connection *connection, const struct frame *
     }
     connection->login_due_ms = 0;
     const bool is_uncertain = needs_newer_users(connection, frame);
-    if (replay_delays_status(front->node) || (is_uncertain && login_awaits_users(front))) {
+    if (view_freshness(front->node).delays_status || (is_uncertain && login_awaits_users(front))) {
         retry_soon(connection);
         return FRAME_READER_RETRY;
     }
@@ -318,7 +318,7 @@ static bool log_in_early(struct client_connection *connection, struct slice user
 {
     const struct front *front = connection->front;
     const uint64_t delay_ms = login_delay_ms(connection);
-    if (replay_delays_status(front->node) ||
+    if (view_freshness(front->node).delays_status ||
         (view_leader(front->node) != 0 && !login_discovery_is_late(front))) {
         retry_soon(connection);
         return false;
@@ -388,7 +388,7 @@ int login_may_watch(struct client_connection *connection, struct slice user, str
     /* Without a state, the page itself says that the server is loading. */
     const bool is_early =
         keys && view_keys(connection->front->node) != NULL && !login_knows_users(connection);
-    if (replay_delays_status(connection->front->node) ||
+    if (view_freshness(connection->front->node).delays_status ||
         (is_early && login_awaits_users(connection->front))) {
         retry_soon(connection);
         return FRAME_READER_RETRY;

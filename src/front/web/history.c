@@ -44,7 +44,7 @@ struct history {
 
 static void measure_latency(const struct front *front, struct sample *sample)
 {
-    const struct histogram *all = view_stats(front->node).write_phases->writes;
+    const struct histogram *all = view_stats(front->node).write_durations;
     if (all == NULL || front->history == NULL) {
         return;
     }
@@ -86,7 +86,7 @@ void history_add_sample(struct front *front)
     history->due_ms = front_now_ms(front) + HISTORY_PERIOD_MS;
     history->samples[history->count % HISTORY_SAMPLES_MAX] = measure(front);
     history->count++;
-    const struct histogram *writes = view_stats(front->node).write_phases->writes;
+    const struct histogram *writes = view_stats(front->node).write_durations;
     if (writes != NULL) {
         histogram_clear(history->writes);
         histogram_merge(history->writes, writes);

@@ -6,7 +6,7 @@
 #include "front/web/http_status.h"
 #include "front/web/panels.h"
 #include "io/process.h"
-#include "node/health.h"
+#include "node/interface/health.h"
 #include "peers/reports.h"
 
 #include <inttypes.h>
@@ -28,8 +28,7 @@ static void put_http(const struct front *front, struct buf *out)
 
 static void put_role(const struct front *front, struct buf *out)
 {
-    const struct raft_member *own = view_member(front->node, front->config->id);
-    json_put_bool(out, "voter", own != NULL && own->voter);
+    json_put_bool(out, "voter", view_of_member(front->node, front->config->id).is_voter);
     json_put_number(out, "leader_changes", view_of(front->node).leader_changes);
 }
 
@@ -88,7 +87,7 @@ void http_cluster_write_own(struct front *front, struct buf *out)
     }
     put_resources(front, out);
     statistics_put_json(front, clients, out);
-    put_writes(view_stats(front->node).write_phases->writes, out);
+    put_writes(view_stats(front->node).write_durations, out);
     panels_put_own(front, out);
     buf_put_u8(out, '}');
 }
@@ -96,19 +95,17 @@ void http_cluster_write_own(struct front *front, struct buf *out)
 /* ---- the others ---- */
 
 /* A member of an older version is reachable, and reports nothing. */
-static void put_silent(const struct front *front, const struct raft_member *member, struct buf *out)
+static void put_silent(const struct member_view *member, struct buf *out)
 {
     buf_put_u8(out, '{');
     json_put_number(out, "id", member->id);
     json_put_text(out, "address", member->address);
-    json_put_bool(out, "reachable",
-                  view_of_member(front->node, member->id).takes_part &&
-                      !view_speaks(front->node, member->id, LEVEL_REPORTS));
-    json_put_bool(out, "voter", member->voter);
+    json_put_bool(out, "reachable", member->takes_part && member->speaks < LEVEL_REPORTS);
+    json_put_bool(out, "voter", member->is_voter);
     buf_put_u8(out, '}');
 }
 
-static void put_member(struct front *front, const struct raft_member *member, struct buf *out)
+static void put_member(struct front *front, const struct member_view *member, struct buf *out)
 {
     const struct slice report = reports_of(front->reports, member->id);
     if (member->id == front->config->id) {
@@ -116,35 +113,35 @@ static void put_member(struct front *front, const struct raft_member *member, st
     } else if (report.size > 0) {
         buf_append_slice(out, report);
     } else {
-        put_silent(front, member, out);
+        put_silent(member, out);
     }
 }
 
 static void put_backup(struct front *front, struct buf *out)
 {
-    struct last_backup backup;
-    health_last_backup(front->node, &backup);
-    if (backup.by[0] == '\0') {
+    struct health health;
+    view_health(front->node, HEALTH_REDACTED, &health);
+    if (health.backup.by[0] == '\0') {
         json_put_null(out, "backup");
         return;
     }
     json_put_name(out, "backup");
     buf_put_u8(out, '{');
-    json_put_number(out, "age_seconds", backup.age_ms / 1000);
-    json_put_text(out, "by", backup.by);
+    json_put_number(out, "age_seconds", health.backup.age_ms / 1000);
+    json_put_text(out, "by", health.backup.by);
     buf_put_u8(out, '}');
 }
 
 /* Writes the ids of the voters. A member that starts or has lost its data does not know that it is
  * one. */
-static void put_voters(const struct raft_membership *membership, struct buf *out)
+static void put_voters(const struct members *members, struct buf *out)
 {
     const char *separator = "";
     json_put_name(out, "voters");
     buf_put_u8(out, '[');
-    for (size_t i = 0; membership != NULL && i < membership->count; i++) {
-        if (membership->members[i].voter) {
-            buf_print(out, "%s%" PRIu64, separator, membership->members[i].id);
+    for (size_t i = 0; i < members->count; i++) {
+        if (members->at[i].is_voter) {
+            buf_print(out, "%s%" PRIu64, separator, members->at[i].id);
             separator = ",";
         }
     }
@@ -153,21 +150,21 @@ static void put_voters(const struct raft_membership *membership, struct buf *out
 
 void http_cluster_write(struct front *front, struct buf *out)
 {
-    const struct raft_membership *membership = view_members(front->node);
+    const struct members members = view_members(front->node);
     buf_put_u8(out, '{');
     json_put_number(out, "id", front->config->id);
     put_backup(front, out);
-    put_voters(membership, out);
+    put_voters(&members, out);
     json_put_name(out, "members");
     buf_put_u8(out, '[');
-    if (membership == NULL || raft_find_member(membership, front->config->id) == NULL) {
+    if (view_of_member(front->node, front->config->id).address == NULL) {
         http_cluster_write_own(front, out); /* It still starts, or is no member yet. */
     }
-    for (size_t i = 0; membership != NULL && i < membership->count; i++) {
+    for (size_t i = 0; i < members.count; i++) {
         if (out->data[out->size - 1] == '}') {
             buf_put_u8(out, ',');
         }
-        put_member(front, &membership->members[i], out);
+        put_member(front, &members.at[i], out);
     }
     buf_put_u8(out, ']');
     panels_put_migration(front, out);

@@ -98,12 +98,9 @@ static bool is_member(const struct front *front, const char *name)
             return true;
         }
     }
-    if (!view_of(front->node).is_recovered) {
-        return false;
-    }
-    const struct raft_membership *membership = view_members(front->node);
-    for (size_t i = 0; i < membership->count; i++) {
-        if (is_host_of(membership->members[i].address, name)) {
+    const struct members members = view_members(front->node);
+    for (size_t i = 0; i < members.count; i++) {
+        if (is_host_of(members.at[i].address, name)) {
             return true;
         }
     }

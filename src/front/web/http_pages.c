@@ -8,7 +8,7 @@
 #include "front/web/http_cluster.h"
 #include "front/web/http_status.h"
 #include "front/web/pages/pages.h"
-#include "node/health.h"
+#include "node/interface/health.h"
 #include "peers/reports.h"
 
 #include <inttypes.h>
@@ -39,7 +39,7 @@ static bool passes(const struct health *health, const struct http_page *page)
 static void write_ready(struct front *front, struct http_page *page)
 {
     struct health health;
-    health_check_redacted(front->node, &health);
+    view_health(front->node, HEALTH_REDACTED, &health);
     if (passes(&health, page)) {
         buf_print(&page->body, "ok\n");
     } else {
@@ -50,14 +50,14 @@ static void write_ready(struct front *front, struct http_page *page)
 static void write_leader(struct front *front, struct http_page *page)
 {
     struct health health;
-    health_check_redacted(front->node, &health);
-    const uint64_t leader = kvapp_node_leader(front->node);
-    const struct raft_member *member = leader == 0 ? NULL : view_member(front->node, leader);
+    view_health(front->node, HEALTH_REDACTED, &health);
+    const uint64_t leader = view_leader(front->node);
+    const char *address = view_of_member(front->node, leader).address;
     if (view_is_leader(front->node) && passes(&health, page)) {
         buf_print(&page->body, "ok\n");
-    } else if (member != NULL && leader != front->config->id) {
+    } else if (address != NULL && leader != front->config->id) {
         page->status = 503;
-        buf_print(&page->body, "the leader is node %" PRIu64 " at %s\n", leader, member->address);
+        buf_print(&page->body, "the leader is node %" PRIu64 " at %s\n", leader, address);
     } else {
         write_findings(&health, page);
     }
@@ -66,10 +66,11 @@ static void write_leader(struct front *front, struct http_page *page)
 /* Asked before another server is stopped, as in a rolling update of Kubernetes. */
 static void write_voter(struct front *front, struct http_page *page)
 {
-    char reason[HEALTH_SENTENCE_SIZE];
-    const bool counts = health_counts(front->node, reason);
+    struct health health;
+    view_health(front->node, HEALTH_REDACTED, &health);
+    const bool counts = health.not_voting[0] == '\0';
     page->status = counts ? page->status : 503;
-    buf_print(&page->body, "%s\n", counts ? "ok" : reason);
+    buf_print(&page->body, "%s\n", counts ? "ok" : health.not_voting);
 }
 
 /* ---- the table ---- */

@@ -3,12 +3,12 @@
 #include "base/json.h"
 #include "front/front.h"
 #include "front/statistics/statistics.h"
-#include "node/health.h"
+#include "node/interface/health.h"
 
 static void put_health(struct front *front, struct buf *out)
 {
     struct health health;
-    health_check_redacted(front->node, &health);
+    view_health(front->node, HEALTH_REDACTED, &health);
     json_put_bool(out, "serves_reads", health.serves_reads);
     json_put_bool(out, "serves_writes", health.serves_writes);
     json_put_name(out, "problems");

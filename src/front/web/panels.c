@@ -3,7 +3,7 @@
 #include "base/amounts.h"
 #include "base/json.h"
 #include "front/front.h"
-#include "node/health.h"
+#include "node/interface/health.h"
 #include "node/interface/migration.h"
 
 enum { LINKS_SHOWN_MAX = 16 };
@@ -29,14 +29,14 @@ static void put_cache(const struct front *front, struct buf *out)
 
 static void put_memory(const struct front *front, struct buf *out)
 {
-    const struct memory_usage usage = memory_usage_now(front->node);
+    const struct memory_view memory = view_memory(front->node);
     json_put_name(out, "memory");
     buf_put_u8(out, '{');
-    json_put_number(out, "limit_bytes", memory_configured_max(front->memory));
-    json_put_number(out, "keys_bytes", usage.bytes[MEMORY_KEYS]);
-    json_put_number(out, "etcd_history_bytes", usage.bytes[MEMORY_ETCD_HISTORY]);
-    json_put_number(out, "change_stream_bytes", usage.bytes[MEMORY_CHANGE_STREAM]);
-    json_put_number(out, "clients_bytes", usage.bytes[MEMORY_CLIENTS]);
+    json_put_number(out, "limit_bytes", memory.max);
+    json_put_number(out, "keys_bytes", memory.usage.bytes[MEMORY_KEYS]);
+    json_put_number(out, "etcd_history_bytes", memory.usage.bytes[MEMORY_ETCD_HISTORY]);
+    json_put_number(out, "change_stream_bytes", memory.usage.bytes[MEMORY_CHANGE_STREAM]);
+    json_put_number(out, "clients_bytes", memory.usage.bytes[MEMORY_CLIENTS]);
     buf_put_u8(out, '}');
 }
 
@@ -66,7 +66,7 @@ static void put_connections(const struct port *port, struct buf *out)
 
 static void put_quarantine(const struct front *front, struct buf *out)
 {
-    const struct quarantine_counts counts = health_quarantine(front->node);
+    const struct quarantine_counts counts = view_stats(front->node).quarantine;
     if ((counts.held_index | counts.crashes | counts.voided | counts.refused) == 0) {
         json_put_null(out, "quarantine");
         return;

@@ -17,11 +17,9 @@ struct script_host {
                                    struct request *request);
 };
 
-void script_runner_start(struct kvapp_node *node, const struct script_host *host);
+/* For src/server. */
+void script_runner_start(struct kvapp_node *node, struct script_host host);
 void script_runner_stop(struct kvapp_node *node);
-
-/* Returns the node on which a state from `begin` runs. */
-struct kvapp_node *script_runner_node(const struct script_state *state);
 
 /* Appends what FUNCTION STATS tells about the running function, or null. */
 void script_runner_describe(const struct kvapp_node *node, const struct resp_writer *writer);

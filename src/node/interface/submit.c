@@ -86,11 +86,6 @@ void submit_barrier(struct caller *caller, uint64_t id, bool fails_without_leade
     submit_own(request, &command_barrier);
 }
 
-void submit_check_users(struct kvapp_node *node, const uint64_t *digest)
-{
-    node->user_changes.checked = digest;
-}
-
 /* ---- retries ---- */
 
 static void set_deadline(struct retry *retry, const struct kvapp_node *node)
@@ -121,13 +116,20 @@ static bool moves_read(struct retry *retry, const struct request *request, int s
     return moves;
 }
 
-bool retry_after(struct retry *retry, const struct request *request, int status)
+enum retry_verdict retry_after(struct retry *retry, const struct request *request, int status)
 {
     const struct kvapp_node *node = request->caller->node;
     const uint64_t now_ms = shared_now_ms(&node->shared);
+    /* A follower that is behind may catch up soon, unless its disk is full. */
+    const bool is_behind = status == KV_ERR_NOT_LEADER && request->fails_if_behind &&
+                           request->read_place == READ_HERE && reads_need_leader(node);
+    if (is_behind && node->disk_full.has_ignored_entries) {
+        return RETRY_BEHIND;
+    }
     const bool moves = moves_read(retry, request, status);
     /* With a term, the leader was lost with the command, perhaps after a long stall. */
-    if (moves || (status == KV_ERR_NOT_LEADER && request->term != 0)) {
+    if (moves || (status == KV_ERR_NOT_LEADER && request->term != 0) ||
+        (status == KV_ERR_NO_LEADER && retry->outlasts_outage)) {
         set_deadline(retry, node);
     }
     /* A server that has refused the command needs a moment. */
@@ -136,8 +138,12 @@ bool retry_after(struct retry *retry, const struct request *request, int status)
     /* Such a write had no effect, and works once this server has caught up. */
     const bool needs_stream =
         status == KV_ERR_REPLY_TOO_LARGE && request->is_behind && node->level.used >= LEVEL_WORK;
-    return moves || (now_ms < retry->deadline_ms && (retry_is_safe(status) || needs_stream ||
-                                                     (retry->is_idempotent && is_unknown)));
+    const bool is_safe =
+        retry_is_safe(status) || needs_stream || (retry->is_idempotent && is_unknown);
+    if (moves || (is_safe && now_ms < retry->deadline_ms)) {
+        return RETRY_AGAIN;
+    }
+    return is_behind ? RETRY_BEHIND : is_safe ? RETRY_TOO_LATE : RETRY_NEVER;
 }
 
 /* ---- operators ---- */
@@ -156,9 +162,4 @@ void submit_admin(const struct request *request, const struct admin_request *adm
 uint64_t submit_snapshot(struct kvapp_node *node)
 {
     return snapshot_ask(&node->snapshot);
-}
-
-void submit_stop(struct kvapp_node *node)
-{
-    node->shared.callbacks->stop(node);
 }

@@ -47,10 +47,6 @@ void submit_own(struct request request, const struct command *command);
  * every entry that is committed now. */
 void submit_barrier(struct caller *caller, uint64_t id, bool fails_without_leader);
 
-/* From now on, the leader refuses forwarded requests with KV_ERR_BUSY if its users are newer than
- * those with this users_digest, by which the fronts check permissions: node/user_changes.h. */
-void submit_check_users(struct kvapp_node *node, const uint64_t *digest);
-
 /* The caller takes replies again, or is gone: answers or drops its held reads (reads_reply.c). */
 void reads_reply_held(struct caller *caller);
 void reads_drop_held(struct caller *caller);
@@ -62,49 +58,55 @@ void reads_drop_held(struct caller *caller);
 struct retry {
     uint64_t patience_ms; /* how long to try; 0: as long as an election may take */
     bool is_idempotent;   /* The command may also be repeated if its outcome is unknown. */
+    bool outlasts_outage; /* The time does not count while there is no leader. */
     uint64_t due_ms;      /* of the next attempt */
     uint64_t deadline_ms;
     enum read_place read_place; /* for the next attempt, if the leader may answer the read */
 };
 
-/* Whether a request that ended with this status was certainly not logged, and may succeed later. */
-static inline bool retry_is_safe(int status)
-{
-    return status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER || status == KV_ERR_BUSY;
-}
-
 /* Starts the deadline. */
 void retry_begin(struct retry *retry, const struct kvapp_node *node);
 
-/* An attempt has failed. Returns whether another one follows at `due_ms`. */
-bool retry_after(struct retry *retry, const struct request *request, int status);
+enum retry_verdict {
+    RETRY_AGAIN,    /* Make another attempt at `due_ms`. */
+    RETRY_TOO_LATE, /* Another attempt would be safe, but the deadline has passed. */
+    RETRY_BEHIND,   /* This server is too far behind for a read that must not go to the leader. */
+    RETRY_NEVER,    /* The error is final, or the outcome of a write is unknown. */
+};
+
+/* An attempt has failed. This is the only place that decides whether a command may be resent. */
+enum retry_verdict retry_after(struct retry *retry, const struct request *request, int status);
 
 /* ---- commands that block, such as BLPOP: node/waits/waits.c ---- */
 
 /* Takes a request whose command has ROW_BLOCKING. It ends when it has an element or after
- * `timeout_ms`, then with a null; 0: it waits for ever. */
-void waits_add(const struct request *request, struct slice command, uint64_t timeout_ms);
-
-/* Whether the reply to such a command is the null which means that it has found nothing. */
-bool waits_is_nothing(const struct reply *reply);
+ * `timeout_ms`, then with a null; 0: it waits for ever. Meanwhile it is parked: request_park. */
+void waits_add(const struct request *accepted, struct slice command, uint64_t timeout_ms);
 
 /* The caller is gone: ends its wait in the next turn. */
 void waits_give_up(const struct caller *caller);
 
-/* The caller may not have the element any more: ends its wait in the next turn with this error,
- * unless its command is on the way. Returns whether it does. */
-bool waits_refuse(const struct caller *caller, struct slice error);
-
-/* The same, but a command that is on the way only delays the error, unless it brings an element. */
+/* The caller may not have the element any more: ends its wait in the next turn with this error. A
+ * command that is on the way delays the error, unless it brings an element. */
 void waits_forbid(const struct caller *caller, struct slice error);
 
-/* Ends the caller's wait as if its time were up. */
-void waits_time_out(const struct caller *caller);
+/* Ends the wait of a blocked caller with this error, or as if its time were up if `error` is empty.
+ * Returns false if the caller is not blocked, or if its command is on the way despite the error. */
+bool waits_unblock(const struct caller *caller, struct slice error);
 
 /* Whether the caller's request has found nothing and waits. */
 bool waits_is_blocked(const struct caller *caller);
-/* Returns for how many callers that holds. */
-size_t waits_blocked_count(const struct kvapp_node *node);
+
+/* ---- reads, for the eviction of a cache: node/memory/key_uses.c ---- */
+
+/* Whether the cluster is a cache, so that fronts must report the keys that clients read. */
+bool key_uses_are_noted(const struct kvapp_node *node);
+
+/* Notes a key of a client's command, while key_uses_are_noted. The log will count a write. */
+void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key, bool is_write);
+
+/* Notes the keys that an encoded command or batch reads. It has passed command_check. */
+void key_uses_note_command(struct kvapp_node *node, struct slice bytes);
 
 /* ---- operators ---- */
 
@@ -114,8 +116,5 @@ void submit_admin(const struct request *request, const struct admin_request *adm
 
 /* Begins a snapshot. Returns the entry that it will contain at least. */
 uint64_t submit_snapshot(struct kvapp_node *node);
-
-/* Stops the server cleanly. */
-void submit_stop(struct kvapp_node *node);
 
 #endif

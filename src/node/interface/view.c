@@ -7,6 +7,9 @@ struct group_view view_of(const struct kvapp_node *node)
 {
     const struct raft *raft = node->core.raft;
     struct group_view view = {
+        .state = node->shared.state,
+        .is_new_cluster = node->level.founding,
+        .role_code = (uint8_t)core_role(&node->core),
         .has_keys = node->machine.kv != NULL && !node->load.has_dropped_state,
         .cluster_id = node->cluster_id,
         .leader_changes = node->core.leader_change_count,
@@ -25,15 +28,16 @@ struct group_view view_of(const struct kvapp_node *node)
         view.applied_index = kvapp_node_applied_index(node);
         view.last_index = raft_last_index(raft);
         view.members_index = raft_membership(raft)->index;
+        view.logged_level = level_of(&raft_membership(raft)->membership);
         view.follows_log = !view.drops_entries && !view.receives_snapshot && !view.is_held &&
                            node->load.kv == NULL && !state_machine_lacks_memory(&node->machine);
     }
     return view;
 }
 
-enum node_state view_state(const struct kvapp_node *node)
+bool view_is_serving(const struct kvapp_node *node)
 {
-    return node->shared.state;
+    return node->shared.state == NODE_SERVING;
 }
 
 bool view_is_leader(const struct kvapp_node *node)
@@ -46,11 +50,6 @@ uint64_t view_leader(const struct kvapp_node *node)
     return node->core.leader;
 }
 
-bool view_is_new_cluster(const struct kvapp_node *node)
-{
-    return node->level.founding;
-}
-
 uint32_t view_level(const struct kvapp_node *node)
 {
     return node->level.used;
@@ -59,16 +58,6 @@ uint32_t view_level(const struct kvapp_node *node)
 uint64_t view_time_ms(struct kvapp_node *node)
 {
     return cluster_clock_now_ms(&node->clock);
-}
-
-bool view_is_full(struct kvapp_node *node)
-{
-    return disk_full_is_reached(&node->disk_full);
-}
-
-uint64_t view_expiry_us(const struct kvapp_node *node)
-{
-    return disk_full_expiry_us(&node->disk_full);
 }
 
 uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms)
@@ -97,7 +86,18 @@ void view_query(struct kvapp_node *node, const struct command *read, struct repl
 struct freshness view_freshness(const struct kvapp_node *node)
 {
     const bool is_replayed = replay_is_done(&node->replay);
-    return (struct freshness){is_replayed, replay_is_awaited(&node->replay), node->reads.fresh_ms};
+    return (struct freshness){.is_replayed = is_replayed,
+                              .delays_status = !is_replayed && replay_delays_status(node),
+                              .fresh_ms = node->reads.fresh_ms};
+}
+
+struct lag view_lag(const struct kvapp_node *node)
+{
+    return (struct lag){
+        .is_replay_awaited = replay_is_awaited(&node->replay),
+        .is_caught_up = health_is_caught_up(node) && !reads_need_leader(node),
+        .late_since_ms = reads_late_since_ms(node),
+    };
 }
 
 bool view_has_suspects(const struct kvapp_node *node)
@@ -105,48 +105,73 @@ bool view_has_suspects(const struct kvapp_node *node)
     return quarantine_has_suspects(&node->quarantine);
 }
 
-bool view_is_suspect(struct kvapp_node *node, const struct raw_request *words)
+const char *view_refusal(struct kvapp_node *node, const struct raw_request *words)
 {
-    return quarantine_refuses_words(&node->quarantine, words);
+    return quarantine_refuses_words(&node->quarantine, words) ? quarantine_refusal_sentence : NULL;
 }
 
 /* ---- members ---- */
 
-const struct raft_membership *view_members(const struct kvapp_node *node)
-{
-    return node->core.raft == NULL ? NULL : &raft_membership(node->core.raft)->membership;
-}
-
-const struct raft_membership *view_committed_members(const struct kvapp_node *node)
-{
-    const struct core *core = &node->core;
-    return core->raft == NULL ? NULL : raft_membership_at(core->raft, core->commit_index);
-}
-
-const struct raft_member *view_member(const struct kvapp_node *node, uint64_t id)
-{
-    return node->core.raft == NULL || id == 0 ? NULL : node_member(&node->core, id);
-}
-
-uint32_t view_level_of(const struct kvapp_node *node, uint64_t id)
-{
-    return id == node->config.id ? node->level.understood : level_of_peer(&node->level, id);
-}
-
-bool view_speaks(const struct kvapp_node *node, uint64_t id, uint32_t level)
-{
-    return level_is_spoken_by(&node->shared, id, level);
-}
-
 struct member_view view_of_member(const struct kvapp_node *node, uint64_t id)
 {
-    struct member_view member = {
-        .takes_part = health_takes_part(&node->shared, id),
-        .is_reachable = peer_is_reachable(&node->core, id),
-        .match_index = raft_match_index(node->core.raft, id),
+    struct member_view view = {.id = id, .is_reachable = peer_is_reachable(&node->core, id)};
+    (void)shared_find_peer(&node->shared, id, &view.peer);
+    view.takes_part = view.peer.is_reached && view.peer.is_connected;
+    view.level = id == node->config.id ? node->level.understood : view.peer.level;
+    view.speaks = view.peer.is_reached ? view.peer.protocol : 0;
+    if (node->core.raft == NULL || id == 0) {
+        return view;
+    }
+    view.match_index = raft_match_index(node->core.raft, id);
+    const struct raft_member *member = node_member(&node->core, id);
+    if (member != NULL) {
+        view.address = member->address;
+        view.has_started = member->incarnation != 0;
+        view.is_voter = member->voter;
+        view.is_learner = member->keep_learner;
+    }
+    return view;
+}
+
+struct members view_members(const struct kvapp_node *node)
+{
+    const struct core *core = &node->core;
+    struct members members = {0};
+    if (core->raft == NULL) {
+        return members;
+    }
+    const struct raft_membership *newest = &raft_membership(core->raft)->membership;
+    for (size_t i = 0; i < newest->count; i++) {
+        members.at[members.count++] = view_of_member(node, newest->members[i].id);
+        members.voter_count += newest->members[i].voter;
+    }
+    const struct raft_membership *committed = raft_membership_at(core->raft, core->commit_index);
+    for (size_t i = 0; i < committed->count; i++) {
+        members.committed_voter_count += committed->members[i].voter;
+    }
+    return members;
+}
+
+/* ---- space ---- */
+
+struct space view_space(const struct kvapp_node *node)
+{
+    const bool leads = view_is_leader(node) && node->core.storage != NULL;
+    return (struct space){
+        .is_full = leads && disk_full_is_reached(&node->disk_full),
+        .expiry_us = leads ? disk_full_expiry_us(&node->disk_full) : 0,
+        .growth_left = memory_growth_left(&node->memory),
+        .system_left = memory_system_left(&node->memory),
     };
-    (void)shared_find_peer(&node->shared, id, &member.peer);
-    return member;
+}
+
+struct memory_view view_memory(const struct kvapp_node *node)
+{
+    return (struct memory_view){
+        .max = memory_configured_max(&node->memory),
+        .can_evict = memory_can_evict(&node->memory),
+        .usage = memory_usage_now(node),
+    };
 }
 
 /* ---- statistics ---- */
@@ -156,7 +181,13 @@ struct view_stats view_stats(const struct kvapp_node *node)
     struct view_stats stats = {
         .has_log = node->core.storage != NULL,
         .keys = node->apply.keys,
-        .write_phases = &node->write_phases,
+        .quarantine = {.held_index = node->quarantine.held.index,
+                       .crashes = node->quarantine.record->crash_count,
+                       .voided = node->quarantine.voided_count,
+                       .refused = node->quarantine.refused_count},
+        .write_durations = node->write_phases.writes,
+        .batch_entries = node->write_phases.entries,
+        .blocked_callers = node->waits.blocked_count + node->waits.streams.blocked_count,
         .snapshot_ms = node->snapshot.taken_ms,
         .snapshots_taken = node->snapshot.taken_count,
         .snapshots_sent = node->snapshot.sent_count,
@@ -168,8 +199,14 @@ struct view_stats view_stats(const struct kvapp_node *node)
         .has_snapshot_failed = node->snapshot.has_failed,
         .is_disk_full = node->disk_full.is_full,
     };
+    for (size_t i = 0; i < WRITE_PHASES; i++) {
+        stats.phase_durations[i] = node->write_phases.durations[i];
+    }
     if (node->core.storage != NULL) {
-        storage_stats(node->core.storage, &stats.log);
+        struct storage_stats log;
+        storage_stats(node->core.storage, &log);
+        stats.log =
+            (struct log_counts){log.writes, log.syncs, log.entries, log.bytes, log.write_durations};
         stats.snapshot_index = storage_snapshot_newest(node->core.storage);
     }
     return stats;

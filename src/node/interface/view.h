@@ -1,15 +1,15 @@
 /*
  * What fronts can see of the replicated group: this server's role, the members, the feature level
- * and the keys. Nothing here changes the group.
+ * and the keys. Nothing here changes the group, and no type of Raft or storage appears.
+ *
+ * Each subject is a struct that one call fills. Only the facts that every request needs have
+ * functions of their own.
  */
 #ifndef NODE_INTERFACE_VIEW_H
 #define NODE_INTERFACE_VIEW_H
 
-#include "kvapp/raft.h"
-#include "node/level.h"
-#include "node/write_phases.h"
+#include "base/limits.h"
 #include "state/machine/kv.h"
-#include "storage/storage.h"
 
 struct histogram;
 struct io_stream;
@@ -28,15 +28,19 @@ enum node_state {
 /* ---- this server ---- */
 
 struct group_view {
+    enum node_state state;
     bool is_recovered; /* Until then, `role` is NULL, and terms and indexes are 0. */
     bool has_keys;     /* They are loaded, and were not dropped for a snapshot. */
     const char *role;
+    uint8_t role_code; /* as in a status response of the native protocol */
     uint64_t cluster_id;
     uint64_t term;
     uint64_t commit_index;
     uint64_t applied_index;
     uint64_t last_index;
     uint64_t members_index; /* of the entry that has view_members */
+    uint32_t logged_level;  /* the feature level in the log, which may not be committed yet */
+    bool is_new_cluster; /* This process helped to found it, so it gets the newest feature level. */
     uint64_t leader_changes;
     uint64_t leaderless_ms; /* when this server last lost its leader */
     uint64_t uptime_ms;
@@ -50,25 +54,11 @@ struct group_view {
 struct group_view view_of(const struct kvapp_node *node);
 
 /* Single facts, for the path of a request. */
-enum node_state view_state(const struct kvapp_node *node);
+bool view_is_serving(const struct kvapp_node *node);
 bool view_is_leader(const struct kvapp_node *node);
 uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known */
 uint32_t view_level(const struct kvapp_node *node);  /* the feature level that the cluster uses */
 uint64_t view_time_ms(struct kvapp_node *node);      /* the cluster time */
-
-/* Whether this process helped to found the cluster, which then gets the newest feature level. */
-bool view_is_new_cluster(const struct kvapp_node *node);
-
-static inline bool view_is_serving(const struct kvapp_node *node)
-{
-    return view_state(node) == NODE_SERVING;
-}
-
-/* Whether writes that need space are refused, because a disk or the memory is full. */
-bool view_is_full(struct kvapp_node *node);
-
-/* Leader: returns when it may next log the end of keys or leases, which a full disk delays. */
-uint64_t view_expiry_us(const struct kvapp_node *node);
 
 /* Returns when a request that arrived at `asked_ms` stops waiting for a leader. */
 uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);
@@ -87,52 +77,39 @@ const struct map *view_map(const struct kvapp_node *node);
 /* Executes a small read on the map, which must exist. The reply is valid until the next one. */
 void view_query(struct kvapp_node *node, const struct command *read, struct reply *ret_reply);
 
-/* How new the keys are. */
+/* How new the keys are. This is cheap enough for the path of a request. */
 struct freshness {
-    bool is_replayed;       /* replay_is_done */
-    bool is_replay_awaited; /* replay_is_awaited */
-    uint64_t fresh_ms;      /* They were the newest at this time. UINT64_MAX: not known */
+    bool is_replayed; /* replay_is_done */
+    /* The server is replaying its own log, and started less than a second ago. Even status requests
+     * wait for that long. */
+    bool delays_status;
+    uint64_t fresh_ms; /* They were the newest at this time. UINT64_MAX: not known */
 };
 
 struct freshness view_freshness(const struct kvapp_node *node);
+extern const char replay_sentence[]; /* why a request is refused until `is_replayed` */
 
-/* Whether this request has crashed a server, so that it must be refused with this sentence. */
+/* How far this server is behind the leader. */
+struct lag {
+    bool is_replay_awaited; /* replay_is_awaited */
+    bool is_caught_up; /* It has made a linearizable read lately, and can answer the next one. */
+    /* the arrival of the oldest read that waits for an entry to be applied here; now, if none does
+     */
+    uint64_t late_since_ms;
+};
+
+struct lag view_lag(const struct kvapp_node *node);
+
+/* Whether any request has crashed a server. Only then can view_refusal return a sentence. */
 bool view_has_suspects(const struct kvapp_node *node);
-bool view_is_suspect(struct kvapp_node *node, const struct raw_request *words);
-extern const char quarantine_refusal_sentence[];
 
-/* These are implemented by the part of their prefix. */
-
-/* Whether the server is replaying its own log, and started less than a second ago. Even status
- * requests wait for that long. */
-bool replay_delays_status(const struct kvapp_node *node);
-extern const char replay_sentence[]; /* why a request is refused until replay_is_done */
-
-/* Returns the arrival time of the oldest read that waits for an entry to be applied here, or the
- * present time if there is none. */
-uint64_t reads_late_since_ms(const struct kvapp_node *node);
-
-/* Follower: whether the leader should answer reads, because this server lags a second behind, or
- * its disk is full and it stores no new entries. */
-bool reads_need_leader(const struct kvapp_node *node);
+/* Returns the sentence with which to refuse a request that has crashed a server, or NULL. */
+const char *view_refusal(struct kvapp_node *node, const struct raw_request *words);
 
 /* Leader: whether users with this users_digest have every change that was answered. */
 bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest);
 
 /* ---- members ---- */
-
-/* Returns the newest membership in the log, and the committed one. NULL before recovery. */
-const struct raft_membership *view_members(const struct kvapp_node *node);
-const struct raft_membership *view_committed_members(const struct kvapp_node *node);
-
-/* Returns a member of view_members, or NULL. */
-const struct raft_member *view_member(const struct kvapp_node *node, uint64_t id);
-
-/* Returns the newest feature level that a server understands, which may be this one. 0: unknown */
-uint32_t view_level_of(const struct kvapp_node *node, uint64_t id);
-
-/* Whether a connected server understands the messages of a feature level. */
-bool view_speaks(const struct kvapp_node *node, uint64_t id, uint32_t level);
 
 /* What is known of another server. */
 struct peer_view {
@@ -154,13 +131,64 @@ struct peer_view {
 };
 
 struct member_view {
-    struct peer_view peer;
+    uint64_t id;
+    const char *address; /* for peers, borrowed; NULL: the server is not a member */
+    bool has_started;    /* The membership records its data directory. */
+    bool is_voter;
+    bool is_learner;      /* a permanent one, which is never promoted */
     bool takes_part;      /* Both servers are connected to each other. */
     bool is_reachable;    /* peer_is_reachable */
+    uint32_t level;       /* the newest feature level that it understands; 0: not known */
+    uint32_t speaks;      /* the level of the messages that can be sent to it now; 0: none can */
     uint64_t match_index; /* leader: the last entry that the member is known to have stored */
+    struct peer_view peer;
 };
 
+/* Describes any server, including this one. */
 struct member_view view_of_member(const struct kvapp_node *node, uint64_t id);
+
+/* The newest membership in the log. It is empty before recovery. */
+struct members {
+    size_t count;
+    size_t voter_count;
+    size_t committed_voter_count;       /* of the committed membership */
+    struct member_view at[MEMBERS_MAX]; /* sorted by id */
+};
+
+struct members view_members(const struct kvapp_node *node);
+
+/* ---- space: call these when view_keys exists ---- */
+
+/* How much the store may still grow. Only the leader knows it for the whole cluster. */
+struct space {
+    bool is_full;         /* leader: Writes that need disk space or memory are refused. */
+    uint64_t expiry_us;   /* leader: when it may next log an expiry, which a full disk delays */
+    uint64_t growth_left; /* memory_growth_left */
+    uint64_t system_left; /* memory_system_left */
+};
+
+struct space view_space(const struct kvapp_node *node);
+
+enum memory_consumer {
+    MEMORY_KEYS,          /* the state without the next two; includes etcd's current keys */
+    MEMORY_ETCD_HISTORY,  /* older revisions, which a compaction frees */
+    MEMORY_CHANGE_STREAM, /* state/values/changes.h */
+    MEMORY_CLIENTS,       /* the only consumer that differs between servers */
+    MEMORY_CONSUMERS,
+};
+
+struct memory_usage {
+    uint64_t bytes[MEMORY_CONSUMERS];
+};
+
+/* What this server's memory is used for. The call measures all clients. */
+struct memory_view {
+    uint64_t max;   /* memory_configured_max */
+    bool can_evict; /* memory_can_evict */
+    struct memory_usage usage;
+};
+
+struct memory_view view_memory(const struct kvapp_node *node);
 
 /* ---- statistics ---- */
 
@@ -173,11 +201,41 @@ struct key_counts {
     uint64_t evicted;        /* keys that a full cache has lost */
 };
 
+/* Writes to the log on disk, counted since the process started. */
+struct log_counts {
+    uint64_t writes;
+    uint64_t syncs;
+    uint64_t entries;
+    uint64_t bytes;
+    const struct histogram *write_durations; /* microseconds */
+};
+
+struct quarantine_counts {
+    uint64_t held_index; /* the entry that this server does not apply; 0: none */
+    uint64_t crashes;    /* that requests have caused since the machine booted */
+    uint64_t voided;     /* writes */
+    uint64_t refused;    /* requests */
+};
+
+/* node/write_phases.h explains them. */
+enum write_phase {
+    WRITE_PHASE_QUEUE,
+    WRITE_PHASE_DISK,
+    WRITE_PHASE_REPLICATION,
+    WRITE_PHASE_APPLY,
+    WRITE_PHASES,
+};
+
 struct view_stats {
     bool has_log; /* The storage is open. Otherwise `log` is zeroed. */
-    struct storage_stats log;
+    struct log_counts log;
     struct key_counts keys;
-    const struct write_phases *write_phases;
+    struct quarantine_counts quarantine;
+    /* Leader: these are NULL until there is a write. */
+    const struct histogram *write_durations;               /* microseconds of each write */
+    const struct histogram *phase_durations[WRITE_PHASES]; /* and of each batch */
+    const struct histogram *batch_entries;
+    size_t blocked_callers;  /* for which waits_is_blocked holds */
     uint64_t snapshot_index; /* of the newest snapshot */
     uint64_t snapshot_ms;    /* Unix time at which this process last took one; 0: never */
     uint64_t snapshots_taken;

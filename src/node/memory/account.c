@@ -19,6 +19,7 @@ void memory_init(struct memory_account *memory, struct kvapp_node *node)
     memory_reports_compare(&memory->members, 0, &(struct raft_membership){0});
     memory_judge_pressure(memory);
     memory_judge_capacity(memory, &memory->system, 0);
+    memory_set_allowances(memory);
 }
 
 void memory_step(struct kvapp_node *node)
@@ -121,6 +122,7 @@ static void ask_kernel(struct memory_account *memory)
 {
     io_memory(memory->node->io, &memory->system);
     memory_judge_pressure(memory);
+    memory_set_allowances(memory);
 }
 
 static uint64_t interval_us(const struct memory_account *memory)

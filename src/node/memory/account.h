@@ -12,6 +12,7 @@
 
 #include "base/amounts.h"
 #include "io/io.h"
+#include "node/interface/view.h"
 #include "node/memory/reports.h"
 
 struct kvapp_node;
@@ -32,18 +33,6 @@ enum memory_pressure {
     PRESSURE_NONE,
     PRESSURE_SHORT,    /* Only small requests and replies proceed. */
     PRESSURE_CRITICAL, /* No client is read. */
-};
-
-enum memory_consumer {
-    MEMORY_KEYS,          /* the state without the next two; includes etcd's current keys */
-    MEMORY_ETCD_HISTORY,  /* older revisions, which a compaction frees */
-    MEMORY_CHANGE_STREAM, /* state/values/changes.h */
-    MEMORY_CLIENTS,       /* the only consumer that differs between servers */
-    MEMORY_CONSUMERS,
-};
-
-struct memory_usage {
-    uint64_t bytes[MEMORY_CONSUMERS];
 };
 
 struct client_totals {
@@ -91,6 +80,13 @@ struct memory_account {
     uint64_t exhausted_weight; /* of the state when any member became exhausted; 0: none is */
     uint64_t report_us;        /* when the next report is due */
     struct memory_reports members;
+
+    /* Allowances, which follow from both: */
+    /* How large a request or transaction may be that this server holds as a whole. For a cache it
+     * does not matter how full it is, so the request must call memory_demand. */
+    size_t request_limit;
+    size_t request_max; /* the same for bytes that cannot wait for evictions, as in a script */
+    bool is_tight;      /* So little is spare that connections should not read ahead. */
 
     /* Of a cache, or during a snapshot; otherwise 0: */
     uint64_t beside_state; /* trees that only frozen roots keep alive */
@@ -204,21 +200,11 @@ size_t memory_reply_room(struct memory_account *memory);
 /* Frees the state machine's buffers if the last reply has left them large. */
 void memory_release_reply(struct kvapp_node *node);
 
-/* Returns how large a request or transaction may be that this server holds as a whole. For a cache
- * it does not matter how full it is, so the request must call memory_demand. */
-size_t memory_request_limit(const struct kvapp_node *node);
-
-/* The same for bytes that cannot wait for evictions, such as the changes of a script. */
-size_t memory_request_max(const struct kvapp_node *node);
-
-/* Whether so little memory is spare that connections should not read ahead (io_receive). */
-bool memory_is_tight(const struct memory_account *memory);
+/* Computes the allowances in the struct. Call it after a reading or a report. */
+void memory_set_allowances(struct memory_account *memory);
 
 /* Whether a new connection of this fixed cost fits. If so, it is counted. */
 bool memory_admits(struct memory_account *memory, size_t cost);
-
-/* Returns io_accept.buffer_size for the ports of clients. */
-size_t memory_socket_size(const struct memory_account *memory);
 
 /* The size of a write's reply is only known once the write is applied, and then it cannot wait. So
  * under pressure, the next writes wait a moment after each reply above LARGE_REPLY_SIZE. */

@@ -12,7 +12,6 @@ enum {
     PRESSED_ROOM_PARTS = 256,
     PRESSED_ROOM_MIN = 1024,
     CONNECTION_PARTS = 3, /* of the limit, for the fixed cost of connections */
-    SOCKET_PARTS = 2048,  /* of a container, for each direction of a socket */
     HOLD_US = 100 * 1000, /* less than an election timeout */
 };
 
@@ -66,22 +65,14 @@ static size_t request_max_of(const struct memory_account *memory, uint64_t avail
     return least(larger(size, RESP_REQUEST_SIZE_MAX), STRING_SIZE_MAX);
 }
 
-size_t memory_request_limit(const struct kvapp_node *node)
+void memory_set_allowances(struct memory_account *memory)
 {
-    return request_max_of(&node->memory, node->memory.available_if_empty);
-}
-
-size_t memory_request_max(const struct kvapp_node *node)
-{
-    return request_max_of(&node->memory, least(node->memory.available_if_empty, node->memory.free));
+    memory->request_limit = request_max_of(memory, memory->available_if_empty);
+    memory->request_max = request_max_of(memory, least(memory->available_if_empty, memory->free));
+    memory->is_tight = memory->spare < TIGHT_SPARE;
 }
 
 /* ---- connections ---- */
-
-bool memory_is_tight(const struct memory_account *memory)
-{
-    return memory->spare < TIGHT_SPARE;
-}
 
 bool memory_admits(struct memory_account *memory, size_t cost)
 {
@@ -93,17 +84,4 @@ bool memory_admits(struct memory_account *memory, size_t cost)
     memory->clients.connections += cost;
     memory->allocated += cost; /* Most of it is allocated by the kernel, OpenSSL or a thread. */
     return true;
-}
-
-size_t memory_socket_size(const struct memory_account *memory)
-{
-    struct io_memory system; /* The ports open before the first reading. */
-    io_memory(memory->node->io, &system);
-    uint64_t container = UINT64_MAX;
-    for (size_t i = 0; i < system.limit_count; i++) {
-        if (system.limits[i].kind == IO_MEMORY_GROUP) {
-            container = least(container, system.limits[i].size);
-        }
-    }
-    return container == UINT64_MAX ? 0 : container / SOCKET_PARTS;
 }

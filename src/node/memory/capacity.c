@@ -314,6 +314,7 @@ void memory_report_if_due(struct memory_account *memory)
     if (!memory->is_cache) {
         memory->available_if_empty = memory->own.available;
     }
+    memory_set_allowances(memory);
     if (memory->own.state_max != UINT64_MAX) {
         const uint64_t rest = minus(memory->own.state_max, cost_of_frozen_roots(memory));
         memory->own.state_max = least(rest, size_for_demand(memory, &system));

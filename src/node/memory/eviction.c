@@ -158,7 +158,7 @@ static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
               "the change stream takes %s of the cache, so it is trimmed below "
               "changes-stream-length, and slow readers miss changes: lower that setting or add "
               "memory",
-              memory_size_text(stream.memory, size));
+              number_describe_size(stream.memory, size));
     }
     return true;
 }

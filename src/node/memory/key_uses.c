@@ -35,18 +35,6 @@ const struct usage *key_uses_now(struct kvapp_node *node)
     return usage;
 }
 
-bool key_uses_concern(const struct command_row *row)
-{
-    if ((row->flags & (ROW_READS | ROW_WRITES)) == 0) {
-        return false;
-    }
-    if (strcmp(row->group, "generic") != 0) {
-        return strcmp(row->group, "server") != 0;
-    }
-    return strcmp(row->name, "touch") == 0 || strcmp(row->name, "dump") == 0 ||
-           strncmp(row->name, "sort", 4) == 0;
-}
-
 bool key_uses_are_noted(const struct kvapp_node *node)
 {
     return node->uses.table != 0;
@@ -72,7 +60,7 @@ static void note_reads(struct kvapp_node *node, const struct command *command)
 {
     const struct command_row *row = command_row(command);
     const bool reads = command_is_call(command->operation)
-                           ? (row->flags & ROW_WRITES) == 0 && key_uses_concern(row)
+                           ? (row->flags & ROW_WRITES) == 0 && command_row_uses_keys(row)
                            : (row->traits & (READS_VALUES | IS_RANGE)) == READS_VALUES;
     struct command_keys keys;
     struct slice key;

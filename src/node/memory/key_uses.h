@@ -15,7 +15,6 @@
 #include "base/limits.h"
 #include "state/values/usage.h"
 
-struct command_row;
 struct kvapp_node;
 
 struct key_uses {
@@ -30,23 +29,12 @@ struct key_uses {
     } peers[MEMBERS_MAX];
 };
 
-bool key_uses_are_noted(const struct kvapp_node *node);
-
 /* Call it once a turn, after entries were applied. */
 void key_uses_step(struct kvapp_node *node);
 void key_uses_done(struct key_uses *uses);
 
 /* Brings the table's time and settings up to date. */
 const struct usage *key_uses_now(struct kvapp_node *node);
-
-/* Whether a command uses its keys. As in Redis, one that only asks for their facts does not. */
-bool key_uses_concern(const struct command_row *row);
-
-/* Notes a key of a client's command, while key_uses_are_noted. The log will count a write. */
-void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key, bool is_write);
-
-/* Notes the keys that an encoded command or batch reads. It has passed command_check. */
-void key_uses_note_command(struct kvapp_node *node, struct slice bytes);
 
 /* Takes the KeyUses of a peer. Returns 0 or KV_ERR_MALFORMED. */
 int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice payload);

@@ -1,6 +1,7 @@
 #include "node/memory/refusal.h"
 
 #include "base/mutation.h"
+#include "base/number.h"
 #include "node/node.h"
 #include "state/commands/large/uploads.h"
 #include "state/values/victims.h"
@@ -59,17 +60,6 @@ uint64_t memory_system_left(const struct memory_account *account)
 
 /* ---- explaining ---- */
 
-const char *memory_size_text(uint64_t bytes, char text[SIZE_TEXT])
-{
-    const uint64_t tenths = bytes / (1024 * 1024 / 10);
-    if (tenths < 100) {
-        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 ".%" PRIu64 " MiB", tenths / 10, tenths % 10);
-    } else {
-        (void)snprintf(text, SIZE_TEXT, "%" PRIu64 " MiB", tenths / 10);
-    }
-    return text;
-}
-
 void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, size_t size)
 {
     static const char *const advice[MEMORY_CONSUMERS][2] = {
@@ -82,8 +72,8 @@ void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, si
                             "find them with CLIENT LIST on that node, or add memory"},
     };
     char amount[SIZE_TEXT];
-    (void)snprintf(text, size, "%s %s: %s", advice[consumer][0], memory_size_text(bytes, amount),
-                   advice[consumer][1]);
+    (void)snprintf(text, size, "%s %s: %s", advice[consumer][0],
+                   number_describe_size(bytes, amount), advice[consumer][1]);
 }
 
 /* Returns what memory a member has left now that the state has this size. */
@@ -113,13 +103,13 @@ static void put_cause(const struct memory_account *account, char *text, size_t s
     char all[SIZE_TEXT];
     if (report->memory.kind == PEER_MEMORY_DISK) {
         (void)snprintf(text, size, "the %s of node %" PRIu64 "'s disk hold snapshots of only %s",
-                       memory_size_text(report->memory.size, all), report->id,
-                       memory_size_text(report->memory.state_max, available));
+                       number_describe_size(report->memory.size, all), report->id,
+                       number_describe_size(report->memory.state_max, available));
         return;
     }
     (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left of the %s of %s", report->id,
-                   memory_size_text(left_now(&report->memory, state), available),
-                   memory_size_text(report->memory.size, all),
+                   number_describe_size(left_now(&report->memory, state), available),
+                   number_describe_size(report->memory.size, all),
                    is_of_cluster ? "maxmemory" : of[report->memory.kind]);
 }
 
@@ -227,7 +217,7 @@ void memory_refuse_size(const struct memory_account *account, const struct reque
     char sentence[220];
     put_cause(account, cause, sizeof cause);
     (void)snprintf(sentence, sizeof sentence, "%s needs %s, and %s", what,
-                   memory_size_text(bytes, size), cause);
+                   number_describe_size(bytes, size), cause);
     refuse(request, sentence);
 }
 

@@ -9,11 +9,6 @@
 
 struct request;
 
-enum { SIZE_TEXT = 32 };
-
-/* Formats a size as "512 MiB" or "3.9 MiB", and returns `text`. */
-const char *memory_size_text(uint64_t bytes, char text[SIZE_TEXT]);
-
 /* Writes a remedy, such as "keys take 90 MiB: delete keys or add memory", in under 100 bytes. */
 void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, size_t size);
 

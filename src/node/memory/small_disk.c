@@ -1,6 +1,7 @@
 #include "node/memory/small_disk.h"
 
 #include "base/amounts.h"
+#include "base/number.h"
 #include "node/node.h"
 
 enum {
@@ -46,8 +47,9 @@ static void warn(struct kvapp_node *node)
     TRACE(&node->trace, TRACE_WARN,
           "the disk is too small for this cache: its %s hold the log and snapshots of only %s of "
           "keys, so more keys are evicted than memory requires; give it at least %s of disk space",
-          memory_size_text(disk->capacity, capacity), memory_size_text(disk->state_max, fits),
-          memory_size_text(STATE_PARTS * memory->state_max + segments, needed));
+          number_describe_size(disk->capacity, capacity),
+          number_describe_size(disk->state_max, fits),
+          number_describe_size(STATE_PARTS * memory->state_max + segments, needed));
 }
 
 static void find_state_max(struct kvapp_node *node, const struct storage_stats *stats)

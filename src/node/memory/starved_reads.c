@@ -1,6 +1,7 @@
 #include "node/memory/starved_reads.h"
 
 #include "base/amounts.h"
+#include "base/number.h"
 #include "node/node.h"
 #include "state/commands/internal_call.h"
 
@@ -72,8 +73,8 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
     (void)snprintf(sentence, size,
                    "node %" PRIu64 " has %s of memory left for a reply, and its clients take %s: "
                    "read less at a time, or add memory",
-                   node->config.id, memory_size_text(room, fits),
-                   memory_size_text(node->memory.clients.buffers, held));
+                   node->config.id, number_describe_size(room, fits),
+                   number_describe_size(node->memory.clients.buffers, held));
     TRACE(&node->trace, TRACE_WARN, "a read is refused: %s", sentence);
     return (struct result){
         .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};

@@ -159,4 +159,7 @@ void quarantine_offer_snapshots(struct kvapp_node *node);
 /* Whether a snapshot up to `index` would take this server past its held entry. */
 bool quarantine_wants_snapshot(const struct quarantine *quarantine, uint64_t index);
 
+/* Why a request that has crashed a server is refused. */
+extern const char quarantine_refusal_sentence[];
+
 #endif

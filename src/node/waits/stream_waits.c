@@ -268,7 +268,7 @@ static void on_read(struct caller *caller, const struct request *request,
     }
     /* As in Redis, a waiting client ignores keys with values of other types. */
     const bool is_nothing =
-        waits_is_nothing(&result->reply) || (wait->found_nothing && waits_is_error(&result->reply));
+        reply_is_null(&result->reply) || (wait->found_nothing && waits_is_error(&result->reply));
     if (result->reply.status != 0) {
         read_failed(waits, wait, request, result->reply.status);
     } else if (wait->state == STREAM_ENDS) {
@@ -411,7 +411,7 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
         result = starved_reads_error(node, room, sentence, sizeof sentence);
     }
     const bool has_answer = result.is_out_of_memory ||
-                            (!waits_is_nothing(&result.reply) && !waits_is_error(&result.reply));
+                            (!reply_is_null(&result.reply) && !waits_is_error(&result.reply));
     if (has_answer) {
         waits->turn_size += result.reply.data.size;
         request_note(&wait->request, STEP_OFFERED, waits->shared->config->id);

@@ -51,11 +51,11 @@ void stream_waits_add(struct stream_waits *waits, const struct request *request,
 /* The caller is gone. Returns false if it has no such wait. */
 bool stream_waits_give_up(struct stream_waits *waits, const struct caller *caller);
 
-/* As waits_refuse. Returns false if the caller has no such wait. */
+/* Ends the wait with an error. Returns false if the caller has no such wait. */
 bool stream_waits_refuse(struct stream_waits *waits, const struct caller *caller,
                          struct slice error);
 
-/* As waits_time_out. Returns false if the caller has no such wait. */
+/* Ends it as if its time were up. Returns false if the caller has no such wait. */
 bool stream_waits_time_out(struct stream_waits *waits, const struct caller *caller);
 
 /* As waits_is_blocked. */

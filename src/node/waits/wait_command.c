@@ -275,11 +275,11 @@ static void take_answer(struct waits *waits, struct own_wait *wait, const struct
     /* A client that has waited goes on until there is room. */
     const bool is_full = reply->status == KV_ERR_FULL && wait->found_nothing && !wait->is_final;
     if (wait->refusal.size > 0 &&
-        (is_unlogged || is_full || waits_is_nothing(reply) || waits_is_error(reply))) {
+        (is_unlogged || is_full || reply_is_null(reply) || waits_is_error(reply))) {
         own_wait_finish_with_error(waits, wait, buf_slice(&wait->refusal));
     } else if (is_unlogged || is_full) {
         send_again(waits, wait);
-    } else if (waits_is_nothing(reply)) {
+    } else if (reply_is_null(reply)) {
         if (wait->is_final) {
             finish_without_element(waits, wait);
         } else {

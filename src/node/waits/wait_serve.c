@@ -1,6 +1,7 @@
 /* Decides which wait gets which element: see wait_queue.h. */
 #include "node/waits/queued_wait.h"
 #include "state/commands/call.h"
+#include "state/commands/reply_value.h"
 #include "state/commands/waits.h"
 #include "state/tree/item.h"
 
@@ -446,7 +447,7 @@ bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct
 void wait_queue_applied(struct wait_queue *queue, uint64_t id, uint64_t index,
                         const struct reply *reply)
 {
-    const bool is_served = !waits_is_nothing(reply);
+    const bool is_served = !reply_is_null(reply);
     struct queued_wait *wait = queued_wait_find(queue, id);
     if (is_served) {
         served_waits_add(&queue->served, id, index);

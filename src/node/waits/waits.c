@@ -90,12 +90,6 @@ struct result waits_nothing(const struct kv *kv)
         .reply = {.revision = kv_revision(kv), .data = slice_of(&null_array, 1)}};
 }
 
-bool waits_is_nothing(const struct reply *reply)
-{
-    return reply->status == 0 && reply->data.size == 1 &&
-           (reply->data.data[0] == VALUE_NULL || reply->data.data[0] == VALUE_NULL_ARRAY);
-}
-
 bool waits_is_error(const struct reply *reply)
 {
     return reply->status == 0 && reply->data.size > 0 && reply->data.data[0] == VALUE_ERROR;
@@ -128,15 +122,17 @@ static bool reject(struct waits *waits, const struct request *request, struct sl
     }
     struct result result = {0};
     kv_apply(waits->empty, kv_applied_index(waits->empty) + 1, 0, command, &result.reply);
-    const bool is_wrong = !waits_is_nothing(&result.reply);
+    const bool is_wrong = !reply_is_null(&result.reply);
     if (is_wrong) {
         request_finish(request, &result);
     }
     return is_wrong;
 }
 
-void waits_add(const struct request *request, struct slice command, uint64_t timeout_ms)
+void waits_add(const struct request *accepted, struct slice command, uint64_t timeout_ms)
 {
+    const struct request parked = request_park(accepted);
+    const struct request *request = &parked;
     struct waits *waits = &request->caller->node->waits;
     if (quarantine_rejects(&request->caller->node->quarantine, request, command)) {
         return;
@@ -186,7 +182,8 @@ void waits_give_up(const struct caller *caller)
     }
 }
 
-bool waits_refuse(const struct caller *caller, struct slice error)
+/* Ends the wait with the error, unless its command is on the way. Returns whether it does. */
+static bool refuse(const struct caller *caller, struct slice error)
 {
     struct waits *waits = &caller->node->waits;
     if (caller->wait == 0 || stream_waits_refuse(&waits->streams, caller, error)) {
@@ -203,13 +200,13 @@ bool waits_refuse(const struct caller *caller, struct slice error)
 void waits_forbid(const struct caller *caller, struct slice error)
 {
     struct waits *waits = &caller->node->waits;
-    struct own_wait *wait = waits_refuse(caller, error) ? NULL : own_wait_find(waits, caller->wait);
+    struct own_wait *wait = refuse(caller, error) ? NULL : own_wait_find(waits, caller->wait);
     if (wait != NULL && wait->refusal.size == 0) {
         buf_append_slice(&wait->refusal, error);
     }
 }
 
-void waits_time_out(const struct caller *caller)
+static void time_out(const struct caller *caller)
 {
     struct waits *waits = &caller->node->waits;
     if (caller->wait == 0 || stream_waits_time_out(&waits->streams, caller)) {
@@ -223,6 +220,18 @@ void waits_time_out(const struct caller *caller)
     }
 }
 
+bool waits_unblock(const struct caller *caller, struct slice error)
+{
+    if (!waits_is_blocked(caller)) {
+        return false;
+    }
+    if (error.size > 0) {
+        return refuse(caller, error);
+    }
+    time_out(caller);
+    return true;
+}
+
 bool waits_is_blocked(const struct caller *caller)
 {
     const struct waits *waits = &caller->node->waits;
@@ -231,11 +240,6 @@ bool waits_is_blocked(const struct caller *caller)
     }
     const struct own_wait *wait = own_wait_find(waits, caller->wait);
     return wait == NULL ? stream_waits_is_blocked(&waits->streams, caller) : wait->found_nothing;
-}
-
-size_t waits_blocked_count(const struct kvapp_node *node)
-{
-    return node->waits.blocked_count + node->waits.streams.blocked_count;
 }
 
 /* ---- entries ---- */
@@ -254,7 +258,7 @@ uint64_t waits_applied(struct waits *waits, uint64_t index, const struct reply *
         own_wait_refused(waits, wait);
     }
     if (MUTATION(take_unasked) && wait != NULL && wait->state == WAIT_QUEUED &&
-        !waits_is_nothing(reply)) {
+        !reply_is_null(reply)) {
         const struct result result = {.reply = *reply};
         own_wait_finish(waits, wait, &result);
     }

@@ -61,6 +61,9 @@ int call_add_size_options(struct command *call);
  */
 uint32_t command_level(const struct command *command);
 
+/* As command_level, for an encoded command. Returns 0 if it is malformed. */
+uint32_t encoded_command_level(struct slice bytes);
+
 /* As command_level, for the encoded commands of a batch. */
 uint32_t commands_level(struct slice commands);
 

@@ -579,3 +579,21 @@ struct command command_first(const struct command *command)
     (void)command_next(&commands, &first);
     return first;
 }
+
+uint32_t encoded_command_level(struct slice bytes)
+{
+    struct command command;
+    return command_decode(bytes, &command) == 0 ? command_level(&command) : 0;
+}
+
+bool command_row_uses_keys(const struct command_row *row)
+{
+    if ((row->flags & (ROW_READS | ROW_WRITES)) == 0) {
+        return false;
+    }
+    if (strcmp(row->group, "generic") != 0) {
+        return strcmp(row->group, "server") != 0;
+    }
+    return strcmp(row->name, "touch") == 0 || strcmp(row->name, "dump") == 0 ||
+           strncmp(row->name, "sort", 4) == 0;
+}

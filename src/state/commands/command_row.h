@@ -338,4 +338,7 @@ static inline bool command_row_is_word(const struct command_row *row, size_t pla
 struct key_places command_row_keys(const struct command_row *row, size_t count,
                                    struct slice key_count, size_t word_at);
 
+/* Whether a command uses its keys. As in Redis, one that only asks for their facts does not. */
+bool command_row_uses_keys(const struct command_row *row);
+
 #endif

@@ -12,6 +12,7 @@
 #define STATE_COMMANDS_REPLY_VALUE_H
 
 #include "base/bytes.h"
+#include "state/commands/command.h"
 
 enum reply_value_kind {
     VALUE_NULL = 0,
@@ -154,6 +155,13 @@ static inline bool reply_value_next(struct reader *reader, struct reply_value *r
     }
     *ret_result = result;
     return !reader->failed && (unsigned)result.kind < VALUE_KINDS;
+}
+
+/* Whether a call has succeeded with a null, as a blocking command does that has found nothing. */
+static inline bool reply_is_null(const struct reply *reply)
+{
+    return reply->status == 0 && reply->data.size == 1 &&
+           (reply->data.data[0] == VALUE_NULL || reply->data.data[0] == VALUE_NULL_ARRAY);
 }
 
 #endif

@@ -40,6 +40,7 @@ struct script_state {
     uint8_t database;   /* the one that the script uses */
     uint64_t steps;     /* steps (script_time.h) of all scripts and commands so far */
     struct prng random; /* for commands with ROW_USES_RANDOM */
+    void *host;         /* for the callbacks that the script host sets */
     /* Answers INFO; NULL: scripts cannot use it. */
     void (*info)(struct script_state *state, const struct resp_request *request,
                  const struct resp_writer *writer);

@@ -19,8 +19,7 @@ struct token_uses {
 static bool has_times(const struct front *front)
 {
     return view_level(front->node) >= LEVEL_TOKEN_TIMES ||
-           (view_of(front->node).is_recovered &&
-            level_of(view_members(front->node)) >= LEVEL_TOKEN_TIMES);
+           view_of(front->node).logged_level >= LEVEL_TOKEN_TIMES;
 }
 
 void token_expiry_step(struct front *front)

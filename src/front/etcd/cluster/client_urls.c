@@ -41,10 +41,10 @@ bool client_urls_learn(const struct etcd_call *call)
         return true;
     }
     const bool has_all = reports_collect(front->reports);
-    const struct raft_membership *membership = view_members(front->node);
+    const struct members members = view_members(front->node);
     struct etcd_ports ports = {0};
-    for (size_t i = 0; i < membership->count; i++) {
-        const uint64_t id = membership->members[i].id;
+    for (size_t i = 0; i < members.count; i++) {
+        const uint64_t id = members.at[i].id;
         const struct slice report = reports_of(front->reports, id);
         ports.of[i].id = id;
         ports.of[i].port = report.size > 0 ? reported_port(report) : known_port(front, id);
@@ -53,7 +53,7 @@ bool client_urls_learn(const struct etcd_call *call)
     return has_all;
 }
 
-void client_urls_put(const struct etcd_call *call, const struct raft_member *member, uint32_t field,
+void client_urls_put(const struct etcd_call *call, const struct member_view *member, uint32_t field,
                      struct buf *out)
 {
     const struct client_connection *connection = call->connection;

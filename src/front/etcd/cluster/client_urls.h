@@ -9,7 +9,7 @@
 #include "base/limits.h"
 #include "front/etcd/call.h"
 
-struct raft_member;
+struct member_view;
 
 /* What other members have said last. It stays while they are away. */
 struct etcd_ports {
@@ -24,7 +24,7 @@ struct etcd_ports {
 bool client_urls_learn(const struct etcd_call *call);
 
 /* Appends the member's URL as this field, unless the call's client cannot use the member. */
-void client_urls_put(const struct etcd_call *call, const struct raft_member *member, uint32_t field,
+void client_urls_put(const struct etcd_call *call, const struct member_view *member, uint32_t field,
                      struct buf *out);
 
 #endif

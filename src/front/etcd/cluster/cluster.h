@@ -3,7 +3,7 @@
 #define FRONT_ETCD_CLUSTER_CLUSTER_H
 
 #include "front/etcd/call.h"
-#include "node/health.h"
+#include "node/interface/health.h"
 
 /* The version of etcd that this server says it is. Clients choose features by it. */
 #define ETCD_VERSION "3.6.11"

@@ -47,12 +47,11 @@ static bool is_addition(const struct member_call *state)
 /* ---- responses ---- */
 
 /* As in etcd, a member that was added and has not started has no name and no client URL. */
-static void put_member(const struct etcd_call *call, const struct raft_member *member,
+static void put_member(const struct etcd_call *call, const struct member_view *member,
                        uint32_t field, struct buf *out)
 {
     const struct front *front = call->front;
-    const bool has_started = member->incarnation != 0 || member->id == front->config->id ||
-                             view_of_member(front->node, member->id).is_reachable;
+    const bool has_started = member->has_started || member->is_reachable;
     const size_t begin = protobuf_begin(out, field);
     protobuf_put_number(out, MEMBER_ID, member->id);
     if (has_started) {
@@ -67,21 +66,21 @@ static void put_member(const struct etcd_call *call, const struct raft_member *m
     if (has_started) {
         client_urls_put(call, member, MEMBER_CLIENT_URLS, out);
     }
-    protobuf_put_number(out, MEMBER_IS_LEARNER, member->keep_learner);
+    protobuf_put_number(out, MEMBER_IS_LEARNER, member->is_learner);
     protobuf_end(out, begin);
 }
 
-static void respond(struct etcd_call *call, const struct raft_membership *membership)
+static void respond(struct etcd_call *call, const struct members *members)
 {
     const struct member_call *state = call->state;
     struct buf fields = {0};
-    for (size_t i = 0; i < membership->count && is_addition(state); i++) {
-        if (membership->members[i].id == state->edit.id) {
-            put_member(call, &membership->members[i], RESPONSE_FIRST, &fields);
+    for (size_t i = 0; i < members->count && is_addition(state); i++) {
+        if (members->at[i].id == state->edit.id) {
+            put_member(call, &members->at[i], RESPONSE_FIRST, &fields);
         }
     }
-    for (size_t i = 0; i < membership->count; i++) {
-        put_member(call, &membership->members[i], RESPONSE_FIRST + is_addition(state), &fields);
+    for (size_t i = 0; i < members->count; i++) {
+        put_member(call, &members->at[i], RESPONSE_FIRST + is_addition(state), &fields);
     }
     etcd_respond(call, 0, buf_slice(&fields));
     buf_done(&fields);
@@ -97,7 +96,16 @@ static void on_changed(struct etcd_call *call, const struct admin_response *resp
     } else if (response->status == KV_ERR_REFUSED && state->edit.operation == EDIT_PROMOTE) {
         (void)etcd_fail(call, ETCD_ERR_LEARNER_NOT_READY);
     } else if (!etcd_fail_by_answer(call, response)) {
-        respond(call, &response->membership);
+        /* The leader's membership may be newer than this server's. */
+        struct members members = {.count = response->membership.count};
+        for (size_t i = 0; i < members.count; i++) {
+            const struct raft_member *member = &response->membership.members[i];
+            members.at[i] = view_of_member(call->front->node, member->id);
+            members.at[i].address = member->address;
+            members.at[i].has_started = member->incarnation != 0;
+            members.at[i].is_learner = member->keep_learner;
+        }
+        respond(call, &members);
     }
 }
 
@@ -111,18 +119,17 @@ static uint64_t new_member_id(const struct front *front)
     uint64_t id;
     do {
         id = ID_MIN + io_random(front->io) % (9ULL * ID_MIN);
-    } while (view_member(front->node, id) != NULL);
+    } while (view_of_member(front->node, id).address != NULL);
     return id;
 }
 
 /* Also chooses the id of a new member. */
 static enum etcd_error check_change(const struct front *front, struct member_call *state)
 {
-    const struct raft_membership *membership = view_members(front->node);
+    const struct members members = view_members(front->node);
     struct membership_edit *edit = &state->edit;
-    for (size_t i = 0; i < membership->count; i++) {
-        const struct raft_member *member = &membership->members[i];
-        if (strcmp(member->address, edit->address) == 0) {
+    for (size_t i = 0; i < members.count; i++) {
+        if (strcmp(members.at[i].address, edit->address) == 0) {
             return ETCD_ERR_PEER_URL_EXISTS;
         }
     }
@@ -130,24 +137,23 @@ static enum etcd_error check_change(const struct front *front, struct member_cal
         edit->id = new_member_id(front);
         return ETCD_OK;
     }
-    const struct raft_member *member = edit->id == 0 ? NULL : view_member(front->node, edit->id);
-    if (member == NULL) {
+    const struct member_view member = view_of_member(front->node, edit->id);
+    if (member.address == NULL) {
         return ETCD_ERR_MEMBER_NOT_FOUND;
     }
-    if (edit->operation == EDIT_REMOVE && membership->count == 1) {
+    if (edit->operation == EDIT_REMOVE && members.count == 1) {
         return ETCD_ERR_MEMBERS_NOT_STARTED;
     }
-    return edit->operation == EDIT_PROMOTE && member->voter ? ETCD_ERR_MEMBER_NOT_LEARNER : ETCD_OK;
+    return edit->operation == EDIT_PROMOTE && member.is_voter ? ETCD_ERR_MEMBER_NOT_LEARNER
+                                                              : ETCD_OK;
 }
 
 /* Whether the call only lists, or gives a member the address that it has. */
 static bool changes_nothing(const struct etcd_call *call)
 {
     const struct member_call *state = call->state;
-    const struct raft_member *member =
-        state->edit.id == 0 ? NULL : view_member(call->front->node, state->edit.id);
-    return !state->is_change ||
-           (member != NULL && strcmp(member->address, state->edit.address) == 0);
+    const char *address = view_of_member(call->front->node, state->edit.id).address;
+    return !state->is_change || (address != NULL && strcmp(address, state->edit.address) == 0);
 }
 
 static void proceed(struct etcd_call *call, const struct reply *reply)
@@ -157,7 +163,8 @@ static void proceed(struct etcd_call *call, const struct reply *reply)
     if (!client_urls_learn(call) && state->url_tries++ < URLS_TRIES) {
         etcd_await_turn(call, URLS_PAUSE_MS, proceed);
     } else if (changes_nothing(call)) {
-        respond(call, view_members(call->front->node));
+        const struct members members = view_members(call->front->node);
+        respond(call, &members);
     } else if (!etcd_fail(call, check_change(call->front, state))) {
         const struct admin_request request = {
             .verb = ADMIN_CHANGE, .edit_count = 1, .edits = {state->edit}};

@@ -51,11 +51,10 @@ uint64_t etcd_database_quota(const struct front *front)
 static void send_status(struct etcd_call *call, const struct reply *reply)
 {
     struct front *front = call->front;
-    const struct raft_member *own = view_member(front->node, front->config->id);
     struct buf fields = {0};
     struct health health;
     (void)reply;
-    health_check(front->node, &health);
+    view_health(front->node, HEALTH_WITH_KEYS, &health);
     protobuf_put_bytes(&fields, STATUS_VERSION, slice_of_string(ETCD_VERSION));
     protobuf_put_number(&fields, STATUS_DB_SIZE, etcd_database_size(front));
     protobuf_put_number(&fields, STATUS_LEADER, view_leader(front->node));
@@ -74,7 +73,8 @@ static void send_status(struct etcd_call *call, const struct reply *reply)
         }
     }
     protobuf_put_number(&fields, STATUS_DB_SIZE_IN_USE, etcd_database_size(front));
-    protobuf_put_number(&fields, STATUS_IS_LEARNER, own != NULL && own->keep_learner);
+    protobuf_put_number(&fields, STATUS_IS_LEARNER,
+                        view_of_member(front->node, front->config->id).is_learner);
     protobuf_put_bytes(&fields, STATUS_STORAGE_VERSION, slice_of_string(ETCD_CLUSTER_VERSION));
     protobuf_put_number(&fields, STATUS_DB_SIZE_QUOTA, etcd_database_quota(front));
     protobuf_put_head(&fields, STATUS_DOWNGRADE_INFO, 0);

@@ -4,7 +4,7 @@
 #include "front/etcd/gateway/gateway.h"
 #include "front/etcd/rights.h"
 #include "front/front.h"
-#include "node/health.h"
+#include "node/interface/health.h"
 
 #include <stdio.h>
 
@@ -41,7 +41,7 @@ static const char *read_failure(const struct front *front, const struct health *
     if (view_of(front->node).drops_entries) {
         return "the disk is full, so this server gets no new entries";
     }
-    if (reads_need_leader(front->node) || !health_is_caught_up(front->node)) {
+    if (!view_lag(front->node).is_caught_up) {
         return "this server has not caught up with the leader";
     }
     return NULL;
@@ -50,7 +50,7 @@ static const char *read_failure(const struct front *front, const struct health *
 static void write_health(struct front *front, struct slice query, struct http_page *page)
 {
     struct health health;
-    health_check(front->node, &health);
+    view_health(front->node, HEALTH_WITH_KEYS, &health);
     const char *failure =
         has_parameter(query, "serializable", "true") ? NULL : read_failure(front, &health);
     const char *reason = failure == NULL                 ? ""
@@ -72,8 +72,8 @@ static bool write_checks(struct front *front, const struct http_request *request
                          struct http_page *page)
 {
     struct health health;
-    health_check(front->node, &health);
-    const struct raft_member *own = view_member(front->node, front->config->id);
+    view_health(front->node, HEALTH_WITH_KEYS, &health);
+    const bool is_voter = view_of_member(front->node, front->config->id).is_voter;
     const bool is_live = strcmp(base, "/livez") == 0;
     const struct {
         const char *name;
@@ -84,7 +84,7 @@ static bool write_checks(struct front *front, const struct http_request *request
          is_live || view_freshness(front->node).is_replayed ? NULL : replay_sentence},
         {"data_corruption", NULL}, /* A server with a wrong state stops. */
         {"linearizable_read", read_failure(front, &health)},
-        {"non_learner", own != NULL && own->voter ? NULL : "not supported for learner"},
+        {"non_learner", is_voter ? NULL : "not supported for learner"},
     };
     const size_t count = is_live ? 1 : sizeof checks / sizeof checks[0];
     bool is_known = is(request->path, base);

@@ -89,7 +89,8 @@ void etcd_duties_step(struct kvapp_node *node)
         duties->bytes_max = UINT64_MAX;
         lease_expiry_begin_leading(front);
     }
-    if (map == NULL || !etcd_is_used(map) || view_expiry_us(front->node) > io_now_us(front->io)) {
+    if (map == NULL || !etcd_is_used(map) ||
+        view_space(front->node).expiry_us > io_now_us(front->io)) {
         return;
     }
     const bool is_making_room = history_compaction_make_room(front, map);

@@ -2,7 +2,6 @@
 #include "base/amounts.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
-#include "node/memory/refusal.h"
 #include "state/etcd/keyspace.h"
 
 #include <inttypes.h>
@@ -55,13 +54,13 @@ void history_compaction_step(struct front *front, const struct map *map)
 static bool is_overdrawn(struct front *front, const struct map *map)
 {
     struct etcd_duties *duties = &front->etcd->duties;
-    const uint64_t left = least(memory_growth_left(front->memory), INT64_MAX);
+    const uint64_t left = least(view_space(front->node).growth_left, INT64_MAX);
     const uint64_t bytes = etcd_sizes(map).changes_bytes;
     /* `left` does not show what ending leases has cost until the next reading. */
     const bool may_rise = left > 0 && etcd_leases_first_end_ms(map) > view_time_ms(front->node);
     duties->bytes_max = may_rise ? bytes + left : least(duties->bytes_max, bytes + left);
     const uint64_t excess = minus(bytes, duties->bytes_max);
-    return excess > 0 && excess > memory_system_left(front->memory) / OVERDRAWN_PARTS;
+    return excess > 0 && excess > view_space(front->node).system_left / OVERDRAWN_PARTS;
 }
 
 bool history_compaction_make_room(struct front *front, const struct map *map)

@@ -13,7 +13,7 @@ bool redis_is_blocked(const struct client_connection *connection)
 
 size_t redis_blocked_count(const struct front *front)
 {
-    size_t count = waits_blocked_count(front->node);
+    size_t count = view_stats(front->node).blocked_callers;
     const struct list *waiting = &front->redis->waiting;
     for (const struct list *at = waiting->next; at != waiting; at = at->next) {
         count += redis_is_blocked(CONTAINER_OF(at, struct redis_connection, waiting)->connection);
@@ -28,17 +28,8 @@ const char client_unblocked_text[] = "UNBLOCKED client unblocked via CLIENT UNBL
 /* Returns whether the client has waited. One that CLIENT PAUSE holds back goes on waiting. */
 static bool unblock(struct client_connection *client, bool is_error)
 {
-    if (wait_unblock(client, is_error)) {
-        return true;
-    }
-    if (!waits_is_blocked(&client->caller)) {
-        return false;
-    }
-    if (is_error) {
-        return waits_refuse(&client->caller, slice_of_string(client_unblocked_text));
-    }
-    waits_time_out(&client->caller);
-    return true;
+    return wait_unblock(client, is_error) ||
+           waits_unblock(&client->caller, slice_of_string(is_error ? client_unblocked_text : ""));
 }
 
 static void cmd_client_unblock(struct client_connection *connection,

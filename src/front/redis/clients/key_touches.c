@@ -5,7 +5,7 @@
 static void touch_keys(struct front *front, uint8_t database, const struct command_row *row,
                        const struct resp_request *request)
 {
-    if (row == NULL || !key_uses_concern(row)) {
+    if (row == NULL || !command_row_uses_keys(row)) {
         return;
     }
     const struct key_places places = redis_key_places(row, request);

@@ -375,7 +375,7 @@ static void check_contact(struct front *front)
     const uint64_t now_ms = front_now_ms(front);
     const bool has_leader = view_leader(front->node) != 0;
     if (has_leader && kv_applied_index(view_keys(front->node)) >= tracking->goal_index) {
-        const uint64_t late_ms = reads_late_since_ms(front->node);
+        const uint64_t late_ms = view_lag(front->node).late_since_ms;
         tracking->goal_index = view_of(front->node).commit_index;
         tracking->fresh_ms = late_ms > tracking->fresh_ms ? late_ms : tracking->fresh_ms;
     }

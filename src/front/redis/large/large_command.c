@@ -37,7 +37,7 @@ static void put_join(struct redis_uploads *uploads, const struct front *front, s
         if (view_level(front->node) < LEVEL_BUDGETS) {
             uploads->newest.growth += transaction_growth(map, command);
         }
-        upload_encode_join(&uploads->newest, 1, level_needed(command), &uploads->join);
+        upload_encode_join(&uploads->newest, 1, encoded_command_level(command), &uploads->join);
     }
 }
 

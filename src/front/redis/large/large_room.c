@@ -10,9 +10,9 @@
 #include "front/redis/large/large.h"
 
 #include "base/amounts.h"
+#include "base/number.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
-#include "node/memory/refusal.h"
 
 enum {
     /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a
@@ -62,8 +62,8 @@ static bool has_room(struct client_connection *connection)
 {
     const struct redis_connection *redis = redis_of(connection);
     const struct memory_account *memory = connection->front->memory;
-    const bool wants_more =
-        redis->is_script_large && (memory_can_evict(memory) || memory->held > 0);
+    const bool wants_more = redis->is_script_large &&
+                            (view_memory(connection->front->node).can_evict || memory->held > 0);
     const uint64_t size = request_size(redis);
     const uint64_t needed = size * REQUEST_COPIES;
     const uint64_t wanted =
@@ -93,12 +93,13 @@ static void warn_of_flush(const struct client_connection *connection)
 {
     const struct memory_account *memory = connection->front->memory;
     const uint64_t missing = minus(memory->demand, memory->free + memory->held);
-    if (memory_can_evict(memory) && missing > memory->usage.bytes[MEMORY_KEYS] / 2) {
+    if (view_memory(connection->front->node).can_evict &&
+        missing > memory->usage.bytes[MEMORY_KEYS] / 2) {
         char size[SIZE_TEXT];
         TRACE(connection->front->trace, TRACE_WARN,
               "a request of %s evicts most of the cache: split such requests, or set maxmemory "
               "to two thirds of this server's memory",
-              memory_size_text(request_size(redis_of(connection)), size));
+              number_describe_size(request_size(redis_of(connection)), size));
     }
 }
 
@@ -127,7 +128,7 @@ bool large_room_waits(struct client_connection *connection, struct slice request
 void large_room_set_limits(const struct front *front, struct resp_decoder *decoder)
 {
     const uint64_t available = front->memory->free + front->memory->freeable;
-    decoder->size_max = memory_request_limit(front->node);
+    decoder->size_max = front->memory->request_limit;
     decoder->count_max = available / ARGUMENT_COST + ARGUMENTS_MIN;
 }
 

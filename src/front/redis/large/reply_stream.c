@@ -228,7 +228,7 @@ static bool can_run(struct reply_stream *stream)
     if (stream->connection == NULL) {
         return true;
     }
-    const bool is_tight = memory_is_tight(connection->front->memory);
+    const bool is_tight = connection->front->memory->is_tight;
     return send_buffer_size_ahead(&connection->out) < UNSENT_SIZE_MAX / (is_tight ? 4 : 1);
 }
 

@@ -60,15 +60,15 @@ static void on_result(struct client_connection *connection, const struct request
     if (uploads->retry.deadline_ms == 0) {
         retry_begin(&uploads->retry, front->node);
     }
+    const enum retry_verdict verdict =
+        status == 0 ? RETRY_NEVER : retry_after(&uploads->retry, request, status);
     if (!view_is_serving(front->node)) {
         connection_abort(connection);
-    } else if (status != 0 && retry_after(&uploads->retry, request, status)) {
+    } else if (verdict == RETRY_AGAIN) {
         redis_wait(connection, &for_leader, 0);
     } else {
         /* The command that would use the part was certainly not executed. */
-        const bool is_lost =
-            retry_is_safe(status) || status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT;
-        uploads->on_done(connection, is_lost ? &no_leader : result);
+        uploads->on_done(connection, verdict == RETRY_TOO_LATE ? &no_leader : result);
     }
 }
 

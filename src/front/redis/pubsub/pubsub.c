@@ -84,7 +84,7 @@ static void note_progress(struct pubsub *pubsub, uint64_t id, uint64_t position)
 static bool queue_has_room(const struct front *front)
 {
     const struct pubsub *pubsub = pubsub_of(front);
-    return pubsub->queue.size <= 2 * memory_request_max(front->node);
+    return pubsub->queue.size <= 2 * front->memory->request_max;
 }
 
 static void publish_queued(struct front *front)

@@ -92,7 +92,7 @@ static void on_connected(struct front *front, uint64_t id)
         remote->owes_progress = true; /* The last report may have been lost. */
     }
     struct pubsub_peer *peer = find_peer(pubsub, 0);
-    if (peer == NULL || !view_speaks(front->node, id, LEVEL_PUBSUB)) {
+    if (peer == NULL || view_of_member(front->node, id).speaks < LEVEL_PUBSUB) {
         return;
     }
     if (subscriptions->version < UINT32_MAX) {
@@ -182,7 +182,7 @@ bool pubsub_peers_take_parts(const struct front *front)
     const struct pubsub *pubsub = pubsub_of(front);
     for (size_t i = 0; i < pubsub->peer_count; i++) {
         const uint64_t id = pubsub->peers[i].id;
-        if (id != 0 && !view_speaks(front->node, id, LEVEL_MESSAGE_PARTS)) {
+        if (id != 0 && view_of_member(front->node, id).speaks < LEVEL_MESSAGE_PARTS) {
             return false;
         }
     }
@@ -194,7 +194,8 @@ static bool needs_parts(const struct front *front, uint64_t id,
                         const struct pubsub_message *message)
 {
     return pubsub_message_size(message) > pubsub_of(front)->part_size &&
-           message->publication.index == 0 && view_speaks(front->node, id, LEVEL_MESSAGE_PARTS);
+           message->publication.index == 0 &&
+           view_of_member(front->node, id).speaks >= LEVEL_MESSAGE_PARTS;
 }
 
 /* Sends as much of the backlog as the window allows. A turn after the next progress continues. */
@@ -316,10 +317,7 @@ static void forget(struct pubsub *pubsub, uint64_t id)
 
 static void on_lost(struct front *front, uint64_t id)
 {
-    /* If there is a newer connection, its first message replaces the subscriptions. */
-    if (!inbound_is_connected(front->peers, id)) {
-        forget(pubsub_of(front), id);
-    }
+    forget(pubsub_of(front), id);
 }
 
 static int take_subscriptions(struct front *front, uint64_t from, struct slice payload)
@@ -327,7 +325,7 @@ static int take_subscriptions(struct front *front, uint64_t from, struct slice p
     struct pubsub *pubsub = pubsub_of(front);
     struct subscriptions_message message;
     int err = subscriptions_message_decode(payload, &message);
-    if (err != 0 || !inbound_is_connected(front->peers, from)) {
+    if (err != 0) {
         return err;
     }
     if (message.is_first) {
@@ -431,7 +429,7 @@ static void tell_progress(struct front *front, struct pubsub_remote *remote)
     struct send_buffer *out =
         remote->owes_progress ? peers_reply_buffer(front->peers, remote->id) : NULL;
     if (out != NULL) {
-        const bool is_told = view_speaks(front->node, remote->id, LEVEL_MESSAGES);
+        const bool is_told = view_of_member(front->node, remote->id).speaks >= LEVEL_MESSAGES;
         remote->progress.applied = is_told ? kv_applied_index(view_keys(front->node)) : 0;
         pubsub_progress_encode(&remote->progress, send_buffer_begin(out));
         send_buffer_end(out);

@@ -56,15 +56,17 @@ static void submit(struct replica *replica, enum handshake_request kind)
 
 /* An error makes the old primary take writes again. So it gets none while a takeover may be logged,
  * or both sides would take writes. */
-static void on_failed(struct replica *replica, const struct result *result)
+static void on_failed(struct replica *replica, const struct request *request,
+                      const struct result *result)
 {
-    const struct front *front = replica->connection->front;
     struct handshake *handshake = &replica->handshake;
     const int status = result->reply.status;
     const bool is_final = status == KV_ERR_REFUSED || status == KV_ERR_FULL;
-    handshake->may_be_logged |= handshake->wants_takeover && !is_final && !retry_is_safe(status);
+    struct retry retry = {0}; /* A takeover has no deadline. */
+    const bool is_unlogged = retry_after(&retry, request, status) != RETRY_NEVER;
+    handshake->may_be_logged |= handshake->wants_takeover && !is_final && !is_unlogged;
     if (handshake->may_be_logged || (handshake->wants_takeover && !is_final)) {
-        handshake->retry_ms = front_now_ms(front) + front->config->timing.heartbeat_ms;
+        handshake->retry_ms = retry.due_ms;
         return;
     }
     /* After NOMASTERLINK, Redis tries again without falling back to SYNC. */
@@ -100,7 +102,7 @@ void handshake_on_result(struct caller *caller, const struct request *request,
     replica->handshake.is_submitting = false;
     node_wake(caller->node);
     if (result->reply.status != 0) {
-        on_failed(replica, result);
+        on_failed(replica, request, result);
     } else if (request->context == TAKING_OVER) {
         on_takeover_applied(replica, &result->reply);
     } else {

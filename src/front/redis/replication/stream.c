@@ -225,7 +225,7 @@ void source_submit(struct request request, const char *const words[])
 bool replication_stream_awaits_checkpoint(struct front *front)
 {
     const struct replication_stream *stream = stream_at(front);
-    return stream->state == STREAM_UNANCHORED && view_members(front->node)->count > 1 &&
+    return stream->state == STREAM_UNANCHORED && view_members(front->node).count > 1 &&
            view_time_ms(front->node) < stream->source.written_ms + CHECKPOINT_WAIT_MS;
 }
 

@@ -78,7 +78,7 @@ static void check_all(struct front *front)
 {
     const struct kept_parameters *kept = &front->redis->kept;
     const struct list *connections = &front->clients->connections;
-    const uint64_t size_max = kept_clients_memory(kept, memory_configured_max(front->memory));
+    const uint64_t size_max = kept_clients_memory(kept, view_memory(front->node).max);
     struct buf candidates = {0};
     uint64_t size = 0;
     for (struct list *at = connections->next; at != connections; at = at->next) {

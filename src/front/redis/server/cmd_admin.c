@@ -121,7 +121,7 @@ static void cmd_shutdown(struct client_connection *connection, const struct resp
         TRACE(connection->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly",
               peer, connection->account->name);
         audit_end(connection, audit_begin(connection, "shutdown"));
-        submit_stop(connection->front->node);
+        connection->front->stop(connection->front->node);
     }
 }
 
@@ -193,7 +193,7 @@ static void cmd_failover(struct client_connection *connection, const struct resp
 {
     struct front *front = connection->front;
     struct failover failover;
-    struct member_address replicas[RAFT_MEMBERS_MAX];
+    struct member_address replicas[MEMBERS_MAX];
     char leader[ADDRESS_SIZE_MAX];
     if (!read_failover(request, writer, &failover)) {
         return;

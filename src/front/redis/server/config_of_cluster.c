@@ -71,7 +71,7 @@ static void split_request(const struct front *front, const struct resp_request *
     const struct kv *kv = view_keys(front->node);
     const struct slice *policy = value_for(request, SETTING_MAXMEMORY_POLICY);
     const bool has_settings =
-        view_level(front->node) >= LEVEL_SETTINGS || view_is_new_cluster(front->node);
+        view_level(front->node) >= LEVEL_SETTINGS || view_of(front->node).is_new_cluster;
     const bool has_limit = kv_setting(kv, SETTING_MAXMEMORY)->number != 0;
     const bool evicts =
         policy != NULL ? !slice_is_word(*policy, "noeviction") : kv_policy(kv) != POLICY_NOEVICTION;

@@ -178,11 +178,7 @@ static bool is_percentiles(const struct check *check)
 /* A write is answered when a majority has it, so that many replicas need no check. */
 static bool is_replicas(const struct check *check)
 {
-    const struct raft_membership *members = view_members(check->front->node);
-    size_t voters = 0;
-    for (size_t i = 0; i < members->count; i++) {
-        voters += members->members[i].voter ? 1 : 0;
-    }
+    const size_t voters = view_members(check->front->node).voter_count;
     if (!is_number(check)) {
         return false;
     }

@@ -56,7 +56,7 @@ static void format_io_threads(const struct front *front, char ret_value[PARAMETE
 
 static void format_memory(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, memory_configured_max(front->memory));
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64, view_memory(front->node).max);
 }
 
 static const char *parse_memory(struct slice value, char ret_value[PARAMETER_SIZE_MAX])
@@ -170,7 +170,7 @@ static void format_notify(const struct front *front, char ret_value[PARAMETER_SI
 
 static void format_request_size(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", memory_request_limit(front->node));
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", front->memory->request_limit);
 }
 
 /* Only the hash of a password is known. */

@@ -1,0 +1,53 @@
+/*
+ * What is wrong with this server and its cluster, and what does not work because of it:
+ * node/health.c. `client status` and `client health`, INFO and the metrics all show this list.
+ */
+#ifndef NODE_INTERFACE_HEALTH_H
+#define NODE_INTERFACE_HEALTH_H
+
+#include "base/limits.h"
+#include "protocol/native/health_problem.h"
+#include "state/commands/admin/backups.h"
+
+struct kvapp_node;
+
+enum { HEALTH_FINDINGS_MAX = HEALTH_PROBLEM_COUNT + MEMBERS_MAX, HEALTH_SENTENCE_SIZE = 640 };
+
+struct health_finding {
+    enum health_problem problem;
+    uint64_t member;                     /* the id of the member that has the problem */
+    char sentence[HEALTH_SENTENCE_SIZE]; /* the cause and the cure */
+};
+
+/* The newest good backup, as this server knows it. */
+struct last_backup {
+    char by[BACKUP_BY_SIZE]; /* who took it; empty: none is known */
+    uint64_t age_ms;   /* without a backup: for how long there should have been regular ones */
+    uint64_t every_ms; /* the interval of regular backups; 0: there are none */
+    bool is_overdue;   /* There was no good backup for two intervals. */
+};
+
+struct health {
+    bool serves_reads; /* This server leads, or can ask the leader, so linearizable reads are
+                          answered. */
+    bool serves_writes;
+    bool takes_clients;             /* Clients should connect, if only to read and to free space. */
+    bool has[HEALTH_PROBLEM_COUNT]; /* whether there is a finding with this problem */
+    /* Why another voter must not be stopped now; empty: this server votes and has caught up. */
+    char not_voting[HEALTH_SENTENCE_SIZE];
+    struct last_backup backup; /* none while the server loads its data */
+    uint64_t certificate_s;    /* how long it remains valid; UINT64_MAX: there is none */
+    uint64_t audit_missing;    /* lines of the audit log that could not be written */
+    uint64_t log_missing;      /* the same for the server's log */
+    size_t count;
+    struct health_finding findings[HEALTH_FINDINGS_MAX];
+};
+
+enum health_detail {
+    HEALTH_WITH_KEYS,
+    HEALTH_REDACTED, /* Sentences omit key names. For HTTP, whose clients may not read keys. */
+};
+
+void view_health(struct kvapp_node *node, enum health_detail detail, struct health *ret_health);
+
+#endif

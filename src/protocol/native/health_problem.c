@@ -1,0 +1,29 @@
+#include "protocol/native/health_problem.h"
+
+static const char *const names[HEALTH_PROBLEM_COUNT] = {
+    [HEALTH_STARTING] = "starting",
+    [HEALTH_STOPPING] = "stopping",
+    [HEALTH_NO_MEMBER] = "no_member",
+    [HEALTH_NO_LEADER] = "no_leader",
+    [HEALTH_REPAIRING] = "repairing",
+    [HEALTH_DISK_FULL] = "disk_full",
+    [HEALTH_MEMORY_FULL] = "memory_full",
+    [HEALTH_MEMORY_LOW] = "memory_low",
+    [HEALTH_MEMBER_AWAY] = "member_away",
+    [HEALTH_MEMBER_BEHIND] = "member_behind",
+    [HEALTH_AUDIT] = "audit_waits",
+    [HEALTH_LOG] = "log_waits",
+    [HEALTH_CERTIFICATE] = "certificate",
+    [HEALTH_OPEN] = "open",
+    [HEALTH_OTHER_CLUSTER] = "other_cluster",
+    [HEALTH_BACKUP] = "backup_overdue",
+    [HEALTH_HELD] = "held",
+    [HEALTH_QUARANTINE] = "quarantine",
+    [HEALTH_LINK_BROKEN] = "migration_broken",
+    [HEALTH_LINK_SILENT] = "migration_silent",
+};
+
+const char *health_problem_name(enum health_problem problem)
+{
+    return names[problem];
+}

@@ -1,0 +1,33 @@
+/* The problems that a server can report. Their names appear in admin responses, INFO and metrics.
+ */
+#ifndef PROTOCOL_NATIVE_HEALTH_PROBLEM_H
+#define PROTOCOL_NATIVE_HEALTH_PROBLEM_H
+
+enum health_problem {
+    HEALTH_STARTING,      /* The server still loads its data. */
+    HEALTH_STOPPING,      /* The server was told to stop, or has failed. */
+    HEALTH_NO_MEMBER,     /* The server does not belong to the cluster yet, or not any more. */
+    HEALTH_NO_LEADER,     /* No leader is known, or this server cannot ask it. */
+    HEALTH_REPAIRING,     /* The server lost its log, and has no vote until it has it again. */
+    HEALTH_DISK_FULL,     /* The log cannot get its next file. */
+    HEALTH_MEMORY_FULL,   /* Puts are refused, since a member has too little memory. */
+    HEALTH_MEMORY_LOW,    /* Puts will soon be refused. */
+    HEALTH_MEMBER_AWAY,   /* leader: a member is not connected */
+    HEALTH_MEMBER_BEHIND, /* leader: a member lacks entries that were committed seconds ago */
+    HEALTH_AUDIT,         /* The record of who did what is not written. */
+    HEALTH_LOG,           /* The log of the program is not written. */
+    HEALTH_CERTIFICATE,   /* Others refuse a server because of its certificate, or soon will. */
+    HEALTH_OPEN,          /* Other machines reach the server without TLS or a password. */
+    HEALTH_OTHER_CLUSTER, /* Servers that are meant to be one cluster are not. */
+    HEALTH_BACKUP,        /* leader: regular backups are overdue. Everything is still served. */
+    HEALTH_HELD,          /* The server does not apply an entry that crashes servers. */
+    HEALTH_QUARANTINE,    /* A request that has crashed a server is refused. */
+    HEALTH_LINK_BROKEN,   /* leader: a write of a migration's source has failed here */
+    HEALTH_LINK_SILENT,   /* leader: `kvapp migrate` has stopped, or cannot reach its source */
+    HEALTH_PROBLEM_COUNT,
+};
+
+/* Returns a name for programs, such as "disk_full". */
+const char *health_problem_name(enum health_problem problem);
+
+#endif
