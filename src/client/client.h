@@ -1,5 +1,5 @@
 /*
- * The inside of the client library. README.md says which file does what.
+ * The inside of the client library. README.md has its invariants.
  */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H

@@ -1,6 +1,6 @@
 /*
  * Connections to other servers, and everything that is sent on them: messages, forwarded writes and
- * snapshots. The README of this folder lists the files.
+ * snapshots. README.md has the invariants.
  */
 #ifndef PEERS_PEERS_H
 #define PEERS_PEERS_H

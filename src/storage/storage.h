@@ -1,6 +1,6 @@
 /*
  * Stores a server's durable state in one data directory: its identity, term and vote, the log, and
- * snapshots (snapshot.h). README.md describes the files.
+ * snapshots (snapshot.h). docs/reference/data-directory.md describes the files.
  *
  * The caller stages entries and votes in memory, and flushes them under a ticket. One write to the
  * log is in flight at a time; everything that is flushed meanwhile goes into the next log batch.

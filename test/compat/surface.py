@@ -22,8 +22,10 @@ ALTERNATIVES = {"join", "requirepass-file"}
 # The pages of the specification. Up to version 0.4, the first one had all of it.
 PROTOCOL = ["docs/PROTOCOL.md", "docs/reference/native-protocol.md",
             "docs/reference/native-admin.md", "docs/reference/native-commands.md",
-            "docs/reference/native-calls.md", "docs/architecture/peer-protocol.md",
-            "docs/architecture/disk-formats.md"]
+            "docs/reference/native-calls.md", "docs/reference/peer-protocol.md",
+            "docs/reference/disk-formats.md"]
+# Where older releases have the last two pages.
+FORMER_PAGES = ["docs/architecture/peer-protocol.md", "docs/architecture/disk-formats.md"]
 
 # All commands of the client as scripts write them, by the release that was the first to know them.
 COMMANDS = {
@@ -349,9 +351,10 @@ def check_options(env):
 def write_record(env, release):
     """`env` has the binary of the release."""
     check_options(env)
-    pages = released.run("git", "ls-tree", "--full-tree", "--name-only", release, *PROTOCOL,
+    wanted = PROTOCOL + FORMER_PAGES
+    pages = released.run("git", "ls-tree", "--full-tree", "--name-only", release, *wanted,
                          what="git ls-tree").decode().split()
-    protocol = released.run("git", "show", *(release + ":" + page for page in PROTOCOL
+    protocol = released.run("git", "show", *(release + ":" + page for page in wanted
                                              if page in pages), what="git show").decode()
     answers = use_all(env, protocol)
     with open(RECORD, "w", encoding="utf-8") as file:

@@ -25,7 +25,7 @@ enum {
     /* Between two chunks, each of which takes a fraction of this time. So few requests wait for a
      * chunk, and none waits for two. */
     PAUSE_US = 300,
-    /* An entry that is written alone takes a whole sector (src/storage/README.md). So the log's
+    /* An entry that is written alone takes a whole sector (storage/layout.h). So the log's
      * size on the disk counts too, divided by this. */
     LOG_SIZE_SHARE = 4,
 };

@@ -269,7 +269,7 @@ static void flip_snapshot(struct simulation *simulation, struct server *server)
 }
 
 /* Damages the older half of a server's log. The newest batches stay intact: there, recovery cannot
- * tell damage from a torn tail (src/storage/README.md). */
+ * tell damage from a torn tail (docs/reference/data-directory.md). */
 static void flip_log(struct simulation *simulation, struct server *server)
 {
     const struct view *view = &server->view;

@@ -40,7 +40,7 @@ test(
     args: [
         docs / 'reference/native-protocol.md', docs / 'reference/native-admin.md',
         docs / 'reference/native-commands.md', docs / 'reference/native-calls.md',
-        docs / 'architecture/peer-protocol.md', docs / 'architecture/disk-formats.md',
+        docs / 'reference/peer-protocol.md', docs / 'reference/disk-formats.md',
     ],
     protocol: 'tap',
     env: tap,

@@ -1,4 +1,4 @@
-/* What the rest of the Redis front knows of replicas: see ../README.md. */
+/* What the rest of the Redis front knows of replicas. */
 #ifndef FRONT_REDIS_REPLICATION_REPLICATION_H
 #define FRONT_REDIS_REPLICATION_REPLICATION_H
 
