@@ -10,6 +10,10 @@
  *
  * A write keeps its session and its sequence number when the session is lost. Sending it again as
  * it was is safe, and the reply shows whether it can be sent in a new session.
+ *
+ * Asking for an unknown outcome is not enough, because a delayed copy may still arrive. Canceling
+ * therefore sends a second write with the same number and no effect: a session applies only one of
+ * the two.
  */
 #ifndef CLIENT_SESSION_H
 #define CLIENT_SESSION_H

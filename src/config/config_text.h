@@ -9,6 +9,9 @@
  *
  * Nothing in a value is an escape. Lines end with LF, CR LF or CR, and the file may begin with a
  * byte order mark. No-break spaces and the like (lookalike.h) count as blanks.
+ *
+ * Debian's libinih is not used because it cuts lines at 200 bytes and joins indented lines, which
+ * would silently change what an operator wrote.
  */
 #ifndef CONFIG_CONFIG_TEXT_H
 #define CONFIG_CONFIG_TEXT_H

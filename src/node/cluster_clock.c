@@ -8,6 +8,10 @@
  * The time jumps forward to the first moment, and waits for the second one. Unknown clocks count
  * for neither, so without a quorum nothing is corrected. While fewer clocks than a quorum are
  * wrong, a right clock has reached the first moment, so the time is not ahead of all right clocks.
+ *
+ * A follower takes the time of its newest entry even if its own clock is ahead, and runs slightly
+ * slow. Otherwise the fastest oscillator would lead the cluster away, by minutes in an idle month.
+ * The time never jumps back or stands still, because that would give keys wrong lifetimes.
  */
 #include "node/cluster_clock.h"
 

@@ -10,6 +10,9 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+/* A low cache hit rate is not among the problems: it is a matter of sizing, and only the sum over
+ * all members is meaningful. */
+
 enum {
     SETTLE_MS = 2000,
     UNWRITTEN_MS = 2000,

@@ -4,6 +4,9 @@
  *
  * A member is caught up when it has everything that was committed one heartbeat ago. Newer entries
  * may still be on their way.
+ *
+ * After a transfer, a stopping server stays for LEAVE_MS. Followers that do not know the new leader
+ * yet then learn immediately that their forwarded writes were not accepted.
  */
 #include "node/node.h"
 

@@ -6,6 +6,10 @@
  *
  * A read that follows a write of the same caller is queued behind it. Only when the write is
  * proposed does the node know which entry the read has to see.
+ *
+ * The leader copies the value of a SET four times, because references would cost more: with the
+ * request, which SLOWLOG, MONITOR and the second permission check need as it was received; into the
+ * command; into the log cache; and into the tree.
  */
 #include "node/node.h"
 

@@ -7,6 +7,8 @@
  * others.
  *
  * Times are microseconds of one monotonic clock.
+ *
+ * Waiting for half of the clients is slightly faster with fifty, but makes four a quarter slower.
  */
 #ifndef NODE_READ_DELAY_H
 #define NODE_READ_DELAY_H

@@ -11,6 +11,9 @@
  * how old the state is that it saw. The other batches tell: once a batch is answered, the state is
  * not older than the moment at which that batch was requested. An empty batch from time to time
  * keeps the age known, and comes more often while clients send stale reads.
+ *
+ * A recent message from the leader would not prove the age: it may have been delayed, or the leader
+ * deposed. A leader reports an age too, since it may have lost its role without knowing.
  */
 #include "node/node.h"
 

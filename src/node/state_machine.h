@@ -7,6 +7,10 @@
  *
  * Between its turns the server answers peers and health checks. Until the call has ended, nothing
  * else may use the state, except for the figures that kv_keep_figures has stored.
+ *
+ * Commands that saved their own position would need hundreds of such places, and a thread would
+ * need locks. Frozen copies could answer reads meanwhile, but every write would then have to copy
+ * nodes.
  */
 #ifndef NODE_STATE_MACHINE_H
 #define NODE_STATE_MACHINE_H

@@ -17,6 +17,10 @@
  * A candidate with entries gets this server's vote, whatever a server of another cluster says.
  * Otherwise that server could stop a healthy cluster. Only if this server may have lost its own
  * log, it votes for nobody. It always replies to a leader.
+ *
+ * The wait for servers outside the list is short, because it delays the first start of every
+ * cluster. So a new cluster does start if all listed servers are empty and those with data take
+ * longer than HELLO_US to connect.
  */
 #include "peers/peers.h"
 

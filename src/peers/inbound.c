@@ -1,6 +1,9 @@
 /*
  * Connections on which peers send. After the handshake, Raft's messages go into the inbox, where
  * they wait for the turn. A connection is closed if the handshake fails or a frame is malformed.
+ *
+ * A new membership is checked against all open connections. Otherwise a removed or replaced server
+ * would keep the connection that an earlier handshake accepted.
  */
 #include "peers/peers.h"
 

@@ -1,4 +1,9 @@
-/* Changes options of a running node. */
+/*
+ * Changes options of a running node.
+ *
+ * The caller passes complete options, as at startup, so a value that would be refused then is
+ * refused here too.
+ */
 #include "config/option_table.h"
 #include "front/front.h"
 #include "node/node.h"

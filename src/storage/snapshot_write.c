@@ -5,6 +5,9 @@
  *     begin ─► header and membership ─► chunk ─► chunk ─► ... ─► commit: end, sync, rename
  *
  * A failure, or storage_snapshot_abandon, removes the temporary file.
+ *
+ * zstd at level 1 takes about as long for a chunk as two durable writes, so compression needs no
+ * thread.
  */
 #include "storage/snapshot.h"
 

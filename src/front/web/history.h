@@ -1,6 +1,9 @@
 /*
  * The last hour of this server's load, so that the graphs of the web page have a past. A sample
  * copies counters that the server keeps anyway, so requests pay nothing for it.
+ *
+ * Each server keeps its own samples, so a restart erases its share. Polling the members would cost
+ * traffic while nobody is looking, and replicating samples would fill the log.
  */
 #ifndef FRONT_WEB_HISTORY_H
 #define FRONT_WEB_HISTORY_H

@@ -10,6 +10,9 @@
  * A server whose disk was wiped or replaced has a new incarnation. It is rejected, because it would
  * vote without knowing what it has acknowledged. src/peers/empty_log.c keeps several such servers
  * from forming a quorum.
+ *
+ * The data directory stores the initial members, because a restart with other options would
+ * otherwise change who takes part in the first election.
  */
 #include "node/node.h"
 

@@ -4,6 +4,9 @@
  *
  * A voter that moves does not count as ready until it answers at its new address. The leader can
  * know that only of itself.
+ *
+ * Raft allows a change that loses the quorum, but it could never be committed, and the cluster
+ * would stall. So it is refused unless the operator forces it.
  */
 #include "node/members/membership_plan.h"
 

@@ -2,6 +2,10 @@
  * Writes down what was executing when this process dies, and aborts a command that does not finish.
  * Only a node with `handle_signals` has a watchdog. It runs in signal handlers (io/crash.h), and
  * learns the current command from base/pause.h.
+ *
+ * The timer runs on the thread's CPU clock, so SIGSTOP, a slow disk and a busy machine do not
+ * trigger it. No fixed --watchdog could stay above --command-time-limit, which can change at run
+ * time, so counted work extends the watchdog's time.
  */
 #ifndef NODE_QUARANTINE_WATCHDOG_H
 #define NODE_QUARANTINE_WATCHDOG_H

@@ -1,6 +1,9 @@
 /*
  * Follows RFC 9112. Where the RFC leaves a choice, broken requests are refused and not repaired,
  * except that lines may end without a carriage return, as people type them.
+ *
+ * The parser is our own because http-parser is unmaintained, llhttp is not in Debian 12, and either
+ * would be one more library for every application that embeds a server.
  */
 #include "protocol/http/http_request.h"
 

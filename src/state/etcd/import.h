@@ -32,6 +32,9 @@
  *
  * returns the newest revision, the number of keys, the number of users and roles, whether auth is
  * enabled, and the receipt (empty if there is none).
+ *
+ * Imported leases end only after the cut-over. Removing the link restarts all of them in the same
+ * entry, so neither a failover nor a manual KV.FOLLOW STOP can end one early.
  */
 #ifndef STATE_ETCD_IMPORT_H
 #define STATE_ETCD_IMPORT_H

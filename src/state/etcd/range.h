@@ -11,6 +11,9 @@
  *                        etcd_range_step, until done ──► the pieces
  *
  * RangeStream needs no size: each piece that is not empty is a RangeResponse of its own.
+ *
+ * A frozen tree would let a slow client hold memory. The cost of remembering only a key is that a
+ * Compact beyond the cursor's revision ends the response with an error.
  */
 #ifndef STATE_ETCD_RANGE_H
 #define STATE_ETCD_RANGE_H

@@ -7,6 +7,9 @@
  *            └── if `is_cut` ◄── selection_next, until it returns false ┘
  *
  * Pairs with the same sort value come in ascending order of their keys.
+ *
+ * Sorting a million keys takes seconds this way, but applications sort small ranges, and no request
+ * can take memory in proportion to the keyspace.
  */
 #ifndef STATE_ETCD_SELECTION_H
 #define STATE_ETCD_SELECTION_H

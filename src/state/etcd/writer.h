@@ -3,6 +3,8 @@
  * change twice in it. The history has all that an undo needs, so a failing Txn needs no copy.
  *
  *     writer_begin ──► writer_put, writer_delete ... ──► writer_commit or writer_undo ──► again
+ *
+ * Checking a Txn before it writes would take a second pass, and could not know the response's size.
  */
 #ifndef STATE_ETCD_WRITER_H
 #define STATE_ETCD_WRITER_H

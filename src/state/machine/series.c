@@ -9,6 +9,9 @@
  * one, the first entry of the next leader ends the series: what was kept is forgotten, and has no
  * effect. Kept commands are not part of the digest and of snapshots. Instead no snapshot is taken
  * within a series, so a server that restarts reads all of its entries again.
+ *
+ * Uploads could carry the same effects, but clusters below feature level 7 have none, and a series
+ * needs no round trip for each part.
  */
 #include "state/commands/operations.h"
 #include "state/machine/state.h"

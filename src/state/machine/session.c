@@ -4,6 +4,9 @@
  * late one shifts the replies behind it. An acknowledgement removes replies from the front, and a
  * binary search finds duplicates. The ring grows and shrinks with its content and is at least a
  * quarter full, except for very small ones.
+ *
+ * Closed, expired and evicted sessions get the same error. Telling them apart would mean
+ * remembering ended sessions, and the advice to the client would be the same.
  */
 #include "state/machine/session_internal.h"
 

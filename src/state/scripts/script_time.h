@@ -5,6 +5,9 @@
  * of a microsecond. Steps decide when to pause, and how many requests share a log entry. The time
  * limit is measured as CPU time between the pauses, so a short script never reads that clock. Only
  * where there is no such clock, as in the simulator, is the number of steps limited instead.
+ *
+ * The limit is not Redis's busy-reply-threshold, which only decides when other clients get BUSY. A
+ * low value that is harmless in Redis would stop working scripts here.
  */
 #ifndef STATE_SCRIPTS_SCRIPT_TIME_H
 #define STATE_SCRIPTS_SCRIPT_TIME_H

@@ -13,6 +13,9 @@
  *
  * The reply has the form of a reply to a batch, with one reply for each command and script. That to
  * a script has its answer as data.
+ *
+ * On a fork, the leader can roll back a transaction that does not fit, so the log needs no marks
+ * for transactions. The cost is that the leader executes these commands twice.
  */
 #ifndef STATE_SCRIPTS_SCRIPT_TRANSACTION_H
 #define STATE_SCRIPTS_SCRIPT_TRANSACTION_H

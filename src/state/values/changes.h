@@ -15,6 +15,10 @@
  *     swapdb              The field `with` has the other database. The stream stays.
  *     reset               Changes before this one may be missing.
  *     stop                The stream was turned off.
+ *
+ * Consumers read a stream instead of the log, because the log is compacted and does not show what
+ * expired. The stream has a fixed length and does not wait for consumers, so that a forgotten group
+ * cannot fill the memory. It never replaces a value that a client has stored under its name.
  */
 #ifndef STATE_VALUES_CHANGES_H
 #define STATE_VALUES_CHANGES_H

@@ -8,6 +8,9 @@
  * been removed.
  *
  * Writing a value removes the expiry of its field, unless the command keeps it.
+ *
+ * The expiry is stored in the field's element, so copies, snapshots and the digest include it. A
+ * second tree ordered by time would store every name twice.
  */
 #ifndef STATE_VALUES_HASH_FIELDS_H
 #define STATE_VALUES_HASH_FIELDS_H

@@ -9,6 +9,9 @@
  *     BY_AGE       id │ producer │ message  ─► nothing: finds expired messages
  *
  * A message's age is that of its entry's id. Adding a message removes a few expired ones.
+ *
+ * Digests give records a fixed size, whatever ids clients send. The cost is that exports cannot
+ * contain these records.
  */
 #ifndef STATE_VALUES_STREAM_PRODUCERS_H
 #define STATE_VALUES_STREAM_PRODUCERS_H

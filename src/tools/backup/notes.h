@@ -1,4 +1,11 @@
-/* What programs that take backups tell the cluster, and ask it: KV.BACKUP in docs/PROTOCOL.md. */
+/*
+ * What programs that take backups tell the cluster, and ask it: KV.BACKUP in docs/PROTOCOL.md.
+ *
+ * Only the program that takes a backup knows that the file is verified and stored. The cluster also
+ * says whose turn it is, because a lock in a directory or bucket would not work everywhere. A
+ * backup never depends on a note: two concurrent backups only waste work. Notes do not raise the
+ * feature level, or a backup during an upgrade would prevent a rollback.
+ */
 #ifndef TOOLS_BACKUP_NOTES_H
 #define TOOLS_BACKUP_NOTES_H
 

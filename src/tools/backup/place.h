@@ -7,6 +7,9 @@
  * If two clusters would choose the same name, the later one takes that of the next second.
  *
  * After a failure, calls return false, and `error` has the message.
+ *
+ * Names have no cluster id, because released versions look for these names. The rename and the
+ * upload are therefore conditional, so that no backup replaces another.
  */
 #ifndef TOOLS_BACKUP_PLACE_H
 #define TOOLS_BACKUP_PLACE_H

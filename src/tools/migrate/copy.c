@@ -3,6 +3,10 @@
  * one left. So while the cluster has keys, the new copy is first staged in a temporary file:
  *
  *     source ─► transactions ─► file ─► complete, and has enough keys? ─► delete the keys ─► apply
+ *
+ * A source with a new history and fewer than half of the keys has probably restarted empty, so an
+ * operator must confirm that copy. The replication id alone would be too strict, because ordinary
+ * restarts also change it.
  */
 #include "tools/migrate/follow.h"
 

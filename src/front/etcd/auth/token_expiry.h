@@ -3,6 +3,9 @@
  * knows of the uses that it has seen itself. It remembers a limited number of tokens; for any other
  * token, the login counts as the last use. For a token without a time, the rise of the feature
  * level counts as the login.
+ *
+ * Some clients never log in again, so using a token must renew it. Logging each use would turn
+ * reads into writes.
  */
 #ifndef FRONT_ETCD_AUTH_TOKEN_EXPIRY_H
 #define FRONT_ETCD_AUTH_TOKEN_EXPIRY_H

@@ -1,4 +1,9 @@
-/* The leader compacts etcd's history when it is old or memory is full, and then sweeps it. */
+/*
+ * The leader compacts etcd's history when it is old or memory is full, and then sweeps it.
+ *
+ * A cache does not compact early to make room for its keys, because watchers rely on
+ * --etcd-history.
+ */
 #include "base/amounts.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"

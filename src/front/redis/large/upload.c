@@ -1,4 +1,9 @@
-/* Sends the parts of uploads to the leader, and drops uploads that are not needed any more. */
+/*
+ * Sends the parts of uploads to the leader, and drops uploads that are not needed any more.
+ *
+ * A connection has one part in flight. A larger window would need ordered retries, and one MiB per
+ * commit leaves the log to other clients in between.
+ */
 #include "front/redis/large/large.h"
 
 #include "base/memory.h"

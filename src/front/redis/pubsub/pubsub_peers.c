@@ -13,6 +13,9 @@
  * A large message shares the connection with Raft's messages, which must not wait for it. So it
  * stays in the peer's backlog and is sent in parts, WINDOW_PARTS ahead of the receiver's progress.
  * Later messages queue up after it, which keeps their order.
+ *
+ * Large messages share the connection with Raft's messages, because a second connection would need
+ * its own handshake, and an order between the two.
  */
 #include "front/redis/pubsub/pubsub.h"
 

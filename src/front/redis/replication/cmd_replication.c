@@ -1,4 +1,9 @@
-/* REPLCONF, PSYNC and SYNC: their arguments and permissions. */
+/*
+ * REPLCONF, PSYNC and SYNC: their arguments and permissions.
+ *
+ * PSYNC also needs the permissions for SYNC and for reading all keys. Redis checks only the
+ * command, but here users with +@all and limited keys existed before PSYNC worked.
+ */
 #include "front/redis/replication/replica.h"
 
 #include "base/number.h"

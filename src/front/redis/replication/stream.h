@@ -10,6 +10,11 @@
  *
  * A mark is an entry of KV.SOURCE with the offset after it. A server with replicas logs its newest
  * mark as a checkpoint each second, and the others compare it with their own.
+ *
+ * The state machine does not compute offsets, because the stream's bytes may change between
+ * versions, and digests must not. Each server limits an entry's effects by its own memory, since a
+ * fixed limit would force a full sync after every large SET. A server never skips a write under
+ * known offsets, so a rollback cannot miss one.
  */
 #ifndef FRONT_REDIS_REPLICATION_STREAM_H
 #define FRONT_REDIS_REPLICATION_STREAM_H

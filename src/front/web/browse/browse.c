@@ -5,6 +5,10 @@
  *
  * The read comes before the login, so that passwords and permissions are as fresh as the keys.
  * Steps keep no pointer into the map, and wait while a command is suspended.
+ *
+ * Routes read the map directly, because commands cannot skip or count a prefix, and new commands
+ * for that would need a feature level. So each route must name the command whose permission it
+ * needs. Live views poll, which needs no state, rechecks permissions and works through every proxy.
  */
 #include "front/web/browse/browse.h"
 

@@ -2,6 +2,10 @@
  * A folder in a bucket of S3, or of any server with its protocol: the objects whose keys are the
  * prefix, a slash and a name. All calls wait. After a failure they return false, and the struct
  * says why.
+ *
+ * This client exists because Debian's libcurl cannot be linked statically, and would load some
+ * thirty libraries into every server. The cost is that proxies work only by CONNECT, and that
+ * instance role credentials are not supported.
  */
 #ifndef TOOLS_BACKUP_S3_S3_H
 #define TOOLS_BACKUP_S3_S3_H

@@ -5,6 +5,11 @@
  *     take the link, catch up       etcd                  nothing to undo
  *     fence etcd, copy the rest     nobody                the fence is cleared
  *     remove the link               the cluster           the fence stays
+ *
+ * The fence is the alarm CORRUPT, because etcd has no read-only mode, and NOSPACE still allows
+ * deletes and lets leases expire. The alarm names an id that no member has, so clearing it cannot
+ * hide real corruption. Each cut-over uses its own id, so a failed one cannot reopen etcd after
+ * another has succeeded.
  */
 #ifndef TOOLS_MIGRATE_ETCD_CUT_OVER_H
 #define TOOLS_MIGRATE_ETCD_CUT_OVER_H

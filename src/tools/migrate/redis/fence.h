@@ -1,5 +1,10 @@
-/* Fencing: makes a source refuse writes, so that only the cluster accepts them. The functions print
- * why they fail. */
+/*
+ * Fencing: makes a source refuse writes, so that only the cluster accepts them. The functions print
+ * why they fail.
+ *
+ * The fence contains the value that it replaces, because a forced rollback must work while the
+ * cluster is down.
+ */
 #ifndef TOOLS_MIGRATE_REDIS_FENCE_H
 #define TOOLS_MIGRATE_REDIS_FENCE_H
 

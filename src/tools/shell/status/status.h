@@ -1,4 +1,9 @@
-/* The command `status`: the members as a table, what the store holds, and any problems. */
+/*
+ * The command `status`: the members as a table, what the store holds, and any problems.
+ *
+ * It asks each member, because the leader's view is up to a heartbeat old, and operators need the
+ * status most when there is no leader.
+ */
 #ifndef TOOLS_SHELL_STATUS_STATUS_H
 #define TOOLS_SHELL_STATUS_STATUS_H
 
