@@ -16,6 +16,7 @@ sim_lib = static_library(
     'checks/linearizable/linearizable_history.c',
     'checks/linearizable/linearizable_log.c',
     'clients/change_clients.c',
+    'clients/client_kinds.c',
     'clients/redis_clients.c',
     'clients/redis_link.c',
     'clients/redis_pipeline.c',

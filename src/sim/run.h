@@ -8,16 +8,14 @@
 #include "base/prng.h"
 #include "sim/sim.h"
 
-struct cache_client;
+struct client_group;
 struct clocks;
 struct cluster;
 struct crash_faults;
 struct faults;
 struct reference_log;
 struct memory_faults;
-struct migration_client;
 struct operators;
-struct replica_client;
 struct workload;
 
 struct simulation {
@@ -28,14 +26,12 @@ struct simulation {
     struct cluster *cluster;
     struct reference_log *reference_log;
     struct workload *workload;
+    struct client_group *clients; /* one for each kind of client_kinds.h */
     struct operators *operators;
     struct clocks *clocks;
     struct faults *faults;
     struct memory_faults *memory;
     struct crash_faults *crashes;
-    struct cache_client *cache;         /* NULL: the cluster is no cache */
-    struct migration_client *migration; /* NULL: the run has none */
-    struct replica_client *replica;     /* the same */
     uint64_t step;
     bool healed; /* all faults have ended */
     bool quiet;  /* no faults at the moment, see unmounted.h */

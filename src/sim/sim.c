@@ -10,17 +10,15 @@
 
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/clocks.h"
 #include "sim/faults/faults.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
-#include "sim/generated/generated_client.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/scenarios/migration_client.h"
-#include "sim/scenarios/replica_client.h"
-#include "sim/uploads/job_client.h"
 
 #include <stdio.h>
 
@@ -114,16 +112,16 @@ void simulation_begin(struct simulation *simulation)
     simulation->clocks = clocks_new(simulation);
     simulation->reference_log = reference_log_new(simulation);
     simulation->workload = workload_new(simulation);
-    simulation->memory = memory_faults_new(simulation); /* It may add a client. */
+    simulation->clients = clients_new(simulation);
+    clients_create(simulation, STAGE_WORKLOAD);
+    simulation->memory = memory_faults_new(simulation);
+    clients_create(simulation, STAGE_MEMORY_FAULTS);
     simulation->crashes = crash_faults_new(simulation);
-    simulation->workload->job_client = job_client_new(simulation);
-    simulation->workload->generated_client = generated_client_new(simulation);
-    simulation->migration = migration_client_new(simulation);
-    simulation->replica = replica_client_new(simulation);
+    clients_create(simulation, STAGE_CRASH_FAULTS);
     simulation->operators = operator_new(simulation);
     simulation->faults = faults_new(simulation);
     cluster_begin(simulation->cluster);
-    if (simulation->migration == NULL) {
+    if (clients_find(simulation, &migration_kind) == NULL) {
         workload_begin(simulation->workload);
     }
 }
@@ -152,8 +150,8 @@ static void heal(struct simulation *simulation)
     memory_faults_heal(simulation->memory);
     if (simulation->options->beyond) {
         simulation_advance(simulation, sim_world_now(simulation->world) + BEYOND_US);
-    } else if (simulation->migration != NULL) {
-        migration_client_check_liveness(simulation->migration);
+    } else if (clients_find(simulation, &migration_kind) != NULL) {
+        migration_client_check_liveness(simulation);
     } else {
         crash_faults_heal(simulation->crashes);
         liveness_check(simulation);
@@ -184,8 +182,7 @@ void simulation_end(struct simulation *simulation)
     memory_faults_free(simulation->memory);
     faults_free(simulation->faults);
     operator_free(simulation->operators);
-    migration_client_free(simulation->migration);
-    replica_client_free(simulation->replica);
+    clients_free(simulation);
     workload_free(simulation->workload);
     cluster_free(simulation->cluster);
     reference_log_free(simulation->reference_log);

@@ -1,16 +1,14 @@
 #include "sim/cache/cache_client.h"
 
-#include "base/memory.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_replies.h"
-#include "sim/clients/workload.h"
 #include "sim/cluster.h"
+#include "sim/faults/memory_faults.h"
 #include "state/commands/call.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
     SECOND_US = 1000 * 1000,
@@ -31,11 +29,10 @@ static const char *const policies[] = {
 
 struct cache_client {
     struct redis_link link;
-    uint64_t room;
+    uint64_t room; /* the bytes of state that a machine can hold */
     bool has_policy;
     bool is_checking; /* The faults are over, and nobody else writes. */
     uint64_t requests_left;
-    bool is_asking;
     /* of the requests that wait for their replies */
     uint8_t database;
     char read[KEY_SIZE];
@@ -43,16 +40,6 @@ struct cache_client {
 };
 
 /* ---- requests ---- */
-
-static void put_request(struct buf *out, const struct slice *words, size_t count)
-{
-    buf_print(out, "*%zu\r\n", count);
-    for (size_t i = 0; i < count; i++) {
-        buf_print(out, "$%zu\r\n", words[i].size);
-        buf_append_slice(out, words[i]);
-        buf_print(out, "\r\n");
-    }
-}
 
 static void put_set(struct cache_client *client, struct buf *out)
 {
@@ -68,32 +55,36 @@ static void put_set(struct cache_client *client, struct buf *out)
                    (unsigned)simulation_draw(simulation, 100000, 200000));
     workload_fill(&value, simulation->step,
                   lasts ? VALUE_HEADER : simulation_draw(simulation, VALUE_HEADER, size_max));
-    const struct slice words[] = {slice_of_string("SET"), slice_of_string(key), buf_slice(&value),
-                                  slice_of_string("EX"), slice_of_string(seconds)};
-    put_request(out, words, lasts ? 3 : 5);
+    struct buf words = {0};
+    buf_put_sized(&words, slice_of_string("SET"));
+    buf_put_sized(&words, slice_of_string(key));
+    buf_put_sized(&words, buf_slice(&value));
+    if (!lasts) {
+        buf_put_sized(&words, slice_of_string("EX"));
+        buf_put_sized(&words, slice_of_string(seconds));
+    }
+    redis_request_encode(buf_slice(&words), out);
+    buf_done(&words);
     buf_done(&value);
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct cache_client *client = CONTAINER_OF(event, struct cache_client, link.next);
-    struct redis_link *link = &client->link;
+    struct cache_client *client = link->clients;
     struct simulation *simulation = link->simulation;
-    const struct server *leader = cluster_leader(simulation->cluster);
-    if (client->requests_left == 0 || client->is_asking ||
+    if (client->requests_left == 0 || client->link.is_asking ||
         (simulation->workload->quiet && !client->is_checking)) {
         return;
     }
     if (link->state == LINK_DOWN) {
         redis_link_boot(link);
     }
-    if (!client->has_policy && (leader == NULL || leader->node->level.used < LEVEL_SETTINGS)) {
+    if (!client->has_policy && !redis_link_may_use(link, LEVEL_SETTINGS)) {
         redis_link_pause(link);
         return;
     }
     struct buf text = {0};
     client->requests_left--;
-    client->is_asking = true;
     client->database = (uint8_t)(CACHE_FIRST_DATABASE + simulation_draw(simulation, 0, 1));
     client->committed = simulation->reference_log->committed_count;
     (void)snprintf(client->read, sizeof client->read, "cached%u",
@@ -107,8 +98,7 @@ static void next(struct sim_event *event)
         put_set(client, &text);
     }
     buf_print(&text, "GET %s\r\n", client->read);
-    redis_link_send(link, buf_slice(&text));
-    sim_world_schedule_in(simulation->world, &link->timeout, PATIENCE_US);
+    redis_link_ask(link, buf_slice(&text), PATIENCE_US);
     buf_done(&text);
 }
 
@@ -116,10 +106,9 @@ static void next(struct sim_event *event)
 
 static void end_requests(struct redis_link *link)
 {
-    struct cache_client *client = CONTAINER_OF(link, struct cache_client, link);
-    sim_world_cancel(link->simulation->world, &link->timeout);
+    struct cache_client *client = link->clients;
+    redis_link_end_round(link);
     sim_world_cancel(link->simulation->world, &link->next);
-    client->is_asking = false;
     if (client->is_checking) {
         sim_world_schedule_in(link->simulation->world, &link->next, 0);
     } else {
@@ -151,7 +140,7 @@ static uint64_t count_evictable(const struct cache_client *client)
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct cache_client *client = CONTAINER_OF(link, struct cache_client, link);
+    struct cache_client *client = link->clients;
     struct redis_reply replies[REPLIES];
     const size_t size = redis_replies_decode(bytes, replies, REPLIES);
     if (size == 0) {
@@ -176,13 +165,11 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 /* ---- the log ---- */
 
-bool cache_client_applied(struct cache_client *client, struct slice bytes)
+/* Also claims evictions. */
+static bool applied(void *state, const struct client_entry *entry)
 {
-    struct command command;
-    if (client == NULL || bytes.size == 0 || command_decode(bytes, &command) != 0) {
-        return false;
-    }
-    command = command_first(&command);
+    const struct cache_client *client = state;
+    const struct command command = command_first(entry->command);
     if (!command_is_call(command.operation) || command.number != EVICT_NUMBER) {
         struct reader arguments = reader_of(command.arguments);
         return command.database >= CACHE_FIRST_DATABASE ||
@@ -211,40 +198,48 @@ static void check_trees(struct simulation *simulation)
     }
 }
 
-void cache_client_check(struct cache_client *client)
+void cache_client_check(struct simulation *simulation)
 {
+    struct cache_client *client = clients_find(simulation, &cache_kind);
     if (client == NULL || !client->has_policy) {
         return;
     }
-    struct simulation *simulation = client->link.simulation;
     client->is_checking = true;
     client->requests_left = LAST_REQUESTS;
-    if (!client->is_asking) {
+    if (!client->link.is_asking) {
         end_requests(&client->link);
     }
-    while (!simulation_failed(simulation) && (client->requests_left > 0 || client->is_asking)) {
+    while (!simulation_failed(simulation) &&
+           (client->requests_left > 0 || client->link.is_asking)) {
         simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 10);
     }
     check_trees(simulation);
 }
 
-struct cache_client *cache_client_new(struct simulation *simulation, uint64_t room)
+static bool may_run(const struct simulation *simulation)
 {
-    struct cache_client *client = memory_new(1, sizeof *client);
-    client->room = room;
-    client->requests_left = REQUESTS_MAX;
-    redis_link_init(&client->link, simulation->workload, 12, 0);
-    client->link.on_received = on_received;
-    client->link.on_lost = end_requests;
-    client->link.next.run = next;
-    redis_link_pause(&client->link);
-    return client;
+    return memory_faults_cache_room(simulation->memory) != 0;
 }
 
-void cache_client_free(struct cache_client *client)
+static void init(struct client_group *group)
 {
-    if (client != NULL) {
-        redis_link_done(&client->link);
-        free(client);
-    }
+    struct cache_client *client = group->state;
+    client->room = memory_faults_cache_room(group->simulation->memory);
+    client->requests_left = REQUESTS_MAX;
+    redis_link_init(&client->link, group, next, on_received, end_requests);
 }
+
+/* The process boots before its first request. */
+static void begin(void *state)
+{
+    struct cache_client *client = state;
+    redis_link_pause(&client->link);
+}
+
+const struct client_kind cache_kind = {
+    .size = sizeof(struct cache_client),
+    .init = init,
+    .may_run = may_run,
+    .begin = begin,
+    .applied = applied,
+};

@@ -3,12 +3,10 @@
 #include "raft/membership.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_clients.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/collections/collection_clients.h"
-#include "sim/etcd/clients.h"
-#include "sim/etcd/lock_clients.h"
 #include "sim/faults/clocks.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
@@ -74,7 +72,7 @@ static bool all_answered(struct simulation *simulation)
             return false;
         }
     }
-    for (size_t i = 0; i < redis_clients_count(workload->redis_clients); i++) {
+    for (size_t i = 0; i < redis_clients_count(workload->simulation); i++) {
         if (!answered[ACTORS_MAX + i]) {
             return false;
         }
@@ -89,8 +87,7 @@ static bool nothing_open(struct simulation *simulation)
 
 static bool etcd_is_finished(struct simulation *simulation)
 {
-    return etcd_clients_missing(simulation->workload->etcd_clients) == NULL &&
-           lock_clients_are_finished(simulation->workload->lock_clients);
+    return clients_missing(simulation) == NULL;
 }
 
 /* Whether the connection must work: its peer is a member and not damaged. */
@@ -379,7 +376,7 @@ void liveness_check(struct simulation *simulation)
         return;
     }
     workload->quiet = true;
-    if (collection_clients_open(workload->collection_clients) > 0) {
+    if (clients_open(simulation, &collection_kind) > 0) {
         terms_max += TERMS_MAX; /* These clients may kill the leader once more. */
     }
     if (!advance_until(simulation, nothing_open, QUIET_US_MAX)) {
@@ -390,9 +387,7 @@ void liveness_check(struct simulation *simulation)
     uint64_t rest_us = ANSWER_ELECTIONS * election_us + liveness_transfers_us(cluster);
     if (!happens_in_time(simulation, etcd_is_finished, QUIET_US_MAX + rest_us)) {
         simulation_fail(simulation, "liveness", "for etcd's clients, %s after the last fault",
-                        workload->lock_clients != NULL
-                            ? "a Lock gets no answer"
-                            : etcd_clients_missing(workload->etcd_clients));
+                        clients_missing(simulation));
         return;
     }
     if (!happens_in_time(simulation, all_settled, rest_us)) {

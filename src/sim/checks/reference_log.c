@@ -3,18 +3,12 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "protocol/peer/membership.h"
-#include "sim/cache/cache_client.h"
 #include "sim/checks/server_checks.h"
-#include "sim/clients/change_clients.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/etcd/clients.h"
-#include "sim/etcd/lock_clients.h"
-#include "sim/generated/generated_client.h"
+#include "sim/model/unmodelled.h"
 #include "sim/scenarios/crash_faults.h"
-#include "sim/scenarios/migration_client.h"
-#include "sim/scenarios/replica_client.h"
-#include "sim/uploads/job_client.h"
 #include "sim/uploads/model_uploads.h"
 #include "state/machine/kv.h"
 #include "storage/entry.h"
@@ -142,13 +136,6 @@ static bool is_purge(struct slice bytes)
     return slice_equal(bytes, command_encoded_purge());
 }
 
-static bool is_job(const struct workload *workload, struct slice bytes)
-{
-    struct command command;
-    return workload->job_client != NULL && command_decode(bytes, &command) == 0 &&
-           job_client_wrote(workload->job_client, &command);
-}
-
 /* Checks the keys that have expired with this entry. */
 static void check_expired(const struct reference_log *log, const struct record *record)
 {
@@ -175,19 +162,18 @@ static void apply(struct reference_log *log, struct committed *committed)
     committed->digest = kv_digest(log->reference);
     struct model_reply *expected = &committed->reply;
     const uint64_t expired_fields = model_expired_fields(log->model);
-    struct generated_client *generated = log->simulation->workload->generated_client;
-    if (replica_client_applied(log->simulation->replica, command) ||
-        migration_client_applied(log->simulation->migration) ||
-        etcd_clients_applied(log->simulation->workload->etcd_clients, record, command) ||
-        lock_clients_wrote(log->simulation->workload->lock_clients, command) ||
-        generated_client_applied(generated, command) ||
-        is_job(log->simulation->workload, command)) {
+    struct command decoded;
+    const bool has_command = command.size > 0 && command_decode(command, &decoded) == 0;
+    struct client_entry applied = {
+        .record = record, .bytes = command, .command = has_command ? &decoded : NULL};
+    if (clients_intercept(log->simulation, &applied)) {
         /* These clients check their own keys. For the other checks, the entry is empty. */
         command = slice_of(NULL, 0);
+        applied.command = NULL;
         reply = (struct reply){0};
     }
     model_apply(log->model, entry.index, entry.time_ms, command, expected);
-    if ((generated != NULL || log->simulation->workload->job_client != NULL) && is_purge(command)) {
+    if (is_purge(command) && unmodelled_client_exists(log->simulation)) {
         expected->count = reply.count; /* The model does not know all keys that expire. */
     }
     committed->has_uploads = model_uploads_of(log->model)->count > 0;
@@ -210,9 +196,10 @@ static void apply(struct reference_log *log, struct committed *committed)
     if (is_purge(command)) {
         simulation_reached(log->simulation, REACHED_PURGED);
     }
-    change_clients_applied(log->simulation->workload->change_clients, entry.index);
-    if (!cache_client_applied(log->simulation->cache, command)) {
-        workload_applied(log->simulation->workload, entry.index, command, expected);
+    clients_check_state(log->simulation, entry.index);
+    applied.reply = expected;
+    if (applied.command != NULL && !clients_applied(log->simulation, &applied)) {
+        workload_applied(log->simulation->workload, entry.index, applied.command, expected);
     }
 }
 

@@ -1,9 +1,16 @@
-#include "sim/clients/change_clients.h"
+/*
+ * The stream of changes. A consumer at any server turns it on, and follows it with XREAD.
+ *
+ * After each committed entry, a copy of the keys that was made from the stream alone must be equal
+ * to the reference state machine and to the model. The consumer must get the same changes in the
+ * same order, and miss only those that were trimmed.
+ */
+#include "sim/clients/client_kinds.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "state/commands/call.h"
@@ -15,7 +22,6 @@
 #include <stdlib.h>
 
 enum {
-    RUNS_PERCENT = 10, /* percentage of the runs with a stream */
     PATIENCE_US = 8 * 1000 * 1000,
     /* Trimming must not remove a change in the entry that has made it, or the copy would miss it.
      */
@@ -37,7 +43,7 @@ struct copied_key {
 
 struct change_clients {
     struct simulation *simulation;
-    bool is_used;
+    bool is_used; /* false once the copy has missed a change */
     uint64_t length;
     /* the checker */
     struct copied_key *keys;
@@ -48,8 +54,7 @@ struct change_clients {
     size_t id_capacity;
     /* the consumer */
     struct redis_link link;
-    bool is_on; /* The cluster has confirmed its CONFIG SET. */
-    bool is_asking;
+    bool is_on;        /* The cluster has confirmed its CONFIG SET. */
     size_t read_count; /* Its next change is ids[read_count]. */
 };
 
@@ -151,8 +156,10 @@ static void check_copy(struct change_clients *clients, const struct map *map, ui
     }
 }
 
-void change_clients_applied(struct change_clients *clients, uint64_t index)
+/* Checks what the entry has added to the stream. */
+static void check_stream(void *state, uint64_t index)
 {
+    struct change_clients *clients = state;
     const struct kv *reference = clients->simulation->reference_log->reference;
     const struct map *map = kv_map(reference);
     struct item room;
@@ -183,45 +190,35 @@ void change_clients_applied(struct change_clients *clients, uint64_t index)
 
 /* ---- the consumer ---- */
 
-static struct change_clients *clients_of(struct redis_link *link)
-{
-    return CONTAINER_OF(link, struct change_clients, link);
-}
-
 static void pause_consumer(struct redis_link *link)
 {
-    sim_world_cancel(link->simulation->world, &link->timeout);
+    const struct change_clients *clients = link->clients;
+    redis_link_end_round(link);
     sim_world_cancel(link->simulation->world, &link->next);
-    clients_of(link)->is_asking = false;
-    if (!link->simulation->workload->quiet && clients_of(link)->is_used) {
+    if (!link->simulation->workload->quiet && clients->is_used) {
         redis_link_pause(link);
     }
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
-    struct change_clients *clients = clients_of(link);
-    const struct server *leader = cluster_leader(link->simulation->cluster);
+    struct change_clients *clients = link->clients;
     if (link->simulation->workload->quiet ||
-        (!clients->is_on && (leader == NULL || leader->node->level.used < LEVEL_SETTINGS))) {
+        (!clients->is_on && !redis_link_may_use(link, LEVEL_SETTINGS))) {
         pause_consumer(link);
         return;
     }
-    struct buf text = {0};
     if (clients->is_on) {
         const struct stream_id last =
             clients->read_count == 0 ? STREAM_ID_ZERO : clients->ids[clients->read_count - 1];
-        buf_print(&text, "XREAD COUNT %d BLOCK 2000 STREAMS %s %" PRIu64 "-%" PRIu64 "\r\n",
-                  READ_COUNT, stream_name, last.ms, last.sequence);
+        redis_link_ask_line(link, PATIENCE_US,
+                            "XREAD COUNT %d BLOCK 2000 STREAMS %s %" PRIu64 "-%" PRIu64, READ_COUNT,
+                            stream_name, last.ms, last.sequence);
     } else {
-        buf_print(&text, "CONFIG SET changes-stream %s changes-stream-length %" PRIu64 "\r\n",
-                  stream_name, clients->length);
+        redis_link_ask_line(link, PATIENCE_US,
+                            "CONFIG SET changes-stream %s changes-stream-length %" PRIu64,
+                            stream_name, clients->length);
     }
-    clients->is_asking = true;
-    redis_link_send(link, buf_slice(&text));
-    sim_world_schedule_in(link->simulation->world, &link->timeout, PATIENCE_US);
-    buf_done(&text);
 }
 
 static bool is_id(struct slice text, struct stream_id id)
@@ -253,7 +250,7 @@ static void check_received(struct change_clients *clients, struct slice id, bool
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct change_clients *clients = clients_of(link);
+    struct change_clients *clients = link->clients;
     struct redis_reply values[HEAD_VALUES + READ_COUNT * ENTRY_VALUES];
     size_t size = redis_replies_decode(bytes, values, 1);
     size_t count = 0;
@@ -265,7 +262,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
         CHECK(count <= READ_COUNT);
         size = redis_replies_decode(bytes, values, HEAD_VALUES + count * ENTRY_VALUES);
     }
-    if (size == 0 || !clients->is_asking) {
+    if (size == 0 || !link->is_asking) {
         return size;
     }
     clients->is_on = clients->is_on || values[0].kind == '+';
@@ -276,51 +273,37 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     return size;
 }
 
-bool change_clients_wrote(const struct command *command)
+/* Whether this is the consumer's CONFIG SET. */
+static bool wrote(const struct command *command)
 {
     struct reader arguments = reader_of(command->arguments);
     return command_is_call(command->operation) &&
            slice_is_word(reader_sized(&arguments), "changes-stream");
 }
 
-struct change_clients *change_clients_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    struct change_clients *clients = memory_new(1, sizeof *clients);
-    clients->simulation = workload->simulation;
-    clients->is_used = simulation_chance(workload->simulation, RUNS_PERCENT);
-    if (clients->is_used) {
-        clients->length = simulation_draw(workload->simulation, LENGTH_MIN, LENGTH_MAX);
-        redis_link_init(&clients->link, workload, 9, 0);
-        clients->link.on_received = on_received;
-        clients->link.on_lost = pause_consumer;
-        clients->link.next.run = next;
-    }
-    return clients;
+    struct change_clients *clients = group->state;
+    clients->simulation = group->simulation;
+    clients->is_used = true;
+    clients->length = simulation_draw(group->simulation, LENGTH_MIN, LENGTH_MAX);
+    redis_link_init(&clients->link, group, next, on_received, pause_consumer);
 }
 
-bool change_clients_are_used(const struct change_clients *clients)
+static void done(void *state)
 {
-    return clients->is_used;
-}
-
-void change_clients_begin(struct change_clients *clients)
-{
-    if (clients->is_used) {
-        redis_link_boot(&clients->link);
-        pause_consumer(&clients->link);
-    }
-}
-
-void change_clients_free(struct change_clients *clients)
-{
-    clients->is_used = false;
-    if (clients->link.host != NULL) {
-        redis_link_done(&clients->link);
-    }
+    struct change_clients *clients = state;
     for (size_t i = 0; i < clients->key_count; i++) {
         free((void *)(uintptr_t)clients->keys[i].key.data);
     }
     free(clients->keys);
     free(clients->ids);
-    free(clients);
 }
+
+const struct client_kind change_kind = {
+    .size = sizeof(struct change_clients),
+    .init = init,
+    .done = done,
+    .check_state = check_stream,
+    .wrote = wrote,
+};

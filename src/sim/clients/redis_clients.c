@@ -1,7 +1,8 @@
 #include "sim/clients/redis_clients.h"
 
 #include "base/memory.h"
-#include "sim/clients/redis_link.h"
+#include "sim/checks/reference_log.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_pipeline.h"
 #include "sim/cluster.h"
 
@@ -13,8 +14,6 @@ enum {
 };
 
 struct redis_client {
-    struct redis_clients *clients;
-    size_t number;
     struct redis_link link;
     struct redis_pipeline *pipeline; /* the pipeline that waits for replies, or NULL */
     struct sim_event resume;         /* sends the requests after WATCH */
@@ -37,7 +36,7 @@ static void end_pipeline(struct redis_client *client)
     struct redis_link *link = &client->link;
     struct simulation *simulation = link->simulation;
     const struct redis_pipeline *pipeline = client->pipeline;
-    sim_world_cancel(simulation->world, &link->timeout);
+
     sim_world_cancel(simulation->world, &client->resume);
     const bool moves = simulation_chance(simulation, pipeline->trouble ? 70 : 10);
     (void)snprintf(link->moved, sizeof link->moved, "%s", pipeline->moved);
@@ -45,9 +44,7 @@ static void end_pipeline(struct redis_client *client)
         link->must_close = true;
     }
     client->pipeline = NULL;
-    if (!simulation->workload->quiet) {
-        redis_link_pause(link);
-    }
+    redis_link_rest(link);
 }
 
 static void on_lost(struct redis_link *link)
@@ -72,7 +69,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     if (pipeline == NULL || !redis_pipeline_check_replies(client->pipeline, bytes, &used)) {
         simulation_fail(simulation, "redis",
                         "redis client %zu gets a reply that does not match its requests: %.*s",
-                        client->number + 1, (int)(bytes.size - used),
+                        client->link.number + 1, (int)(bytes.size - used),
                         (const char *)bytes.data + used);
         return used;
     }
@@ -93,14 +90,14 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 static void send_next(struct redis_client *client)
 {
-    struct redis_clients *clients = client->clients;
+    struct redis_clients *clients = client->link.clients;
     struct simulation *simulation = clients->simulation;
     if (client->link.state == LINK_DOWN || client->pipeline != NULL) {
         return;
     }
     clients->pipelines = memory_make_room(clients->pipelines, clients->pipeline_count,
                                           &clients->pipeline_capacity, sizeof *clients->pipelines);
-    client->pipeline = redis_pipeline_new(simulation, ACTORS_MAX + client->number);
+    client->pipeline = redis_pipeline_new(simulation, ACTORS_MAX + client->link.number);
     clients->pipelines[clients->pipeline_count++] = client->pipeline;
     sim_world_schedule_in(simulation->world, &client->link.timeout, client->timeout_us);
     client->link.sent_size = 0;
@@ -108,9 +105,9 @@ static void send_next(struct redis_client *client)
                     slice_of(client->pipeline->request.data, client->pipeline->first_size));
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct redis_client *client = CONTAINER_OF(event, struct redis_client, link.next);
+    struct redis_client *client = CONTAINER_OF(link, struct redis_client, link);
     if (client->link.state == LINK_DOWN) {
         redis_link_boot(&client->link);
     }
@@ -127,28 +124,30 @@ static void on_resume(struct sim_event *event)
     redis_link_send(&client->link, slice_of(request->data + sent, request->size - sent));
 }
 
-void redis_clients_heal(struct redis_clients *clients)
+static void heal(void *state)
 {
+    struct redis_clients *clients = state;
     for (size_t i = 0; i < clients->count; i++) {
         struct redis_link *link = &clients->clients[i].link;
         if (link->state == LINK_DOWN) {
-            redis_link_boot(link);
-            redis_link_pause(link);
+            redis_link_start(link);
         } else {
             redis_link_close(link);
         }
     }
 }
 
-void redis_clients_probe(struct redis_clients *clients)
+void redis_clients_probe(struct simulation *simulation)
 {
+    struct redis_clients *clients = clients_find(simulation, &redis_kind);
     for (size_t i = 0; i < clients->count; i++) {
         send_next(&clients->clients[i]);
     }
 }
 
-size_t redis_clients_open(const struct redis_clients *clients)
+static size_t count_open(const void *state)
 {
+    const struct redis_clients *clients = state;
     size_t open = 0;
     for (size_t i = 0; i < clients->count; i++) {
         open += clients->clients[i].pipeline != NULL;
@@ -156,8 +155,9 @@ size_t redis_clients_open(const struct redis_clients *clients)
     return open;
 }
 
-uint64_t redis_clients_timeout_us(const struct redis_clients *clients)
+uint64_t redis_clients_timeout_us(const struct simulation *simulation)
 {
+    const struct redis_clients *clients = clients_find(simulation, &redis_kind);
     uint64_t longest_us = 0;
     for (size_t i = 0; i < clients->count; i++) {
         uint64_t timeout_us = clients->clients[i].timeout_us;
@@ -166,51 +166,54 @@ uint64_t redis_clients_timeout_us(const struct redis_clients *clients)
     return longest_us;
 }
 
-size_t redis_clients_count(const struct redis_clients *clients)
+size_t redis_clients_count(const struct simulation *simulation)
 {
+    const struct redis_clients *clients = clients_find(simulation, &redis_kind);
     return clients->count;
 }
 
 /* ---- the clients ---- */
 
-struct redis_clients *redis_clients_new(struct workload *workload)
+static bool applied(void *state, const struct client_entry *entry)
 {
-    struct simulation *simulation = workload->simulation;
-    struct redis_clients *clients = memory_new(1, sizeof *clients);
+    struct redis_clients *clients = state;
+    return redis_pipeline_applied(clients->simulation->workload, entry->record->index,
+                                  entry->command, entry->reply);
+}
+
+static void init(struct client_group *group)
+{
+    struct redis_clients *clients = group->state;
+    struct simulation *simulation = group->simulation;
     clients->simulation = simulation;
     clients->count = simulation_draw(simulation, 1, REDIS_CLIENTS_MAX);
+    /* The actors and these clients share the workload's rate. */
+    simulation->workload->pause_us *= simulation->workload->actor_count + clients->count;
     for (size_t i = 0; i < clients->count; i++) {
         struct redis_client *client = &clients->clients[i];
-        redis_link_init(&client->link, workload, 3, i);
-        client->clients = clients;
-        client->number = i;
-        client->link.on_received = on_received;
-        client->link.on_lost = on_lost;
-        client->link.next.run = next;
+        redis_link_init(&client->link, group, next, on_received, on_lost);
         client->resume.run = on_resume;
         client->timeout_us = 1000 * simulation_draw_wide(simulation, 300, 8000);
     }
-    return clients;
 }
 
-void redis_clients_begin(struct redis_clients *clients)
+static void done(void *state)
 {
+    struct redis_clients *clients = state;
     for (size_t i = 0; i < clients->count; i++) {
-        redis_link_boot(&clients->clients[i].link);
-        redis_link_pause(&clients->clients[i].link);
-    }
-}
-
-void redis_clients_free(struct redis_clients *clients)
-{
-    clients->simulation->workload->quiet = true;
-    for (size_t i = 0; i < clients->count; i++) {
-        redis_link_done(&clients->clients[i].link);
         sim_world_cancel(clients->simulation->world, &clients->clients[i].resume);
     }
     for (size_t i = 0; i < clients->pipeline_count; i++) {
         redis_pipeline_free(clients->pipelines[i]);
     }
     free(clients->pipelines);
-    free(clients);
 }
+
+const struct client_kind redis_kind = {
+    .size = sizeof(struct redis_clients),
+    .init = init,
+    .done = done,
+    .applied = applied,
+    .heal = heal,
+    .open = count_open,
+};

@@ -8,22 +8,13 @@
 
 #include "sim/run.h"
 
-struct redis_clients;
-
 enum { REDIS_CLIENTS_MAX = 2 };
 
-struct redis_clients *redis_clients_new(struct workload *workload);
-void redis_clients_free(struct redis_clients *clients);
-size_t redis_clients_count(const struct redis_clients *clients);
-void redis_clients_begin(struct redis_clients *clients);
+size_t redis_clients_count(const struct simulation *simulation);
 
-/* Starts all clients that are down. */
-void redis_clients_heal(struct redis_clients *clients);
 /* Makes every client send a request, unless it waits for a reply. */
-void redis_clients_probe(struct redis_clients *clients);
-/* Returns how many pipelines still wait for replies. */
-size_t redis_clients_open(const struct redis_clients *clients);
+void redis_clients_probe(struct simulation *simulation);
 /* Returns the longest timeout of all clients. */
-uint64_t redis_clients_timeout_us(const struct redis_clients *clients);
+uint64_t redis_clients_timeout_us(const struct simulation *simulation);
 
 #endif

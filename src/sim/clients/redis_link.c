@@ -3,14 +3,16 @@
 #include "base/assert.h"
 #include "front/redis/connection.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_replies.h"
-#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
 enum {
     DRAIN_TURNS = 100,
+    PAUSE_US_MIN = 1000,      /* for links with a pause_us_max */
     REDIS_PORT_OFFSET = 1000, /* from a server's port for other servers to that for clients */
 };
 
@@ -43,7 +45,7 @@ static void close_now(struct redis_link *link)
     }
 }
 
-static void on_received(struct io_receive *receive, struct slice bytes, int64_t result)
+static void on_bytes(struct io_receive *receive, struct slice bytes, int64_t result)
 {
     struct redis_link *link = CONTAINER_OF(receive, struct redis_link, receive);
     if (link->state != LINK_OPEN || link->must_close) {
@@ -85,7 +87,7 @@ static void on_connected(struct io_connect *connect, struct io_stream *stream, i
     } else {
         link->state = LINK_OPEN;
         link->sent_size = 0;
-        link->receive.on_done = on_received;
+        link->receive.on_done = on_bytes;
         io_receive_start(link->io, stream, &link->receive);
     }
 }
@@ -220,11 +222,65 @@ static void on_timeout(struct sim_event *event)
     lose(link);
 }
 
+static void on_pause_end(struct sim_event *event)
+{
+    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
+    link->on_next(link);
+}
+
 void redis_link_pause(struct redis_link *link)
 {
     struct simulation *simulation = link->simulation;
-    sim_world_schedule_in(simulation->world, &link->next,
-                          simulation_draw(simulation, 0, 4 * simulation->workload->pause_us));
+    const uint64_t pause_us =
+        link->pause_us_max != 0
+            ? simulation_draw(simulation, PAUSE_US_MIN, link->pause_us_max)
+            : simulation_draw(simulation, 0, 4 * simulation->workload->pause_us);
+    sim_world_schedule_in(simulation->world, &link->next, pause_us);
+}
+
+void redis_link_ask(struct redis_link *link, struct slice bytes, uint64_t timeout_us)
+{
+    link->is_asking = true;
+    redis_link_send(link, bytes);
+    sim_world_schedule_in(link->simulation->world, &link->timeout, timeout_us);
+}
+
+void redis_link_ask_line(struct redis_link *link, uint64_t timeout_us, const char *format, ...)
+{
+    char line[128];
+    va_list arguments;
+    va_start(arguments, format);
+    const int size = vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    CHECK(size > 0 && (size_t)size < sizeof line);
+    buf_append(&link->out, line, (size_t)size);
+    redis_link_ask(link, slice_of_string("\r\n"), timeout_us);
+}
+
+void redis_link_end_round(struct redis_link *link)
+{
+    link->is_asking = false;
+    sim_world_cancel(link->simulation->world, &link->timeout);
+}
+
+void redis_link_rest(struct redis_link *link)
+{
+    redis_link_end_round(link);
+    if (!link->simulation->workload->quiet) {
+        redis_link_pause(link);
+    }
+}
+
+bool redis_link_may_use(const struct redis_link *link, uint32_t level)
+{
+    const struct server *leader = cluster_leader(link->simulation->cluster);
+    return leader != NULL && leader->node->level.used >= level;
+}
+
+void redis_link_start(struct redis_link *link)
+{
+    redis_link_boot(link);
+    redis_link_pause(link);
 }
 
 void redis_link_boot(struct redis_link *link)
@@ -248,21 +304,31 @@ void redis_link_die(struct redis_link *link)
     lose(link);
 }
 
-void redis_link_init(struct redis_link *link, struct workload *workload, unsigned network,
-                     size_t number)
+void redis_link_init(struct redis_link *link, struct client_group *group,
+                     redis_link_event_fn *on_next, redis_link_received_fn *on_received,
+                     redis_link_event_fn *on_lost)
 {
-    char address[32];
-    (void)snprintf(address, sizeof address, "10.0.%u.%zu", network, number + 1);
+    struct workload *workload = group->simulation->workload;
     CHECK(workload->link_count < LINKS_MAX);
     workload->links[workload->link_count++] = link;
-    link->simulation = workload->simulation;
-    link->host = sim_host_new(link->simulation->world, address);
-    link->timeout.run = on_timeout;
+    char address[32];
+    (void)snprintf(address, sizeof address, "10.0.%u.%zu", group->network, group->link_count + 1);
+    *link = (struct redis_link){
+        .simulation = group->simulation,
+        .clients = group->state,
+        .number = group->link_count++,
+        .host = sim_host_new(group->simulation->world, address),
+        .timeout.run = on_timeout,
+        .next.run = on_pause_end,
+        .on_next = on_next,
+        .on_received = on_received,
+        .on_lost = on_lost,
+    };
 }
 
 void redis_link_done(struct redis_link *link)
 {
-    redis_link_die(link);
+    CHECK(link->state == LINK_DOWN);
     sim_world_cancel(link->simulation->world, &link->next);
     sim_world_cancel(link->simulation->world, &link->timeout);
     buf_done(&link->in);

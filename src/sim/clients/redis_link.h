@@ -1,6 +1,7 @@
 /*
  * A simulated process that speaks Redis's protocol over one connection, which it makes when it has
- * something to send. Its user decides what to send, and checks the replies.
+ * something to send. Its user decides what to send, and checks the replies. Most users work in
+ * rounds: `on_next` calls redis_link_ask, and `on_received` or `on_lost` calls redis_link_rest.
  *
  *     DOWN ──boot──► IDLE ──send──► CONNECTING ──► OPEN ──lost, closed──► CLOSING ──► IDLE
  */
@@ -10,12 +11,20 @@
 #include "io/io.h"
 #include "sim/run.h"
 
+struct client_group;
+struct redis_link;
 struct redis_reply;
 struct server;
 enum link_state { LINK_DOWN, LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_CLOSING };
 
+typedef void redis_link_event_fn(struct redis_link *link);
+/* Returns how many of the bytes it has used. */
+typedef size_t redis_link_received_fn(struct redis_link *link, struct slice bytes);
+
 struct redis_link {
     struct simulation *simulation;
+    void *clients; /* the state of its group */
+    size_t number; /* in its group */
     struct sim_host *host;
     struct io *io;
     enum link_state state;
@@ -31,26 +40,44 @@ struct redis_link {
     uint64_t server_start; /* server->starts when the link connected */
     bool is_from_faults;   /* The connection was made before the faults ended. */
     struct buf in;
-    struct buf out;           /* what waits to be sent */
-    struct buf on_way;        /* what is being sent */
-    uint64_t sent_size;       /* bytes that were sent on this connection */
-    struct sim_event timeout; /* closes the connection */
-    /* The user of the link sets these. `on_received` returns how many of the bytes it has used. */
-    size_t (*on_received)(struct redis_link *link, struct slice bytes);
-    void (*on_lost)(struct redis_link *link);
-    struct sim_event next; /* sends a request, or restarts the process */
+    struct buf out;               /* what waits to be sent */
+    struct buf on_way;            /* what is being sent */
+    uint64_t sent_size;           /* bytes that were sent on this connection */
+    struct sim_event timeout;     /* closes the connection */
+    struct sim_event next;        /* calls `on_next` */
+    bool is_asking;               /* A round is under way. */
+    uint64_t pause_us_max;        /* between rounds; 0: as between the requests of other clients */
+    redis_link_event_fn *on_next; /* sends a request, or restarts the process */
+    redis_link_received_fn *on_received;
+    redis_link_event_fn *on_lost;
 };
 
-/* Adds the process to those of the workload, at the address 10.0.`network`.(`number` + 1). */
-void redis_link_init(struct redis_link *link, struct workload *workload, unsigned network,
-                     size_t number);
+/* Adds the process to the group and to the workload. */
+void redis_link_init(struct redis_link *link, struct client_group *group,
+                     redis_link_event_fn *on_next, redis_link_received_fn *on_received,
+                     redis_link_event_fn *on_lost);
+/* The process must be down. */
 void redis_link_done(struct redis_link *link);
 
 void redis_link_boot(struct redis_link *link);
 /* The process dies; `on_lost` is called. */
 void redis_link_die(struct redis_link *link);
-/* Schedules `next` after a pause as between the requests of other clients. */
+/* Schedules `next` after a random pause. */
 void redis_link_pause(struct redis_link *link);
+/* Boots the process and pauses. */
+void redis_link_start(struct redis_link *link);
+
+/* Begins a round: sends the bytes, and gives up the connection if the round takes `timeout_us`. */
+void redis_link_ask(struct redis_link *link, struct slice bytes, uint64_t timeout_us);
+/* The same for one inline request. Appends the end of the line. */
+__attribute__((format(printf, 3, 4))) void
+redis_link_ask_line(struct redis_link *link, uint64_t timeout_us, const char *format, ...);
+void redis_link_end_round(struct redis_link *link);
+/* Ends the round, and pauses unless the workload is quiet. */
+void redis_link_rest(struct redis_link *link);
+
+/* Whether the cluster has a leader that uses this feature level. */
+bool redis_link_may_use(const struct redis_link *link, uint32_t level);
 
 /* Sends the bytes in the next turn, over a new connection if there is none. */
 void redis_link_send(struct redis_link *link, struct slice bytes);

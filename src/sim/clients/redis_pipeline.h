@@ -87,7 +87,7 @@ void redis_pipeline_add_word(struct redis_pipeline *pipeline, const char *word,
                              enum answer_kind kind);
 
 /* Appends a request that waits for the replies before it. So a script or a transaction gets an
- * entry of its own, which has all of its commands. script_clients.h lets them share entries. */
+ * entry of its own, which has all of its commands. script_clients.c lets them share entries. */
 void redis_pipeline_end_batch(struct redis_pipeline *pipeline);
 
 /* Adds a command that the log must contain, for a request that is no operation_note. */

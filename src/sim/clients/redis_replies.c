@@ -136,3 +136,15 @@ bool redis_reply_starts_with(const struct redis_reply *value, const char *word)
     return slice_has_prefix(value->text, slice_of_string(word)) &&
            (value->text.size == size || value->text.data[size] == ' ');
 }
+
+void redis_request_encode(struct slice words, struct buf *out)
+{
+    struct reader reader = reader_of(words);
+    buf_print(out, "*%zu\r\n", reader_count_sized(reader));
+    while (reader.left > 0) {
+        const struct slice word = reader_sized(&reader);
+        buf_print(out, "$%zu\r\n", word.size);
+        buf_append_slice(out, word);
+        buf_append(out, "\r\n", 2);
+    }
+}

@@ -1,4 +1,4 @@
-/* Decodes replies in Redis's protocol, independently of the server's code. */
+/* Decodes replies and encodes requests of Redis's protocol, independently of the server's code. */
 #ifndef SIM_CLIENTS_REDIS_REPLIES_H
 #define SIM_CLIENTS_REDIS_REPLIES_H
 
@@ -23,5 +23,8 @@ size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, 
 
 /* Whether the text begins with this word. */
 bool redis_reply_starts_with(const struct redis_reply *value, const char *word);
+
+/* Appends a request. `words` were written with buf_put_sized. */
+void redis_request_encode(struct slice words, struct buf *out);
 
 #endif

@@ -3,11 +3,8 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_pipeline.h"
-#include "sim/clients/script_clients.h"
-#include "sim/generated/generated_client.h"
-#include "sim/uploads/job_client.h"
-#include "sim/uploads/upload_client.h"
 #include "state/commands/call.h"
 #include "state/commands/functions.h"
 #include "storage/entry.h"
@@ -158,9 +155,7 @@ bool redis_scripts_wrote(const struct workload *workload, struct slice encoded)
     /* A script that has changed nothing logs a PURGE. */
     return command_decode(entry_command(entry.kind, entry.payload), &command) == 0 &&
            (operation_is_purge(command.operation) || (command.options & OPTION_CONTINUES) != 0 ||
-            read_entry(&command, &number) || script_clients_wrote(&command) ||
-            upload_client_scripted(&command) || job_client_wrote(workload->job_client, &command) ||
-            generated_client_wrote(workload->generated_client, &command));
+            read_entry(&command, &number) || clients_scripted(workload->simulation, &command));
 }
 
 bool redis_scripts_applied(struct workload *workload, uint64_t index, const struct command *command)

@@ -1,16 +1,17 @@
-#include "sim/clients/rights_clients.h"
+/*
+ * An administrator and a guest, each at any server. The administrator creates a user, the guest
+ * logs in as this user, and the administrator takes away its right to write. Once that is answered,
+ * the guest's next write must be refused. After any error the two begin again with a new user.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "state/commands/call.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
-    RUNS_PERCENT = 15, /* percentage of the runs with these clients */
     PATIENCE_US = 8 * 1000 * 1000,
     USERS_MAX = 200,
     ADMINISTRATOR = 0,
@@ -32,39 +33,26 @@ static const struct {
 
 enum { LAST_STEP = sizeof steps / sizeof steps[0] - 1 };
 
-struct rights_client {
-    struct rights_clients *clients;
-    struct redis_link link;
-};
-
 struct rights_clients {
     struct simulation *simulation;
-    size_t count;
-    struct rights_client clients[2];
+    struct redis_link links[2];
     uint64_t user;
     size_t step;
-    bool is_asking;
 };
-
-static struct rights_clients *clients_of(struct redis_link *link)
-{
-    return CONTAINER_OF(link, struct rights_client, link)->clients;
-}
 
 static struct redis_link *present_link(struct rights_clients *clients)
 {
-    return &clients->clients[steps[clients->step].client].link;
+    return &clients->links[steps[clients->step].client];
 }
 
 /* Plans the next step. The guest's write follows the reply to the administrator at once. */
 static void go_to(struct rights_clients *clients, size_t step)
 {
     struct simulation *simulation = clients->simulation;
-    sim_world_cancel(simulation->world, &present_link(clients)->timeout);
+    redis_link_end_round(present_link(clients));
     sim_world_cancel(simulation->world, &present_link(clients)->next);
     clients->user += step == 0;
     clients->step = step;
-    clients->is_asking = false;
     if (step == LAST_STEP) {
         sim_world_schedule_in(simulation->world, &present_link(clients)->next, 0);
     } else if (!simulation->workload->quiet && clients->user < USERS_MAX) {
@@ -72,33 +60,26 @@ static void go_to(struct rights_clients *clients, size_t step)
     }
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
-    struct rights_clients *clients = clients_of(link);
-    const struct server *leader = cluster_leader(link->simulation->cluster);
+    struct rights_clients *clients = link->clients;
     if (link->simulation->workload->quiet) {
         return;
     }
-    if (clients->step == 0 && (leader == NULL || leader->node->level.used < LEVEL_RIGHTS)) {
+    if (clients->step == 0 && !redis_link_may_use(link, LEVEL_RIGHTS)) {
         redis_link_pause(link);
         return;
     }
-    struct buf text = {0};
     const char *const *texts = steps[clients->step].texts;
-    buf_print(&text, "%s%" PRIu64 "%s\r\n", texts[0], clients->user, texts[1]);
-    clients->is_asking = true;
-    redis_link_send(link, buf_slice(&text));
-    sim_world_schedule_in(link->simulation->world, &link->timeout, PATIENCE_US);
-    buf_done(&text);
+    redis_link_ask_line(link, PATIENCE_US, "%s%" PRIu64 "%s", texts[0], clients->user, texts[1]);
 }
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct rights_clients *clients = clients_of(link);
+    struct rights_clients *clients = link->clients;
     struct redis_reply reply;
     const size_t size = redis_replies_decode(bytes, &reply, 1);
-    if (size == 0 || !clients->is_asking || link != present_link(clients)) {
+    if (size == 0 || !link->is_asking) {
         return size;
     }
     const struct kvapp_node *node = link->server == NULL ? NULL : link->server->node;
@@ -116,8 +97,8 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 /* A new connection of the guest is not that of its user. */
 static void on_lost(struct redis_link *link)
 {
-    struct rights_clients *clients = clients_of(link);
-    if (link != present_link(clients) && clients->is_asking) {
+    struct rights_clients *clients = link->clients;
+    if (link != present_link(clients) && present_link(clients)->is_asking) {
         /* The reply to its request must not count for the next user. */
         buf_clear(&present_link(clients)->out);
         redis_link_close(present_link(clients));
@@ -125,43 +106,32 @@ static void on_lost(struct redis_link *link)
     go_to(clients, 0);
 }
 
-bool rights_clients_wrote(const struct command *command)
+/* Also claims the entries of the login clients. */
+static bool wrote(const struct command *command)
 {
     return slice_equal(command->key, slice_of_string(key)) ||
            command_has(command, ROW_CHANGES_USERS);
 }
 
-struct rights_clients *rights_clients_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    struct rights_clients *clients = memory_new(1, sizeof *clients);
-    clients->simulation = workload->simulation;
-    clients->count = simulation_chance(workload->simulation, RUNS_PERCENT) ? 2 : 0;
-    for (size_t i = 0; i < clients->count; i++) {
-        struct rights_client *client = &clients->clients[i];
-        redis_link_init(&client->link, workload, 7, i);
-        client->clients = clients;
-        client->link.on_received = on_received;
-        client->link.on_lost = on_lost;
-        client->link.next.run = next;
-    }
-    return clients;
+    struct rights_clients *clients = group->state;
+    clients->simulation = group->simulation;
+    redis_link_init(&clients->links[ADMINISTRATOR], group, next, on_received, on_lost);
+    redis_link_init(&clients->links[GUEST], group, next, on_received, on_lost);
 }
 
-void rights_clients_begin(struct rights_clients *clients)
+static void begin(void *state)
 {
-    for (size_t i = 0; i < clients->count; i++) {
-        redis_link_boot(&clients->clients[i].link);
-    }
-    if (clients->count > 0) {
-        go_to(clients, 0);
-    }
+    struct rights_clients *clients = state;
+    redis_link_boot(&clients->links[ADMINISTRATOR]);
+    redis_link_boot(&clients->links[GUEST]);
+    go_to(clients, 0);
 }
 
-void rights_clients_free(struct rights_clients *clients)
-{
-    for (size_t i = 0; i < clients->count; i++) {
-        clients->is_asking = false;
-        redis_link_done(&clients->clients[i].link);
-    }
-    free(clients);
-}
+const struct client_kind rights_kind = {
+    .size = sizeof(struct rights_clients),
+    .init = init,
+    .begin = begin,
+    .wrote = wrote,
+};

@@ -1,11 +1,21 @@
-#include "sim/clients/script_clients.h"
+/*
+ * Clients that use scripts as applications do, each at any server:
+ *
+ *     the worker     sends commands, scripts and transactions in one pipeline, all on one counter,
+ *                    and keeps a copy of what it reads (CLIENT TRACKING)
+ *     the listener   subscribes to what the worker's scripts publish
+ *
+ * Only the worker changes its counter, so it knows every reply in advance. After an unknown outcome
+ * it takes a new counter. It must hear that its copy is outdated with the reply to its own write.
+ * The listener must get each message once, if its server has applied the script's entry.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "base/memory.h"
 #include "base/number.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 
@@ -13,7 +23,6 @@
 #include <stdlib.h>
 
 enum {
-    RUNS_PERCENT = 30, /* percentage of the runs with these clients */
     PATIENCE_US = 8 * 1000 * 1000,
     REQUESTS_MAX = 8,  /* in a pipeline */
     HELLO_VALUES = 15, /* in the reply to HELLO, with the map that holds them */
@@ -41,7 +50,6 @@ struct message {
 
 struct script_clients {
     struct simulation *simulation;
-    bool are_used;
 
     struct redis_link worker;
     bool has_greeted;
@@ -57,7 +65,6 @@ struct script_clients {
     bool has_script;     /* and a script behind it. */
 
     struct redis_link listener;
-    bool is_asking;
     uint64_t subscription_count;
     uint64_t subscription; /* the number of the present one; 0: none is confirmed */
     uint64_t gaps;         /* gaps_of its server, at the confirmation */
@@ -75,20 +82,6 @@ static const struct kvapp_node *node_of(const struct redis_link *link)
 {
     const struct server *server = link->server;
     return server != NULL && server->starts == link->server_start ? server->node : NULL;
-}
-
-static void send_text(struct redis_link *link, struct slice text)
-{
-    redis_link_send(link, text);
-    sim_world_schedule_in(link->simulation->world, &link->timeout, PATIENCE_US);
-}
-
-static void pause_link(struct redis_link *link)
-{
-    sim_world_cancel(link->simulation->world, &link->timeout);
-    if (!link->simulation->workload->quiet) {
-        redis_link_pause(link);
-    }
 }
 
 /* ---- the worker ---- */
@@ -117,9 +110,9 @@ static void add_script(struct script_clients *clients, const char *key, struct b
     expect(clients, EXPECT_SCRIPT, 1);
 }
 
-static void worker_next(struct sim_event *event)
+static void worker_next(struct redis_link *link)
 {
-    struct script_clients *clients = CONTAINER_OF(event, struct script_clients, worker.next);
+    struct script_clients *clients = link->clients;
     struct simulation *simulation = clients->simulation;
     struct buf key = {0};
     struct buf out = {0};
@@ -152,14 +145,14 @@ static void worker_next(struct sim_event *event)
             expect(clients, kind == 2 ? EXPECT_COPY : EXPECT_COUNT, 1);
         }
     }
-    send_text(&clients->worker, buf_slice(&out));
+    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&key);
     buf_done(&out);
 }
 
 static void worker_lost(struct redis_link *link)
 {
-    struct script_clients *clients = CONTAINER_OF(link, struct script_clients, worker);
+    struct script_clients *clients = link->clients;
     if (clients->expected_count > 0) {
         clients->counter++;
         clients->count = 0;
@@ -168,7 +161,7 @@ static void worker_lost(struct redis_link *link)
     clients->has_copy = false;
     clients->expected_count = 0;
     clients->answered = 0;
-    pause_link(link);
+    redis_link_rest(link);
 }
 
 /* Checks the reply to a request that has added one to the counter. */
@@ -252,7 +245,7 @@ static size_t worker_take(struct script_clients *clients, struct slice bytes)
 
 static size_t worker_received(struct redis_link *link, struct slice bytes)
 {
-    struct script_clients *clients = CONTAINER_OF(link, struct script_clients, worker);
+    struct script_clients *clients = link->clients;
     size_t used = 0;
     for (size_t size = 1; size > 0 && !simulation_failed(link->simulation); used += size) {
         size = worker_take(clients, slice_of(bytes.data + used, bytes.size - used));
@@ -263,28 +256,30 @@ static size_t worker_received(struct redis_link *link, struct slice bytes)
         if (simulation_chance(link->simulation, 5)) {
             redis_link_close(link);
         }
-        pause_link(link);
+        redis_link_rest(link);
     }
     return used;
 }
 
-bool script_clients_wrote(const struct command *command)
+static bool is_from_worker(const struct command *command)
 {
     return slice_has_prefix(command_first(command).key, slice_of_string(prefix));
 }
 
-bool script_clients_applied(struct workload *workload, uint64_t index,
-                            const struct command *command)
+static bool applied(void *state, const struct client_entry *entry)
 {
-    if (!script_clients_wrote(command)) {
+    struct script_clients *clients = state;
+    const struct command *command = entry->command;
+    const uint64_t index = entry->record->index;
+    if (!is_from_worker(command)) {
         return false;
     }
     uint64_t until = 0;
     int64_t count = 0;
-    const struct version *version = model_at(workload->simulation->reference_log->model, 0,
+    const struct version *version = model_at(clients->simulation->reference_log->model, 0,
                                              command_first(command).key, index, &until);
     if (version != NULL && number_parse(version->value, &count) && count >= HALF_DONE) {
-        simulation_fail(workload->simulation, "integrity",
+        simulation_fail(clients->simulation, "integrity",
                         "entry %" PRIu64 " has only a part of a transaction", index);
     }
     return true;
@@ -299,28 +294,25 @@ static uint64_t gaps_of(const struct kvapp_node *node)
     return node->apply.skips + node->front->redis->pubsub.scripts.early_count;
 }
 
-static void listener_next(struct sim_event *event)
+static void listener_next(struct redis_link *link)
 {
-    struct script_clients *clients = CONTAINER_OF(event, struct script_clients, listener.next);
+    struct script_clients *clients = link->clients;
     const struct kvapp_node *node = node_of(&clients->listener);
-    if (clients->simulation->workload->quiet || clients->is_asking) {
+    if (clients->simulation->workload->quiet || link->is_asking) {
         return;
     }
     const bool knows_all = clients->subscription != 0 && node != NULL && node->machine.kv != NULL &&
                            gaps_of(node) == clients->gaps &&
                            node->front->redis->pubsub.scripts.deferred.size == 0;
     clients->applied = knows_all ? kv_applied_index(node->machine.kv) : 0;
-    clients->is_asking = true;
-    send_text(&clients->listener,
-              slice_of_string(clients->subscription == 0 ? "SUBSCRIBE jobs\r\n" : "PING\r\n"));
+    redis_link_ask_line(link, PATIENCE_US, clients->subscription == 0 ? "SUBSCRIBE jobs" : "PING");
 }
 
 static void listener_lost(struct redis_link *link)
 {
-    struct script_clients *clients = CONTAINER_OF(link, struct script_clients, listener);
+    struct script_clients *clients = link->clients;
     clients->subscription = 0;
-    clients->is_asking = false;
-    pause_link(link);
+    redis_link_rest(link);
 }
 
 static void check_order(struct script_clients *clients, size_t number)
@@ -380,7 +372,7 @@ static void check_messages(struct script_clients *clients)
 
 static size_t listener_received(struct redis_link *link, struct slice bytes)
 {
-    struct script_clients *clients = CONTAINER_OF(link, struct script_clients, listener);
+    struct script_clients *clients = link->clients;
     struct redis_reply values[4];
     size_t used = 0;
     for (;;) {
@@ -401,47 +393,30 @@ static size_t listener_received(struct redis_link *link, struct slice bytes)
             clients->subscription = ++clients->subscription_count;
             clients->gaps = node_of(link) == NULL ? 0 : gaps_of(node_of(link));
         }
-        clients->is_asking = false;
-        pause_link(link);
+        redis_link_rest(link);
     }
 }
 
 /* ---- both ---- */
 
-struct script_clients *script_clients_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    struct script_clients *clients = memory_new(1, sizeof *clients);
-    clients->simulation = workload->simulation;
-    clients->are_used = simulation_chance(workload->simulation, RUNS_PERCENT);
-    if (clients->are_used) {
-        redis_link_init(&clients->worker, workload, 6, 0);
-        redis_link_init(&clients->listener, workload, 6, 1);
-        clients->worker.on_received = worker_received;
-        clients->worker.on_lost = worker_lost;
-        clients->worker.next.run = worker_next;
-        clients->listener.on_received = listener_received;
-        clients->listener.on_lost = listener_lost;
-        clients->listener.next.run = listener_next;
-    }
-    return clients;
+    struct script_clients *clients = group->state;
+    clients->simulation = group->simulation;
+    redis_link_init(&clients->worker, group, worker_next, worker_received, worker_lost);
+    redis_link_init(&clients->listener, group, listener_next, listener_received, listener_lost);
 }
 
-void script_clients_begin(struct script_clients *clients)
+static void done(void *state)
 {
-    if (clients->are_used) {
-        redis_link_boot(&clients->worker);
-        redis_link_boot(&clients->listener);
-        redis_link_pause(&clients->worker);
-        redis_link_pause(&clients->listener);
-    }
-}
-
-void script_clients_free(struct script_clients *clients)
-{
-    if (clients->are_used) {
-        redis_link_done(&clients->worker);
-        redis_link_done(&clients->listener);
-    }
+    struct script_clients *clients = state;
     free(clients->messages);
-    free(clients);
 }
+
+const struct client_kind script_kind = {
+    .size = sizeof(struct script_clients),
+    .init = init,
+    .done = done,
+    .applied = applied,
+    .scripted = is_from_worker,
+};

@@ -1,18 +1,22 @@
-#include "sim/clients/subscription_clients.h"
+/*
+ * A client that subscribes to a channel on any server, and clients that publish to it on others.
+ *
+ * A message names the connection on which it was published, and counts from 1 there. The subscriber
+ * gets the messages of each such connection in this order, none twice, and after the faults none is
+ * missing. When the run ends, messages are published until some have arrived.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "base/memory.h"
 #include "base/number.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
-#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum {
-    RUNS_PERCENT = 20, /* percentage of the runs with these clients */
+    CLIENTS = 3,
     PATIENCE_US = 8 * 1000 * 1000,
     STAY_US_MAX = 30 * 1000 * 1000, /* how long the subscriber stays at one server */
     LAST_PAUSE_US = 100 * 1000,     /* between the messages at the end */
@@ -28,18 +32,14 @@ struct publishing {
 };
 
 struct subscription_client {
-    struct subscription_clients *clients;
-    size_t number; /* 0: the subscriber */
     struct redis_link link;
     size_t publishing; /* number of the connection, from 1; 0: a new one begins */
-    bool has_request;  /* which waits for a reply */
 };
 
 struct subscription_clients {
     struct simulation *simulation;
-    size_t count;
-    struct subscription_client clients[SUBSCRIPTION_CLIENTS_MAX];
-    struct publishing *publishings; /* connection number n is publishings[n - 1] */
+    struct subscription_client clients[CLIENTS]; /* The first one is the subscriber. */
+    struct publishing *publishings;              /* connection number n is publishings[n - 1] */
     size_t publishing_count;
     size_t publishing_capacity;
     size_t received_last; /* messages since the end of the run began */
@@ -50,13 +50,11 @@ static bool is_ending(const struct subscription_clients *clients)
     return clients->simulation->workload->quiet;
 }
 
-static void plan(struct subscription_client *client)
+static void plan(struct redis_link *link)
 {
-    if (is_ending(client->clients)) {
-        sim_world_schedule_in(client->clients->simulation->world, &client->link.next,
-                              LAST_PAUSE_US);
-    } else {
-        redis_link_pause(&client->link);
+    redis_link_rest(link);
+    if (is_ending(link->clients)) {
+        sim_world_schedule_in(link->simulation->world, &link->next, LAST_PAUSE_US);
     }
 }
 
@@ -123,11 +121,10 @@ static size_t take_push(struct subscription_clients *clients, struct slice bytes
 
 static size_t subscriber_received(struct redis_link *link, struct slice bytes)
 {
-    struct subscription_client *client = CONTAINER_OF(link, struct subscription_client, link);
     size_t used = 0;
     size_t size = 1;
     while (size > 0 && used < bytes.size && !simulation_failed(link->simulation)) {
-        size = take_push(client->clients, slice_of(bytes.data + used, bytes.size - used));
+        size = take_push(link->clients, slice_of(bytes.data + used, bytes.size - used));
         used += size;
     }
     return used;
@@ -145,30 +142,27 @@ static void forget_received(struct subscription_clients *clients)
 
 static size_t publisher_received(struct redis_link *link, struct slice bytes)
 {
-    struct subscription_client *client = CONTAINER_OF(link, struct subscription_client, link);
     struct redis_reply reply;
     size_t size = 0;
     const int err = redis_reply_decode(bytes, &reply, &size);
     if (err == KV_ERR_INCOMPLETE) {
         return 0;
     }
-    if (err != 0 || !client->has_request || (reply.kind != ':' && reply.kind != '-')) {
+    if (err != 0 || !link->is_asking || (reply.kind != ':' && reply.kind != '-')) {
         simulation_fail(link->simulation, "subscription", "PUBLISH returns %.*s", (int)bytes.size,
                         (const char *)bytes.data);
         return 0;
     }
-    client->has_request = false;
-    sim_world_cancel(link->simulation->world, &link->timeout);
-    if (!is_ending(client->clients) && simulation_chance(link->simulation, 10)) {
+    if (!is_ending(link->clients) && simulation_chance(link->simulation, 10)) {
         redis_link_close(link);
     }
-    plan(client);
+    plan(link);
     return size;
 }
 
 static void publish(struct subscription_client *client)
 {
-    struct subscription_clients *clients = client->clients;
+    struct subscription_clients *clients = client->link.clients;
     if (client->publishing == 0) {
         clients->publishings =
             memory_make_room(clients->publishings, clients->publishing_count,
@@ -177,14 +171,10 @@ static void publish(struct subscription_client *client)
         client->publishing = clients->publishing_count;
     }
     struct publishing *publishing = &clients->publishings[client->publishing - 1];
-    char text[64];
     publishing->sent++;
     publishing->sent_early += !is_ending(clients);
-    (void)snprintf(text, sizeof text, "PUBLISH news %zu:%" PRIu64 "\r\n", client->publishing,
-                   publishing->sent);
-    client->has_request = true;
-    redis_link_send(&client->link, slice_of_string(text));
-    sim_world_schedule_in(clients->simulation->world, &client->link.timeout, PATIENCE_US);
+    redis_link_ask_line(&client->link, PATIENCE_US, "PUBLISH news %zu:%" PRIu64, client->publishing,
+                        publishing->sent);
 }
 
 /* ---- all clients ---- */
@@ -192,37 +182,36 @@ static void publish(struct subscription_client *client)
 static void on_lost(struct redis_link *link)
 {
     struct subscription_client *client = CONTAINER_OF(link, struct subscription_client, link);
-    client->has_request = false;
     client->publishing = 0;
-    sim_world_cancel(link->simulation->world, &link->timeout);
-    if (client->number == 0) {
-        forget_received(client->clients);
+    if (link->number == 0) {
+        forget_received(link->clients);
     }
-    plan(client);
+    plan(link);
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct subscription_client *client = CONTAINER_OF(event, struct subscription_client, link.next);
-    struct simulation *simulation = client->clients->simulation;
-    if (client->has_request) {
+    struct subscription_client *client = CONTAINER_OF(link, struct subscription_client, link);
+    struct simulation *simulation = link->simulation;
+    if (link->is_asking) {
         return;
     }
-    if (client->number == 0) {
-        client->has_request = true;
+    if (link->number == 0) {
+        link->is_asking = true;
         redis_link_send(&client->link, slice_of_string("SUBSCRIBE news\r\n"));
         if (!simulation->healed) { /* Its server may have died long ago. */
             sim_world_schedule_in(simulation->world, &client->link.timeout,
                                   simulation_draw(simulation, 1, STAY_US_MAX));
         }
-    } else if (!is_ending(client->clients) || subscription_clients_open(client->clients) > 0) {
+    } else if (!is_ending(link->clients) || clients_open(simulation, &subscription_kind) > 0) {
         publish(client);
     }
 }
 
-void subscription_clients_heal(struct subscription_clients *clients)
+static void heal(void *state)
 {
-    for (size_t i = 0; i < clients->count; i++) {
+    struct subscription_clients *clients = state;
+    for (size_t i = 0; i < CLIENTS; i++) {
         sim_world_cancel(clients->simulation->world, &clients->clients[i].link.timeout);
         redis_link_heal(&clients->clients[i].link, true);
     }
@@ -240,43 +229,33 @@ static bool has_old_server(const struct cluster *cluster)
     return false;
 }
 
-size_t subscription_clients_open(const struct subscription_clients *clients)
+/* Returns 1 as long as messages must still arrive. */
+static size_t count_open(const void *state)
 {
-    return clients->count > 0 && clients->received_last < LAST_MESSAGES &&
-           !has_old_server(clients->simulation->cluster);
+    const struct subscription_clients *clients = state;
+    return clients->received_last < LAST_MESSAGES && !has_old_server(clients->simulation->cluster);
 }
 
-struct subscription_clients *subscription_clients_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    struct simulation *simulation = workload->simulation;
-    struct subscription_clients *clients = memory_new(1, sizeof *clients);
-    clients->simulation = simulation;
-    clients->count = simulation_chance(simulation, RUNS_PERCENT) ? SUBSCRIPTION_CLIENTS_MAX : 0;
-    for (size_t i = 0; i < clients->count; i++) {
-        struct subscription_client *client = &clients->clients[i];
-        redis_link_init(&client->link, workload, 5, i);
-        client->clients = clients;
-        client->number = i;
-        client->link.on_received = i == 0 ? subscriber_received : publisher_received;
-        client->link.on_lost = on_lost;
-        client->link.next.run = next;
-    }
-    return clients;
-}
-
-void subscription_clients_begin(struct subscription_clients *clients)
-{
-    for (size_t i = 0; i < clients->count; i++) {
-        redis_link_boot(&clients->clients[i].link);
-        plan(&clients->clients[i]);
+    struct subscription_clients *clients = group->state;
+    clients->simulation = group->simulation;
+    for (size_t i = 0; i < CLIENTS; i++) {
+        redis_link_init(&clients->clients[i].link, group, next,
+                        i == 0 ? subscriber_received : publisher_received, on_lost);
     }
 }
 
-void subscription_clients_free(struct subscription_clients *clients)
+static void done(void *state)
 {
-    for (size_t i = 0; i < clients->count; i++) {
-        redis_link_done(&clients->clients[i].link);
-    }
+    struct subscription_clients *clients = state;
     free(clients->publishings);
-    free(clients);
 }
+
+const struct client_kind subscription_kind = {
+    .size = sizeof(struct subscription_clients),
+    .init = init,
+    .done = done,
+    .heal = heal,
+    .open = count_open,
+};

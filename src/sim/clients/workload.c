@@ -1,25 +1,14 @@
 #include "sim/clients/workload.h"
-#include "sim/clients/subscription_clients.h"
 
 #include "base/assert.h"
 #include "base/memory.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/change_clients.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_clients.h"
 #include "sim/clients/redis_link.h"
 #include "sim/clients/redis_pipeline.h"
-#include "sim/clients/rights_clients.h"
-#include "sim/clients/script_clients.h"
 #include "sim/cluster.h"
-#include "sim/collections/collection_clients.h"
-#include "sim/etcd/clients.h"
-#include "sim/etcd/lock_clients.h"
-#include "sim/generated/generated_client.h"
-#include "sim/scenarios/large_messages.h"
-#include "sim/scenarios/login_clients.h"
-#include "sim/uploads/job_client.h"
-#include "sim/uploads/upload_client.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -190,23 +179,15 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     linearizable_log_check_reply(workload->simulation, note);
 }
 
-void workload_applied(struct workload *workload, uint64_t index, struct slice bytes,
+void workload_applied(struct workload *workload, uint64_t index, const struct command *command,
                       const struct model_reply *reply)
 {
-    struct command command;
-    if (bytes.size == 0 || command_decode(bytes, &command) != 0 ||
-        upload_client_applied(workload->upload_client, &command, reply) ||
-        script_clients_applied(workload, index, &command) || rights_clients_wrote(&command) ||
-        change_clients_wrote(&command) ||
-        collection_requests_applied(collection_clients_requests(workload->collection_clients),
-                                    index, &command, reply) ||
-        redis_pipeline_applied(workload, index, &command, reply) ||
-        command.operation != OPERATION_PUT || reply->repeated ||
+    if (command->operation != OPERATION_PUT || reply->repeated ||
         reply->status == KV_ERR_SESSION_UNKNOWN) {
         return;
     }
     struct simulation *simulation = workload->simulation;
-    uint64_t number = workload_writer(workload, command.value);
+    uint64_t number = workload_writer(workload, command->value);
     if (number == 0) {
         simulation_fail(simulation, "integrity",
                         "entry %" PRIu64 " puts a value that no client sent", index);
@@ -339,9 +320,7 @@ struct sim_host *workload_host(struct workload *workload, size_t actor)
 
 size_t workload_open(const struct workload *workload)
 {
-    size_t open = redis_clients_open(workload->redis_clients) +
-                  collection_clients_open(workload->collection_clients) +
-                  subscription_clients_open(workload->subscription_clients);
+    size_t open = clients_open(workload->simulation, NULL);
     for (size_t i = 0; i < workload->actor_count; i++) {
         for (size_t n = 0; n < WINDOW_MAX; n++) {
             open += workload->actors[i]->slots[n].note != NULL;
@@ -352,7 +331,7 @@ size_t workload_open(const struct workload *workload)
 
 uint64_t workload_timeout_us(const struct workload *workload)
 {
-    uint64_t longest_us = redis_clients_timeout_us(workload->redis_clients);
+    uint64_t longest_us = redis_clients_timeout_us(workload->simulation);
     for (size_t i = 0; i < workload->actor_count; i++) {
         uint64_t timeout_us = (uint64_t)workload->actors[i]->timeout_ms * 1000;
         longest_us = timeout_us > longest_us ? timeout_us : longest_us;
@@ -384,9 +363,7 @@ static bool knows_a_member(const struct actor *actor)
 void workload_heal(struct workload *workload)
 {
     sim_world_cancel(workload->simulation->world, &workload->flooded);
-    redis_clients_heal(workload->redis_clients);
-    collection_clients_heal(workload->collection_clients);
-    subscription_clients_heal(workload->subscription_clients);
+    clients_heal(workload->simulation);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];
         if (actor->client != NULL && !knows_a_member(actor)) {
@@ -435,7 +412,7 @@ void workload_probe(struct workload *workload)
     for (size_t i = 0; i < workload->actor_count; i++) {
         (void)send_request(workload->actors[i], workload->actors[i]->window, false);
     }
-    redis_clients_probe(workload->redis_clients);
+    redis_clients_probe(workload->simulation);
 }
 
 /* ---- the workload ---- */
@@ -469,7 +446,8 @@ struct workload *workload_new(struct simulation *simulation)
     /* The model has no limit for replies, so the values of a whole pipeline must fit in one. */
     workload->value_size_max = simulation_draw_wide(
         simulation, 64, LIMIT(128 * 1024, REPLY_SIZE_MAX / (PIPELINE_NOTES_MAX + 2)));
-    uint64_t rate_us = simulation_draw(simulation, RATE_MS_MIN, RATE_MS_MAX) * 1000;
+    /* The Redis clients multiply this by the number of clients, when they are created. */
+    workload->pause_us = simulation_draw(simulation, RATE_MS_MIN, RATE_MS_MAX) * 1000;
     workload->flooded.run = flooded;
     for (size_t i = 0; i <= workload->key_count; i++) {
         (void)snprintf(workload->keys[i], KEY_SIZE, "key-%02u", (unsigned)i);
@@ -481,20 +459,6 @@ struct workload *workload_new(struct simulation *simulation)
     for (size_t i = 0; i < workload->actor_count; i++) {
         workload->actors[i] = make_actor(workload, i);
     }
-    workload->redis_clients = redis_clients_new(workload);
-    workload->pause_us =
-        rate_us * (workload->actor_count + redis_clients_count(workload->redis_clients));
-    workload->collection_clients = collection_clients_new(workload);
-    workload->mortal_count = workload->actor_count + workload->link_count;
-    workload->subscription_clients = subscription_clients_new(workload);
-    workload->script_clients = script_clients_new(workload);
-    workload->rights_clients = rights_clients_new(workload);
-    workload->change_clients = change_clients_new(workload);
-    workload->upload_client = upload_client_new(workload);
-    workload->etcd_clients = etcd_clients_new(workload);
-    workload->lock_clients = lock_clients_new(workload);
-    workload->login_clients = login_clients_new(workload);
-    workload->large_messages = large_messages_new(workload);
     return workload;
 }
 
@@ -508,17 +472,7 @@ void workload_begin(struct workload *workload)
         start(workload->actors[0]);
         return;
     }
-    redis_clients_begin(workload->redis_clients);
-    collection_clients_begin(workload->collection_clients);
-    subscription_clients_begin(workload->subscription_clients);
-    script_clients_begin(workload->script_clients);
-    change_clients_begin(workload->change_clients);
-    rights_clients_begin(workload->rights_clients);
-    upload_client_begin(workload->upload_client);
-    etcd_clients_begin(workload->etcd_clients);
-    lock_clients_begin(workload->lock_clients);
-    login_clients_begin(workload->login_clients);
-    large_messages_begin(workload->large_messages);
+    clients_begin(workload->simulation);
     for (size_t i = 0; i < workload->actor_count; i++) {
         start(workload->actors[i]);
         plan(workload->actors[i]);
@@ -531,19 +485,6 @@ void workload_free(struct workload *workload)
         return;
     }
     sim_world_cancel(workload->simulation->world, &workload->flooded);
-    redis_clients_free(workload->redis_clients);
-    collection_clients_free(workload->collection_clients);
-    subscription_clients_free(workload->subscription_clients);
-    script_clients_free(workload->script_clients);
-    change_clients_free(workload->change_clients);
-    rights_clients_free(workload->rights_clients);
-    upload_client_free(workload->upload_client);
-    job_client_free(workload->job_client);
-    generated_client_free(workload->generated_client);
-    etcd_clients_free(workload->etcd_clients);
-    lock_clients_free(workload->lock_clients);
-    login_clients_free(workload->login_clients);
-    large_messages_free(workload->large_messages);
     buf_done(&workload->redis_scripts.answered);
     for (size_t i = 0; i < workload->actor_count; i++) {
         struct actor *actor = workload->actors[i];

@@ -74,38 +74,12 @@ struct operation_note {
 };
 
 struct actor;
-struct change_clients;
-struct collection_clients;
-struct etcd_clients;
-struct lock_clients;
-struct login_clients;
-struct redis_clients;
 struct redis_link;
-struct rights_clients;
-struct upload_client;
-struct large_messages;
-struct generated_client;
-struct job_client;
-struct script_clients;
-struct subscription_clients;
 struct workload {
     struct simulation *simulation;
     size_t actor_count;
     struct actor *actors[ACTORS_MAX];
-    struct redis_clients *redis_clients; /* the Redis clients */
     struct redis_scripts redis_scripts;  /* the scripts of the Redis clients */
-    struct collection_clients *collection_clients;
-    struct subscription_clients *subscription_clients;
-    struct script_clients *script_clients;
-    struct rights_clients *rights_clients;
-    struct change_clients *change_clients;
-    struct upload_client *upload_client;
-    struct large_messages *large_messages;
-    struct generated_client *generated_client;
-    struct job_client *job_client;
-    struct etcd_clients *etcd_clients;   /* NULL: the run has none */
-    struct lock_clients *lock_clients;   /* the same */
-    struct login_clients *login_clients; /* the same */
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
     size_t link_count;
     size_t mortal_count; /* the actors and the links after them that workload_crash may kill */
@@ -157,8 +131,8 @@ struct sim_host *workload_put_host(const struct workload *workload);
 /* Makes every running client send a request. */
 void workload_probe(struct workload *workload);
 
-/* Called after the model has applied a committed entry. */
-void workload_applied(struct workload *workload, uint64_t index, struct slice command,
+/* Called after the model has applied a command that no kind of client_kinds.h claims. */
+void workload_applied(struct workload *workload, uint64_t index, const struct command *command,
                       const struct model_reply *reply);
 
 /* Returns a copy of the bytes, which the workload frees with the note that has it. */

@@ -1,15 +1,20 @@
-#include "sim/collections/collection_clients.h"
+/*
+ * Clients that share queues and collections. The first one only pushes elements and writes; the
+ * others also wait for elements, on any server, with timeouts from a millisecond on, or without
+ * one. Each has one request at a time. When the run ends, the first one pushes elements until no
+ * client waits.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
 #include "sim/checks/quorums.h"
-#include "sim/clients/redis_link.h"
+#include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
+#include "sim/collections/collection_requests.h"
 #include "sim/faults/faults.h"
 
-#include <stdlib.h>
-
 enum {
-    RUNS_PERCENT = 40,             /* percentage of the runs with these clients */
+    RUNS_PERCENT = 40, /* percentage of the runs with these clients */
+    CLIENTS = 3,
     PATIENCE_US = 8 * 1000 * 1000, /* how long a client waits for a reply that is due */
     FOREVER_US = 20 * 1000 * 1000, /* when it gives up a wait without a timeout, sometimes */
     TROUBLE_US_MAX = 4000, /* from a push until the last fault, while a wait is served with it */
@@ -22,8 +27,6 @@ enum {
 };
 
 struct collection_client {
-    struct collection_clients *clients;
-    size_t number;
     struct redis_link link;
     struct collection_request *request; /* the one without an outcome, or NULL */
 };
@@ -36,7 +39,7 @@ struct collection_clients {
     struct sim_event kill; /* of a server that hangs */
     struct server *hung;
     size_t count;
-    struct collection_client clients[COLLECTION_CLIENTS_MAX];
+    struct collection_client clients[CLIENTS];
 };
 
 /* Returns another client that waits, or NULL. */
@@ -52,10 +55,10 @@ static const struct collection_client *find_waiting(const struct collection_clie
 
 static void plan_next(struct collection_client *client)
 {
-    struct simulation *simulation = client->clients->simulation;
+    struct simulation *simulation = client->link.simulation;
     if (!simulation->workload->quiet) {
         redis_link_pause(&client->link);
-    } else if (client->number == 0) {
+    } else if (client->link.number == 0) {
         sim_world_schedule_in(simulation->world, &client->link.next, LAST_PAUSE_US);
     }
 }
@@ -70,10 +73,10 @@ static void give_up_waits(struct collection_clients *clients)
 
 static void end_request(struct collection_client *client)
 {
-    struct simulation *simulation = client->clients->simulation;
+    struct simulation *simulation = client->link.simulation;
     const bool is_ok = client->request->outcome == OUTCOME_OK;
     if (client->request->is_too_new && simulation->workload->quiet) {
-        give_up_waits(client->clients);
+        give_up_waits(client->link.clients);
     }
     client->request = NULL;
     sim_world_cancel(simulation->world, &client->link.timeout);
@@ -87,7 +90,7 @@ static void end_request(struct collection_client *client)
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
     struct collection_client *client = CONTAINER_OF(link, struct collection_client, link);
-    struct collection_clients *clients = client->clients;
+    struct collection_clients *clients = client->link.clients;
     if (client->request == NULL) {
         simulation_fail(clients->simulation, "redis", "a client gets a reply without a request");
         return bytes.size;
@@ -102,8 +105,9 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 static void on_lost(struct redis_link *link)
 {
     struct collection_client *client = CONTAINER_OF(link, struct collection_client, link);
+    struct collection_clients *clients = link->clients;
     if (client->request != NULL) {
-        collection_request_lose(&client->clients->requests, client->request, link->sent_size > 0);
+        collection_request_lose(&clients->requests, client->request, link->sent_size > 0);
         end_request(client);
     }
 }
@@ -112,8 +116,8 @@ static void on_lost(struct redis_link *link)
 
 static enum request_kind draw_kind(struct collection_client *client)
 {
-    const uint64_t drawn = simulation_draw(client->clients->simulation, 0, 99);
-    if (client->number == 0) {
+    const uint64_t drawn = simulation_draw(client->link.simulation, 0, 99);
+    if (client->link.number == 0) {
         return drawn < 35 ? REQUEST_PUSH : REQUEST_TRANSACTION;
     }
     return drawn < 75 ? REQUEST_WAIT : REQUEST_TRANSACTION;
@@ -122,7 +126,7 @@ static enum request_kind draw_kind(struct collection_client *client)
 /* Gives up a request without a reply. After the faults have ended, each must get one. */
 static void set_timeout(struct collection_client *client)
 {
-    struct simulation *simulation = client->clients->simulation;
+    struct simulation *simulation = client->link.simulation;
     const struct collection_request *request = client->request;
     uint64_t timeout_us = request->timeout_ms * 1000 + PATIENCE_US;
     if (request->kind == REQUEST_WAIT && request->timeout_ms == 0) {
@@ -237,7 +241,7 @@ static void plan_trouble(struct collection_clients *clients)
 
 static void send_request(struct collection_client *client)
 {
-    struct collection_clients *clients = client->clients;
+    struct collection_clients *clients = client->link.clients;
     struct simulation *simulation = clients->simulation;
     enum request_kind kind = draw_kind(client);
     size_t queue = simulation_draw(simulation, 0, QUEUES - 1);
@@ -250,28 +254,29 @@ static void send_request(struct collection_client *client)
         queue = waiting->request->queue;
         plan_trouble(clients);
     }
-    client->request = collection_request_new(&clients->requests, client->number, kind, queue);
+    client->request = collection_request_new(&clients->requests, client->link.number, kind, queue);
     client->link.sent_size = 0;
     redis_link_send(&client->link, buf_slice(&client->request->bytes));
     set_timeout(client);
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct collection_client *client = CONTAINER_OF(event, struct collection_client, link.next);
+    struct collection_client *client = CONTAINER_OF(link, struct collection_client, link);
     if (client->link.state == LINK_DOWN) {
         redis_link_boot(&client->link);
     }
     if (client->request == NULL &&
-        (client->number == 0 || !client->clients->simulation->workload->quiet)) {
+        (client->link.number == 0 || !client->link.simulation->workload->quiet)) {
         send_request(client);
     }
 }
 
 /* ---- all clients ---- */
 
-void collection_clients_heal(struct collection_clients *clients)
+static void heal(void *state)
 {
+    struct collection_clients *clients = state;
     struct simulation *simulation = clients->simulation;
     const bool may_be_broken = (faults_drawn(simulation->faults) & FAULTS_OF_CONNECTIONS) != 0;
     for (size_t i = 0; i < clients->count; i++) {
@@ -286,8 +291,9 @@ void collection_clients_heal(struct collection_clients *clients)
     }
 }
 
-size_t collection_clients_open(const struct collection_clients *clients)
+static size_t count_open(const void *state)
 {
+    const struct collection_clients *clients = state;
     size_t open = 0;
     for (size_t i = 0; i < clients->count; i++) {
         open += clients->clients[i].request != NULL;
@@ -295,48 +301,41 @@ size_t collection_clients_open(const struct collection_clients *clients)
     return open;
 }
 
-struct collection_requests *collection_clients_requests(struct collection_clients *clients)
+static bool applied(void *state, const struct client_entry *entry)
 {
-    return &clients->requests;
+    struct collection_clients *clients = state;
+    return collection_requests_applied(&clients->requests, entry->record->index, entry->command,
+                                       entry->reply);
 }
 
-struct collection_clients *collection_clients_new(struct workload *workload)
+/* Every run has the group, even without clients, because `applied` reports unknown calls. */
+static void init(struct client_group *group)
 {
-    struct simulation *simulation = workload->simulation;
-    struct collection_clients *clients = memory_new(1, sizeof *clients);
+    struct simulation *simulation = group->simulation;
+    struct collection_clients *clients = group->state;
     clients->simulation = simulation;
     clients->requests.simulation = simulation;
     clients->trouble.run = make_trouble;
     clients->kill.run = kill_hung;
-    clients->count = simulation_chance(simulation, RUNS_PERCENT) ? COLLECTION_CLIENTS_MAX : 0;
+    clients->count = simulation_chance(simulation, RUNS_PERCENT) ? CLIENTS : 0;
     for (size_t i = 0; i < clients->count; i++) {
-        struct collection_client *client = &clients->clients[i];
-        redis_link_init(&client->link, workload, 4, i);
-        client->clients = clients;
-        client->number = i;
-        client->link.on_received = on_received;
-        client->link.on_lost = on_lost;
-        client->link.next.run = next;
-    }
-    return clients;
-}
-
-void collection_clients_begin(struct collection_clients *clients)
-{
-    for (size_t i = 0; i < clients->count; i++) {
-        redis_link_boot(&clients->clients[i].link);
-        plan_next(&clients->clients[i]);
+        redis_link_init(&clients->clients[i].link, group, next, on_received, on_lost);
     }
 }
 
-void collection_clients_free(struct collection_clients *clients)
+static void done(void *state)
 {
-    struct sim_world *world = clients->simulation->world;
-    for (size_t i = 0; i < clients->count; i++) {
-        redis_link_done(&clients->clients[i].link);
-    }
-    sim_world_cancel(world, &clients->trouble);
-    sim_world_cancel(world, &clients->kill);
+    struct collection_clients *clients = state;
+    sim_world_cancel(clients->simulation->world, &clients->trouble);
+    sim_world_cancel(clients->simulation->world, &clients->kill);
     collection_requests_done(&clients->requests);
-    free(clients);
 }
+
+const struct client_kind collection_kind = {
+    .size = sizeof(struct collection_clients),
+    .init = init,
+    .done = done,
+    .applied = applied,
+    .heal = heal,
+    .open = count_open,
+};

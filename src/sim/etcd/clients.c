@@ -1,18 +1,18 @@
-#include "sim/etcd/clients.h"
+/*
+ * Clients of etcd's API, which some runs have. Each has one connection to any server, with some
+ * calls in flight and a stream of watches. It changes the server after an error, when a call takes
+ * too long, and now and then without a reason.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
-#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/etcd/watcher.h"
 #include "state/etcd/calls.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
-    ETCD_SEEDS = 13, /* One of so many seeds has these clients. */
     CLIENTS = 2,
-    NETWORK = 20,
     CALLS_MAX = 3,
     PAUSE_US_MAX = 400 * 1000,
     PATIENCE_US = 3 * 1000 * 1000,
@@ -175,9 +175,8 @@ static void say_farewell(struct etcd_client *client)
     }
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
     struct etcd_client *client = CONTAINER_OF(link, struct etcd_client, link.link);
     struct simulation *simulation = link->simulation;
     const bool is_quiet = simulation->workload->quiet;
@@ -185,7 +184,8 @@ static void next(struct sim_event *event)
     if (client->farewell == FINISHED) {
         return;
     }
-    sim_world_schedule_in(simulation->world, event, simulation_draw(simulation, 0, PAUSE_US_MAX));
+    sim_world_schedule_in(simulation->world, &link->next,
+                          simulation_draw(simulation, 0, PAUSE_US_MAX));
     if (simulation->healed) {
         redis_link_heal(link, true);
     }
@@ -206,27 +206,28 @@ static void next(struct sim_event *event)
 
 /* ---- all clients ---- */
 
-bool etcd_clients_applied(struct etcd_clients *clients, const struct record *record,
-                          struct slice bytes)
+static bool intercept(void *state, const struct client_entry *entry)
 {
-    struct command command;
-    if (clients == NULL || bytes.size == 0 || command_decode(bytes, &command) != 0 ||
-        !command_is_internal(&command)) {
+    struct etcd_clients *clients = state;
+    if (entry->command == NULL || !command_is_internal(entry->command)) {
         return false;
     }
-    etcd_history_apply(&clients->history, record, &command);
+    etcd_history_apply(&clients->history, entry->record, entry->command);
     return true;
 }
 
-const char *etcd_clients_missing(const struct etcd_clients *clients)
+/* When the workload is quiet, the clients wait until all leases have ended, read all keys, let
+ * their watches catch up, and compact. */
+static const char *find_missing(const void *state)
 {
+    const struct etcd_clients *clients = state;
     static const char *const missing[] = {
         [AWAIT_LEASES] = "a lease does not end",
         [READ_ALL] = "a Range gets no answer",
         [AWAIT_EVENTS] = "a watch does not get its events",
         [COMPACT_ALL] = "a Compact gets no answer",
     };
-    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
+    for (size_t i = 0; i < CLIENTS; i++) {
         if (clients->clients[i].farewell != FINISHED) {
             return missing[clients->clients[i].farewell];
         }
@@ -234,42 +235,33 @@ const char *etcd_clients_missing(const struct etcd_clients *clients)
     return NULL;
 }
 
-struct etcd_clients *etcd_clients_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    const struct simulation_options *options = workload->simulation->options;
-    if (options->seed % ETCD_SEEDS != ETCD_SEEDS - 1 || options->calm) {
-        return NULL;
-    }
-    workload->pause_us *= 2; /* The other clients make room, so that the run is not much longer. */
-    struct etcd_clients *clients = memory_new(1, sizeof *clients);
-    etcd_history_init(&clients->history, workload->simulation);
+    struct etcd_clients *clients = group->state;
+    /* The other clients make room, so that the run is not much longer. */
+    group->simulation->workload->pause_us *= 2;
+    etcd_history_init(&clients->history, group->simulation);
     for (size_t i = 0; i < CLIENTS; i++) {
         struct etcd_client *client = &clients->clients[i];
         client->history = &clients->history;
-        grpc_link_init(&client->link, workload, NETWORK, i);
-        client->link.link.next.run = next;
+        grpc_link_init(&client->link, group, next);
         watcher_init(&client->watcher, &clients->history, &client->link);
     }
-    return clients;
 }
 
-void etcd_clients_begin(struct etcd_clients *clients)
+static void done(void *state)
 {
-    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
-        redis_link_boot(&clients->clients[i].link.link);
-        redis_link_pause(&clients->clients[i].link.link);
-    }
-}
-
-void etcd_clients_free(struct etcd_clients *clients)
-{
-    if (clients == NULL) {
-        return;
-    }
+    struct etcd_clients *clients = state;
     for (size_t i = 0; i < CLIENTS; i++) {
-        grpc_link_done(&clients->clients[i].link);
         watcher_done(&clients->clients[i].watcher);
     }
     etcd_history_done(&clients->history);
-    free(clients);
 }
+
+const struct client_kind etcd_kind = {
+    .size = sizeof(struct etcd_clients),
+    .init = init,
+    .done = done,
+    .intercept = intercept,
+    .missing = find_missing,
+};

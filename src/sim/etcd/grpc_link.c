@@ -194,16 +194,9 @@ void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char 
     CHECK(call->stream > 0);
 }
 
-void grpc_link_init(struct grpc_link *link, struct workload *workload, unsigned network,
-                    size_t number)
+void grpc_link_init(struct grpc_link *link, struct client_group *group,
+                    redis_link_event_fn *on_next)
 {
-    redis_link_init(&link->link, workload, network, number);
-    link->link.on_received = on_received;
-    link->link.on_lost = on_lost;
+    redis_link_init(&link->link, group, on_next, on_received, on_lost);
     list_init(&link->calls);
-}
-
-void grpc_link_done(struct grpc_link *link)
-{
-    redis_link_done(&link->link);
 }

@@ -9,7 +9,6 @@
 #include "sim/clients/redis_link.h"
 
 struct nghttp2_session;
-struct workload;
 
 enum { GRPC_OK = 0, GRPC_EXHAUSTED = 8, GRPC_PRECONDITION = 9, GRPC_UNAVAILABLE = 14 };
 
@@ -36,10 +35,9 @@ struct grpc_link {
     struct list calls;
 };
 
-/* Like redis_link_init. The user sets link.next. */
-void grpc_link_init(struct grpc_link *link, struct workload *workload, unsigned network,
-                    size_t number);
-void grpc_link_done(struct grpc_link *link);
+/* Like redis_link_init. */
+void grpc_link_init(struct grpc_link *link, struct client_group *group,
+                    redis_link_event_fn *on_next);
 
 /* Starts a call that is not open. */
 void grpc_call_start(struct grpc_link *link, struct grpc_call *call, const char *path);

@@ -1,7 +1,17 @@
-#include "sim/etcd/lock_clients.h"
+/*
+ * Clients of etcd's auth and locks, which some runs have instead of those of clients.c. A stranger
+ * enables auth at some time, and reads without a token before and after that. Two contenders take
+ * turns with a lock, and log in when a server asks them to.
+ *
+ *   - A server that has refused the stranger never answers it again, also after a restart. No
+ *     linearizable read is answered after AuthEnable was.
+ *   - At the revision of a Lock's response, its key is the oldest one of the lock.
+ *   - The holder's key stays the oldest one until the holder unlocks or its lease ends.
+ *   - After the last fault, each contender's Lock gets an answer.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
-#include "sim/clients/workload.h"
+#include "base/assert.h"
 #include "sim/cluster.h"
 #include "sim/etcd/api.h"
 #include "sim/etcd/grpc_link.h"
@@ -9,12 +19,8 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
-    LOCK_SEEDS = 13, /* One of so many seeds has these clients, and none of clients.c. */
-    LOCK_SEED = 6,
-    NETWORK = 22,
     CLIENTS = 3, /* The first one is the stranger. */
     PAUSE_US_MAX = 300 * 1000,
     PATIENCE_US = 8 * 1000 * 1000,
@@ -325,9 +331,8 @@ static void start_call(struct lock_client *client)
     buf_done(&request);
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct redis_link *link = CONTAINER_OF(event, struct redis_link, next);
     struct lock_client *client = CONTAINER_OF(link, struct lock_client, link.link);
     struct simulation *simulation = link->simulation;
     const bool is_stranger = client == client->clients->all;
@@ -335,7 +340,8 @@ static void next(struct sim_event *event)
     if (client->action == FINISHED || (is_stranger && is_quiet)) {
         return;
     }
-    sim_world_schedule_in(simulation->world, event, simulation_draw(simulation, 0, PAUSE_US_MAX));
+    sim_world_schedule_in(simulation->world, &link->next,
+                          simulation_draw(simulation, 0, PAUSE_US_MAX));
     if (simulation->healed) {
         redis_link_heal(link, true);
     }
@@ -348,57 +354,53 @@ static void next(struct sim_event *event)
     }
 }
 
-bool lock_clients_wrote(const struct lock_clients *clients, struct slice bytes)
+/* Claims what these clients, or the leader for their leases, have logged. */
+static bool intercept(void *state, const struct client_entry *entry)
 {
-    struct command command;
-    return clients != NULL && bytes.size > 0 && command_decode(bytes, &command) == 0 &&
-           command_is_internal(&command);
+    (void)state;
+    return entry->command != NULL && command_is_internal(entry->command);
 }
 
-bool lock_clients_are_finished(const struct lock_clients *clients)
+/* Each contender must have its last turn. */
+static const char *find_missing(const void *state)
 {
-    for (size_t i = 1; clients != NULL && i < CLIENTS; i++) {
+    const struct lock_clients *clients = state;
+    for (size_t i = 1; i < CLIENTS; i++) {
         if (clients->all[i].action != FINISHED) {
-            return false;
+            return "a Lock gets no answer";
         }
     }
-    return true;
+    return NULL;
 }
 
-struct lock_clients *lock_clients_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    const struct simulation_options *options = workload->simulation->options;
-    if (options->seed % LOCK_SEEDS != LOCK_SEED || options->calm) {
-        return NULL;
-    }
-    workload->pause_us *= 2; /* The other clients make room, so that the run is not much longer. */
-    struct lock_clients *clients = memory_new(1, sizeof *clients);
-    clients->simulation = workload->simulation;
+    struct lock_clients *clients = group->state;
+    /* The other clients make room, so that the run is not much longer. */
+    group->simulation->workload->pause_us *= 2;
+    clients->simulation = group->simulation;
     for (size_t i = 0; i < CLIENTS; i++) {
         struct lock_client *client = &clients->all[i];
         client->clients = clients;
         client->action = i == 0 ? PEEK : GRANT_LEASE;
         client->call = (struct grpc_call){.on_message = on_response, .on_end = on_end};
-        grpc_link_init(&client->link, workload, NETWORK, i);
-        client->link.link.next.run = next;
-    }
-    return clients;
-}
-
-void lock_clients_begin(struct lock_clients *clients)
-{
-    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
-        redis_link_boot(&clients->all[i].link.link);
-        redis_link_pause(&clients->all[i].link.link);
+        grpc_link_init(&client->link, group, next);
     }
 }
 
-void lock_clients_free(struct lock_clients *clients)
+static void done(void *state)
 {
-    for (size_t i = 0; clients != NULL && i < CLIENTS; i++) {
-        grpc_link_done(&clients->all[i].link);
+    struct lock_clients *clients = state;
+    for (size_t i = 0; i < CLIENTS; i++) {
         buf_done(&clients->all[i].response);
         buf_done(&clients->all[i].key);
     }
-    free(clients);
 }
+
+const struct client_kind lock_kind = {
+    .size = sizeof(struct lock_clients),
+    .init = init,
+    .done = done,
+    .intercept = intercept,
+    .missing = find_missing,
+};

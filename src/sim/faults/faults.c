@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/clocks.h"
@@ -484,7 +485,7 @@ struct faults *faults_new(struct simulation *simulation)
         uint64_t interval_us = simulation_draw_wide(simulation, INTERVAL_US_MIN, INTERVAL_US_MAX);
         uint64_t first_us = FIRST_FAULT_US + simulation_draw(simulation, 0, interval_us);
         /* Old servers would keep the cluster below the feature level that a migration needs. */
-        on = on && (i != FAULT_UPGRADE || simulation->migration == NULL);
+        on = on && (i != FAULT_UPGRADE || clients_find(simulation, &migration_kind) == NULL);
         if (on && (simulation->options->faults & 1u << i) != 0) {
             faults->drawn |= 1u << i;
             kind_of_fault->interval_us = interval_us;

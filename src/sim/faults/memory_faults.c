@@ -99,10 +99,6 @@ struct memory_faults *memory_faults_new(struct simulation *simulation)
     if (faults->on) {
         schedule(faults, &faults->inject, PAUSE_US_MAX);
     }
-    if (faults->on && faults->room <= CACHE_ROOM_MAX &&
-        simulation->options->seed % CACHE_SEEDS == 0) {
-        simulation->cache = cache_client_new(simulation, faults->room);
-    }
     return faults;
 }
 
@@ -111,9 +107,15 @@ void memory_faults_free(struct memory_faults *faults)
     if (faults != NULL) {
         sim_world_cancel(faults->simulation->world, &faults->inject);
         sim_world_cancel(faults->simulation->world, &faults->give_back);
-        cache_client_free(faults->simulation->cache);
         free(faults);
     }
+}
+
+uint64_t memory_faults_cache_room(const struct memory_faults *faults)
+{
+    const bool is_cache = faults->on && faults->room <= CACHE_ROOM_MAX &&
+                          faults->simulation->options->seed % CACHE_SEEDS == 0;
+    return is_cache ? faults->room : 0;
 }
 
 bool memory_faults_are_drawn(const struct memory_faults *faults)
@@ -145,7 +147,7 @@ static uint64_t for_log_cache(const struct memory_faults *faults, const struct s
 {
     const uint64_t size = faults->simulation->cluster->cache_size;
     struct storage_stats stats = {0};
-    if (faults->simulation->cache != NULL && server->node->core.raft != NULL &&
+    if (memory_faults_cache_room(faults) != 0 && server->node->core.raft != NULL &&
         server->node->core.storage != NULL) {
         storage_stats(server->node->core.storage, &stats);
     }
@@ -278,7 +280,7 @@ void memory_faults_check(struct memory_faults *faults)
     expect(faults, OPERATION_DELETE_RANGE, false, "with any amount of free memory");
     wait(faults);
     expect(faults, OPERATION_PUT, false, "after all keys were deleted");
-    cache_client_check(faults->simulation->cache);
+    cache_client_check(faults->simulation);
     const struct server *victim = draw_member(faults);
     if (victim == NULL) {
         return;

@@ -1,9 +1,17 @@
-#include "sim/generated/generated_client.h"
+/*
+ * A Redis client that sends generated requests (requests.h) as pipelines, transactions and scripts.
+ * It exists only in builds with tiny limits, where these need uploads, series and loans.
+ *
+ * The model does not know all commands, so the client has a database of its own, whose entries the
+ * model skips. The servers must still survive them and agree on their digests. Each request must
+ * get one reply, and each transaction must take effect completely and once, or after an error not
+ * at all.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
+#include "base/assert.h"
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/generated/requests.h"
 #include "sim/model/unmodelled.h"
@@ -11,7 +19,6 @@
 #include "state/machine/kv.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
     DATABASE = 8,
@@ -48,14 +55,7 @@ struct generated_client {
 
 static void put_request(struct generated_client *client, struct slice words, struct buf *out)
 {
-    struct reader reader = reader_of(words);
-    buf_print(out, "*%zu\r\n", reader_count_sized(reader));
-    while (reader.left > 0) {
-        const struct slice word = reader_sized(&reader);
-        buf_print(out, "$%zu\r\n", word.size);
-        buf_append_slice(out, word);
-        buf_append(out, "\r\n", 2);
-    }
+    redis_request_encode(words, out);
     client->replies_left++;
 }
 
@@ -143,9 +143,9 @@ static void put_round(struct generated_client *client, struct buf *out)
     client->is_all_or_nothing = client->has_level;
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct generated_client *client = CONTAINER_OF(event, struct generated_client, link.next);
+    struct generated_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
     if (simulation->workload->quiet || client->replies_left > 0 ||
         client->round_count == ROUNDS_MAX) {
@@ -161,8 +161,7 @@ static void next(struct sim_event *event)
     }
     SIMULATION_TRACE(simulation, "generated client", "sends %zu requests, %zu bytes",
                      client->replies_left, out.size);
-    redis_link_send(&client->link, buf_slice(&out));
-    sim_world_schedule_in(simulation->world, &client->link.timeout, PATIENCE_US);
+    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&out);
 }
 
@@ -170,7 +169,7 @@ static void end_round(struct generated_client *client)
 {
     struct simulation *simulation = client->link.simulation;
     client->replies_left = 0;
-    sim_world_cancel(simulation->world, &client->link.timeout);
+    redis_link_end_round(&client->link);
     if (!simulation->workload->quiet) {
         sim_world_schedule_in(simulation->world, &client->link.next,
                               simulation_draw(simulation, 0, PAUSE_US_MAX));
@@ -179,7 +178,7 @@ static void end_round(struct generated_client *client)
 
 static void on_lost(struct redis_link *link)
 {
-    struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
+    struct generated_client *client = link->clients;
     client->has_selected = false;
     end_round(client);
 }
@@ -284,7 +283,7 @@ static size_t take_reply(struct generated_client *client, struct slice bytes)
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct generated_client *client = CONTAINER_OF(link, struct generated_client, link);
+    struct generated_client *client = link->clients;
     size_t used = 0;
     for (size_t size = 1; size > 0 && used < bytes.size; used += size) {
         size = take_reply(client, slice_of(bytes.data + used, bytes.size - used));
@@ -292,20 +291,22 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     return used;
 }
 
-bool generated_client_wrote(const struct generated_client *client, const struct command *command)
+/* Whether a logged command is this client's, or has the effects of its script. */
+static bool is_own(const struct command *command)
 {
-    return client != NULL && unmodelled_command(command, DATABASE);
+    return unmodelled_command(command, DATABASE);
 }
 
-bool generated_client_applied(struct generated_client *client, struct slice entry)
+static bool intercept(void *state, const struct client_entry *entry)
 {
-    struct command command;
-    if (command_decode(entry, &command) != 0 || !generated_client_wrote(client, &command)) {
+    struct generated_client *client = state;
+    const struct command *command = entry->command;
+    if (command == NULL || !is_own(command)) {
         return false;
     }
     check_counters(client);
-    client->has_level = client->has_level || command.budget.work_max != 0;
-    if (operation_has(command.operation, RUNS_UPLOAD)) {
+    client->has_level = client->has_level || command->budget.work_max != 0;
+    if (operation_has(command->operation, RUNS_UPLOAD)) {
         simulation_reached(client->link.simulation, REACHED_JOINED_PARTS);
     }
     return true;
@@ -313,27 +314,23 @@ bool generated_client_applied(struct generated_client *client, struct slice entr
 
 /* ---- the client ---- */
 
-struct generated_client *generated_client_new(struct simulation *simulation)
+static bool may_run(const struct simulation *simulation)
 {
-    if (!KVAPP_TINY || !unmodelled_client_may_run(simulation)) {
-        return NULL;
-    }
-    struct generated_client *client = memory_new(1, sizeof *client);
-    prng_init(&client->random, prng_next(&simulation->chance));
-    client->generator = (struct generator){.random = &client->random};
-    redis_link_init(&client->link, simulation->workload, 18, 0);
-    client->link.on_received = on_received;
-    client->link.on_lost = on_lost;
-    client->link.next.run = next;
-    redis_link_boot(&client->link);
-    redis_link_pause(&client->link);
-    return client;
+    return KVAPP_TINY && unmodelled_client_may_run(simulation);
 }
 
-void generated_client_free(struct generated_client *client)
+static void init(struct client_group *group)
 {
-    if (client != NULL) {
-        redis_link_done(&client->link);
-        free(client);
-    }
+    struct generated_client *client = group->state;
+    prng_init(&client->random, prng_next(&group->simulation->chance));
+    client->generator = (struct generator){.random = &client->random};
+    redis_link_init(&client->link, group, next, on_received, on_lost);
 }
+
+const struct client_kind generated_kind = {
+    .size = sizeof(struct generated_client),
+    .init = init,
+    .may_run = may_run,
+    .intercept = intercept,
+    .scripted = is_own,
+};

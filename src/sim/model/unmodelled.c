@@ -1,16 +1,20 @@
 #include "sim/model/unmodelled.h"
 
-#include "sim/clients/change_clients.h"
-#include "sim/clients/workload.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/faults/memory_faults.h"
 #include "state/commands/operations.h"
 
+bool unmodelled_client_exists(const struct simulation *simulation)
+{
+    return clients_find(simulation, &job_kind) != NULL ||
+           clients_find(simulation, &generated_kind) != NULL;
+}
+
 bool unmodelled_client_may_run(const struct simulation *simulation)
 {
-    const struct workload *workload = simulation->workload;
-    return !simulation->options->calm && !memory_faults_are_drawn(simulation->memory) &&
-           workload->upload_client == NULL && workload->job_client == NULL &&
-           !change_clients_are_used(workload->change_clients);
+    return !memory_faults_are_drawn(simulation->memory) && !unmodelled_client_exists(simulation) &&
+           clients_find(simulation, &upload_kind) == NULL &&
+           clients_find(simulation, &change_kind) == NULL;
 }
 
 bool unmodelled_command(const struct command *command, uint8_t database)

@@ -1,19 +1,20 @@
-#include "sim/scenarios/large_messages.h"
+/*
+ * A client that publishes messages which need several parts between servers, and a subscriber at
+ * any server. The messages come from pipelines and from transactions.
+ *
+ * The subscriber must get each message whole and at most once. The messages of one connection must
+ * arrive in order. To keep runs cheap, the servers use tiny parts.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
 #include "base/number.h"
 #include "front/redis/connection.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
-#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
-    RUNS_PERCENT = 8, /* percentage of the runs with these clients */
-    NETWORK = 19,
     PATIENCE_US = 8 * 1000 * 1000,
     STAY_US_MAX = 30 * 1000 * 1000, /* how long the subscriber stays at one server */
     PART_SIZE = 256,
@@ -32,7 +33,6 @@ struct sent_message {
 struct large_messages {
     struct redis_link publisher;
     struct redis_link subscriber;
-    bool is_subscribing;
     size_t replies_left;
     uint64_t connection; /* counts the publisher's connections */
     struct sent_message sent[MESSAGES_MAX];
@@ -84,7 +84,7 @@ static void take_message(struct large_messages *clients, struct slice text)
 
 static size_t subscriber_received(struct redis_link *link, struct slice bytes)
 {
-    struct large_messages *clients = CONTAINER_OF(link, struct large_messages, subscriber);
+    struct large_messages *clients = link->clients;
     struct redis_reply values[4];
     size_t used = 0;
     for (;;) {
@@ -103,27 +103,22 @@ static size_t subscriber_received(struct redis_link *link, struct slice bytes)
     }
 }
 
-static void subscribe(struct sim_event *event)
+static void subscribe(struct redis_link *link)
 {
-    struct large_messages *clients = CONTAINER_OF(event, struct large_messages, subscriber.next);
+    struct large_messages *clients = link->clients;
     struct simulation *simulation = clients->subscriber.simulation;
-    if (clients->is_subscribing || simulation->workload->quiet ||
-        clients->sent_count == MESSAGES_MAX) {
+    if (link->is_asking || simulation->workload->quiet || clients->sent_count == MESSAGES_MAX) {
         return;
     }
-    clients->is_subscribing = true;
-    redis_link_send(&clients->subscriber, slice_of_string("SUBSCRIBE large\r\n"));
-    sim_world_schedule_in(simulation->world, &clients->subscriber.timeout,
-                          simulation_draw(simulation, 1, STAY_US_MAX));
+    redis_link_ask_line(link, simulation_draw(simulation, 1, STAY_US_MAX), "SUBSCRIBE large");
 }
 
 /* The next subscription may be at another server, and receive some of the same messages. */
 static void subscriber_lost(struct redis_link *link)
 {
-    struct large_messages *clients = CONTAINER_OF(link, struct large_messages, subscriber);
-    clients->is_subscribing = false;
+    struct large_messages *clients = link->clients;
     memset(clients->is_received, 0, sizeof clients->is_received);
-    sim_world_cancel(link->simulation->world, &link->timeout);
+    redis_link_end_round(link);
     redis_link_pause(link);
 }
 
@@ -155,9 +150,9 @@ static void use_tiny_parts(const struct cluster *cluster)
     }
 }
 
-static void publish(struct sim_event *event)
+static void publish(struct redis_link *link)
 {
-    struct large_messages *clients = CONTAINER_OF(event, struct large_messages, publisher.next);
+    struct large_messages *clients = link->clients;
     struct simulation *simulation = clients->publisher.simulation;
     if (clients->replies_left > 0 || simulation->workload->quiet ||
         clients->sent_count == MESSAGES_MAX) {
@@ -172,14 +167,13 @@ static void publish(struct sim_event *event)
     }
     buf_print(&out, "%s", is_transaction ? "EXEC\r\n" : "");
     clients->replies_left = is_transaction ? BURST + 2 : BURST;
-    redis_link_send(&clients->publisher, buf_slice(&out));
-    sim_world_schedule_in(simulation->world, &clients->publisher.timeout, PATIENCE_US);
+    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&out);
 }
 
 static size_t publisher_received(struct redis_link *link, struct slice bytes)
 {
-    struct large_messages *clients = CONTAINER_OF(link, struct large_messages, publisher);
+    struct large_messages *clients = link->clients;
     struct redis_reply reply;
     size_t used = 0;
     size_t size = 0;
@@ -190,7 +184,7 @@ static size_t publisher_received(struct redis_link *link, struct slice bytes)
         clients->replies_left--;
     }
     if (used > 0 && clients->replies_left == 0) {
-        sim_world_cancel(link->simulation->world, &link->timeout);
+        redis_link_end_round(link);
         redis_link_pause(link);
     }
     return used;
@@ -198,48 +192,31 @@ static size_t publisher_received(struct redis_link *link, struct slice bytes)
 
 static void publisher_lost(struct redis_link *link)
 {
-    struct large_messages *clients = CONTAINER_OF(link, struct large_messages, publisher);
+    struct large_messages *clients = link->clients;
     clients->replies_left = 0;
     clients->connection++;
-    sim_world_cancel(link->simulation->world, &link->timeout);
+    redis_link_end_round(link);
     redis_link_pause(link);
 }
 
 /* ---- both ---- */
 
-struct large_messages *large_messages_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    struct simulation *simulation = workload->simulation;
-    if (simulation->options->calm || !simulation_chance(simulation, RUNS_PERCENT)) {
-        return NULL;
-    }
-    struct large_messages *clients = memory_new(1, sizeof *clients);
-    redis_link_init(&clients->publisher, workload, NETWORK, 0);
-    clients->publisher.on_received = publisher_received;
-    clients->publisher.on_lost = publisher_lost;
-    clients->publisher.next.run = publish;
-    redis_link_init(&clients->subscriber, workload, NETWORK, 1);
-    clients->subscriber.on_received = subscriber_received;
-    clients->subscriber.on_lost = subscriber_lost;
-    clients->subscriber.next.run = subscribe;
-    return clients;
+    struct large_messages *clients = group->state;
+    redis_link_init(&clients->publisher, group, publish, publisher_received, publisher_lost);
+    redis_link_init(&clients->subscriber, group, subscribe, subscriber_received, subscriber_lost);
 }
 
-void large_messages_begin(struct large_messages *clients)
+static void begin(void *state)
 {
-    if (clients != NULL) {
-        redis_link_boot(&clients->subscriber);
-        redis_link_pause(&clients->subscriber);
-        redis_link_boot(&clients->publisher);
-        redis_link_pause(&clients->publisher);
-    }
+    struct large_messages *clients = state;
+    redis_link_start(&clients->subscriber);
+    redis_link_start(&clients->publisher);
 }
 
-void large_messages_free(struct large_messages *clients)
-{
-    if (clients != NULL) {
-        redis_link_done(&clients->publisher);
-        redis_link_done(&clients->subscriber);
-        free(clients);
-    }
-}
+const struct client_kind large_message_kind = {
+    .size = sizeof(struct large_messages),
+    .init = init,
+    .begin = begin,
+};

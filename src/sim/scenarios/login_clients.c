@@ -1,17 +1,19 @@
-#include "sim/scenarios/login_clients.h"
+/*
+ * An administrator and a visitor, which some runs have. The administrator creates users with the
+ * password "old", and then changes it to "new". The visitor logs in as these users at any server,
+ * with either password, and then reads a key.
+ *
+ *   - A server that has accepted a new password never refuses it again, and never accepts the old
+ *     one again, also after a restart.
+ *   - A restarted server without a leader may accept an old password if it has missed the change.
+ *     That connection must not survive to read the present state.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
-#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 enum {
-    LOGIN_SEEDS = 7, /* One of so many seeds has these clients. */
-    NETWORK = 21,
     USERS_MAX = 100,
     PATIENCE_US = 6 * 1000 * 1000,
     CHANGE_PAUSE_US_MAX = 4 * 1000 * 1000,
@@ -33,7 +35,6 @@ struct login_clients {
     struct redis_link administrator;
     size_t user;     /* that the administrator works on. No request is ever repeated. */
     bool is_created; /* The user has the old password. */
-    bool is_asking;
 
     struct redis_link visitor;
     enum visit_step step;
@@ -43,52 +44,30 @@ struct login_clients {
     bool must_not_read;
 };
 
-static void send_text(struct redis_link *link, const char *text)
-{
-    redis_link_send(link, slice_of_string(text));
-    sim_world_schedule_in(link->simulation->world, &link->timeout, PATIENCE_US);
-}
-
-static void plan(struct redis_link *link, uint64_t pause_us_max)
-{
-    struct simulation *simulation = link->simulation;
-    sim_world_cancel(simulation->world, &link->timeout);
-    if (!simulation->workload->quiet) {
-        sim_world_schedule_in(simulation->world, &link->next,
-                              simulation_draw(simulation, 1000, pause_us_max));
-    }
-}
-
 /* ---- the administrator ---- */
 
-static void administrator_next(struct sim_event *event)
+static void administrator_next(struct redis_link *link)
 {
-    struct login_clients *clients = CONTAINER_OF(event, struct login_clients, administrator.next);
-    struct redis_link *link = &clients->administrator;
-    const struct server *leader = cluster_leader(clients->simulation->cluster);
+    struct login_clients *clients = link->clients;
     if (clients->simulation->workload->quiet || clients->user == USERS_MAX) {
         return;
     }
-    if (leader == NULL || leader->node->level.used < LEVEL_RIGHTS || link->must_close) {
-        plan(link, CHANGE_PAUSE_US_MAX);
+    if (!redis_link_may_use(link, LEVEL_RIGHTS) || link->must_close) {
+        redis_link_rest(link);
         return;
     }
-    char text[80];
-    (void)snprintf(text, sizeof text, "ACL SETUSER visitor%zu %s\r\n", clients->user,
-                   clients->is_created ? "resetpass >new" : "on >old ~* +get");
-    clients->is_asking = true;
-    send_text(link, text);
+    redis_link_ask_line(link, PATIENCE_US, "ACL SETUSER visitor%zu %s", clients->user,
+                        clients->is_created ? "resetpass >new" : "on >old ~* +get");
 }
 
 static void end_change(struct login_clients *clients, bool is_done)
 {
-    if (clients->is_asking) {
+    if (clients->administrator.is_asking) {
         clients->users[clients->user].is_changed = is_done && clients->is_created;
         clients->is_created = is_done && !clients->is_created;
         clients->user += !clients->is_created;
     }
-    clients->is_asking = false;
-    plan(&clients->administrator, CHANGE_PAUSE_US_MAX);
+    redis_link_rest(&clients->administrator);
 }
 
 static size_t administrator_received(struct redis_link *link, struct slice bytes)
@@ -99,21 +78,21 @@ static size_t administrator_received(struct redis_link *link, struct slice bytes
         if (reply.kind != '+') {
             redis_link_close(link);
         }
-        end_change(CONTAINER_OF(link, struct login_clients, administrator), reply.kind == '+');
+        end_change(link->clients, reply.kind == '+');
     }
     return size;
 }
 
 static void administrator_lost(struct redis_link *link)
 {
-    end_change(CONTAINER_OF(link, struct login_clients, administrator), false);
+    end_change(link->clients, false);
 }
 
 /* ---- the visitor ---- */
 
-static void visitor_next(struct sim_event *event)
+static void visitor_next(struct redis_link *link)
 {
-    struct login_clients *clients = CONTAINER_OF(event, struct login_clients, visitor.next);
+    struct login_clients *clients = link->clients;
     struct simulation *simulation = clients->simulation;
     /* The newest users are those that a restarted server is most likely to lack. */
     const size_t age = simulation_draw(simulation, 1, 4);
@@ -121,22 +100,20 @@ static void visitor_next(struct sim_event *event)
         return;
     }
     if (clients->step == VISIT_READ) {
-        send_text(&clients->visitor, "GET visited\r\n");
+        redis_link_ask_line(link, PATIENCE_US, "GET visited");
         return;
     }
     if (age > clients->user || !clients->users[clients->user - age].is_changed ||
         clients->visitor.must_close) {
-        plan(&clients->visitor, VISIT_PAUSE_US_MAX);
+        redis_link_rest(&clients->visitor);
         return;
     }
-    char text[80];
     clients->step = VISIT_LOGIN;
     clients->visited = clients->user - age;
     clients->uses_new = simulation_chance(simulation, 90); /* Wrong passwords slow logins down. */
     clients->had_new_at = clients->users[clients->visited].has_new_at;
-    (void)snprintf(text, sizeof text, "AUTH visitor%zu %s\r\n", clients->visited,
-                   clients->uses_new ? "new" : "old");
-    send_text(&clients->visitor, text);
+    redis_link_ask_line(link, PATIENCE_US, "AUTH visitor%zu %s", clients->visited,
+                        clients->uses_new ? "new" : "old");
 }
 
 static void check_login(struct login_clients *clients, const struct redis_reply *reply)
@@ -167,7 +144,7 @@ static void check_login(struct login_clients *clients, const struct redis_reply 
 
 static size_t visitor_received(struct redis_link *link, struct slice bytes)
 {
-    struct login_clients *clients = CONTAINER_OF(link, struct login_clients, visitor);
+    struct login_clients *clients = link->clients;
     struct redis_reply reply;
     const size_t size = redis_replies_decode(bytes, &reply, 1);
     if (size == 0) {
@@ -184,7 +161,7 @@ static size_t visitor_received(struct redis_link *link, struct slice bytes)
         (clients->step == VISIT_LOGIN || redis_reply_starts_with(&reply, "CLUSTERDOWN"))) {
         clients->step = VISIT_READ;
         sim_world_schedule_in(link->simulation->world, &link->next, VISIT_PAUSE_US_MAX);
-        sim_world_cancel(link->simulation->world, &link->timeout);
+        redis_link_end_round(link);
     } else {
         redis_link_close(link);
     }
@@ -193,46 +170,25 @@ static size_t visitor_received(struct redis_link *link, struct slice bytes)
 
 static void visitor_lost(struct redis_link *link)
 {
-    CONTAINER_OF(link, struct login_clients, visitor)->step = VISIT_NONE;
-    plan(link, VISIT_PAUSE_US_MAX);
+    struct login_clients *clients = link->clients;
+    clients->step = VISIT_NONE;
+    redis_link_rest(link);
 }
 
 /* ---- both ---- */
 
-struct login_clients *login_clients_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    const struct simulation_options *options = workload->simulation->options;
-    if (options->seed % LOGIN_SEEDS != LOGIN_SEEDS - 1 || options->calm) {
-        return NULL;
-    }
-    struct login_clients *clients = memory_new(1, sizeof *clients);
-    clients->simulation = workload->simulation;
-    redis_link_init(&clients->administrator, workload, NETWORK, 0);
-    redis_link_init(&clients->visitor, workload, NETWORK, 1);
-    clients->administrator.on_received = administrator_received;
-    clients->administrator.on_lost = administrator_lost;
-    clients->administrator.next.run = administrator_next;
-    clients->visitor.on_received = visitor_received;
-    clients->visitor.on_lost = visitor_lost;
-    clients->visitor.next.run = visitor_next;
-    return clients;
+    struct login_clients *clients = group->state;
+    clients->simulation = group->simulation;
+    redis_link_init(&clients->administrator, group, administrator_next, administrator_received,
+                    administrator_lost);
+    redis_link_init(&clients->visitor, group, visitor_next, visitor_received, visitor_lost);
+    clients->administrator.pause_us_max = CHANGE_PAUSE_US_MAX;
+    clients->visitor.pause_us_max = VISIT_PAUSE_US_MAX;
 }
 
-void login_clients_begin(struct login_clients *clients)
-{
-    if (clients != NULL) {
-        redis_link_boot(&clients->administrator);
-        redis_link_boot(&clients->visitor);
-        plan(&clients->administrator, CHANGE_PAUSE_US_MAX);
-        plan(&clients->visitor, VISIT_PAUSE_US_MAX);
-    }
-}
-
-void login_clients_free(struct login_clients *clients)
-{
-    if (clients != NULL) {
-        redis_link_done(&clients->administrator);
-        redis_link_done(&clients->visitor);
-        free(clients);
-    }
-}
+const struct client_kind login_kind = {
+    .size = sizeof(struct login_clients),
+    .init = init,
+};

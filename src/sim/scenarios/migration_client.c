@@ -1,11 +1,10 @@
 #include "sim/scenarios/migration_client.h"
 
-#include "base/memory.h"
+#include "base/assert.h"
 #include "base/number.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
+#include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_replies.h"
-#include "sim/clients/workload.h"
 #include "sim/cluster.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/scenarios/crash_faults.h"
@@ -17,8 +16,6 @@
 #include <stdlib.h>
 
 enum {
-    MIGRATION_SEEDS = 22, /* One of so many seeds may have this client. */
-    NETWORK = 24,
     PIPELINE_MAX = 8,
     TRANSACTION_REPLIES = 6,
     RESTART_PERCENT = 3, /* of the rounds take the link over, as a restarted program does */
@@ -63,11 +60,11 @@ static uint64_t stored_number(const struct migration_client *client, const char 
     return number;
 }
 
-bool migration_client_applied(struct migration_client *client)
+/* Checks the reference state. The model must ignore all entries. */
+static bool intercept(void *state, const struct client_entry *entry)
 {
-    if (client == NULL) {
-        return false;
-    }
+    const struct migration_client *client = state;
+    (void)entry;
     const uint64_t position = committed_position(client);
     const uint64_t count = stored_number(client, "count");
     const uint64_t last = stored_number(client, "last");
@@ -106,9 +103,9 @@ static void put_transaction(const struct migration_client *client, uint64_t posi
               position + 1, position + 1);
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct migration_client *client = CONTAINER_OF(event, struct migration_client, link.next);
+    struct migration_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
     struct buf out = {0};
     if (client->epoch == 0 || simulation_chance(simulation, RESTART_PERCENT)) {
@@ -125,19 +122,18 @@ static void next(struct sim_event *event)
     client->first_position = client->position;
     client->replies_left = client->reply_count;
     client->has_failed = false;
-    redis_link_send(&client->link, buf_slice(&out));
     const bool gives_up = !simulation->healed && simulation_chance(simulation, GIVE_UP_PERCENT);
-    sim_world_schedule_in(simulation->world, &client->link.timeout,
-                          gives_up ? simulation_draw_wide(simulation, 100, 10000) : PATIENCE_US);
+    redis_link_ask(link, buf_slice(&out),
+                   gives_up ? simulation_draw_wide(simulation, 100, 10000) : PATIENCE_US);
     buf_done(&out);
 }
 
 static void end_round(struct redis_link *link)
 {
-    CONTAINER_OF(link, struct migration_client, link)->replies_left = 0;
-    sim_world_cancel(link->simulation->world, &link->timeout);
-    sim_world_schedule_in(link->simulation->world, &link->next,
-                          simulation_draw(link->simulation, 1000, PAUSE_US_MAX));
+    struct migration_client *client = link->clients;
+    client->replies_left = 0;
+    redis_link_end_round(link);
+    redis_link_pause(link);
 }
 
 /* ---- replies ---- */
@@ -166,7 +162,7 @@ static void take_exec(struct migration_client *client, struct slice bytes, uint6
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct migration_client *client = CONTAINER_OF(link, struct migration_client, link);
+    struct migration_client *client = link->clients;
     struct redis_reply reply;
     size_t used = 0;
     for (size_t size; client->replies_left > 0; used += size) {
@@ -192,9 +188,9 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 /* ---- the client ---- */
 
-void migration_client_check_liveness(struct migration_client *client)
+void migration_client_check_liveness(struct simulation *simulation)
 {
-    struct simulation *simulation = client->link.simulation;
+    const struct migration_client *client = clients_find(simulation, &migration_kind);
     const uint64_t wanted = committed_position(client) + 1;
     const uint64_t until_us = sim_world_now(simulation->world) + RECOVERY_US;
     while (client->position < wanted && !simulation_failed(simulation) &&
@@ -208,28 +204,23 @@ void migration_client_check_liveness(struct migration_client *client)
     }
 }
 
-struct migration_client *migration_client_new(struct simulation *simulation)
+static bool may_run(const struct simulation *simulation)
 {
-    if (simulation->options->seed % MIGRATION_SEEDS != MIGRATION_SEEDS - 1 ||
-        simulation->options->calm || memory_faults_are_drawn(simulation->memory) ||
-        crash_faults_are_drawn(simulation->crashes)) {
-        return NULL;
-    }
-    struct migration_client *client = memory_new(1, sizeof *client);
-    simulation->workload->quiet = true;
-    redis_link_init(&client->link, simulation->workload, NETWORK, 0);
-    client->link.on_received = on_received;
-    client->link.on_lost = end_round;
-    client->link.next.run = next;
-    redis_link_boot(&client->link);
-    end_round(&client->link);
-    return client;
+    return !memory_faults_are_drawn(simulation->memory) &&
+           !crash_faults_are_drawn(simulation->crashes);
 }
 
-void migration_client_free(struct migration_client *client)
+static void init(struct client_group *group)
 {
-    if (client != NULL) {
-        redis_link_done(&client->link);
-        free(client);
-    }
+    struct migration_client *client = group->state;
+    group->simulation->workload->quiet = true;
+    redis_link_init(&client->link, group, next, on_received, end_round);
+    client->link.pause_us_max = PAUSE_US_MAX;
 }
+
+const struct client_kind migration_kind = {
+    .size = sizeof(struct migration_client),
+    .init = init,
+    .may_run = may_run,
+    .intercept = intercept,
+};

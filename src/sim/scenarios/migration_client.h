@@ -13,14 +13,7 @@
 
 #include "sim/run.h"
 
-/* Returns NULL if this run has no such client. The next two functions accept NULL. */
-struct migration_client *migration_client_new(struct simulation *simulation);
-void migration_client_free(struct migration_client *client);
-
-/* Checks the reference state after an entry. Returns true if the model must ignore the entry. */
-bool migration_client_applied(struct migration_client *client);
-
 /* Replaces liveness_check. */
-void migration_client_check_liveness(struct migration_client *client);
+void migration_client_check_liveness(struct simulation *simulation);
 
 #endif

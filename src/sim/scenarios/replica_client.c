@@ -1,8 +1,14 @@
-#include "sim/scenarios/replica_client.h"
+/*
+ * A Redis replica, which moves to a random server every few seconds and asks to resume there.
+ *
+ * Whatever a server sends under a replication id and offset must equal the effects of the committed
+ * entries, as the reference state machine has them. So all servers send the same bytes, and none of
+ * an uncommitted write. The replica skips the RDB file of a full sync.
+ */
+#include "sim/clients/client_kinds.h"
 
 #include "base/memory.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/scenarios/crash_faults.h"
@@ -15,8 +21,6 @@
 #include <stdlib.h>
 
 enum {
-    REPLICA_SEEDS = 11, /* One of so many seeds may have a replica. */
-    NETWORK = 25,
     STAY_US_MAX = 5 * 1000 * 1000,
     PAUSE_US_MAX = 300 * 1000,
 };
@@ -52,11 +56,10 @@ static struct buf *expected_bytes(const struct replica_client *client, const cha
     return NULL;
 }
 
-bool replica_client_applied(struct replica_client *client, struct slice command)
+/* Records the effects of the entry. The model must ignore KV.SOURCE. */
+static bool intercept(void *state, const struct client_entry *entry)
 {
-    if (client == NULL) {
-        return false;
-    }
+    struct replica_client *client = state;
     struct kv *reference = client->link.simulation->reference_log->reference;
     const struct source source = source_of(kv_map(reference));
     struct buf *bytes = expected_bytes(client, source.id);
@@ -73,7 +76,7 @@ bool replica_client_applied(struct replica_client *client, struct slice command)
         memcpy(stream->id, source.id, sizeof stream->id);
         kv_note_effects(reference, true);
     }
-    return command_call_number(command) == SOURCE_NUMBER;
+    return command_call_number(entry->bytes) == SOURCE_NUMBER;
 }
 
 static void check_command(struct replica_client *client, struct slice command)
@@ -139,7 +142,7 @@ static size_t take_next(struct replica_client *client, struct slice bytes)
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct replica_client *client = CONTAINER_OF(link, struct replica_client, link);
+    struct replica_client *client = link->clients;
     size_t used = 0;
     for (size_t size = 1; size > 0 && used < bytes.size && !link->must_close; used += size) {
         size = take_next(client, slice_of(bytes.data + used, bytes.size - used));
@@ -147,54 +150,50 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     return used;
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct replica_client *client = CONTAINER_OF(event, struct replica_client, link.next);
+    struct replica_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
     if (!simulation->healed) {
-        char text[96];
-        (void)snprintf(text, sizeof text, "PSYNC %s %" PRIu64 "\r\n", client->id,
-                       client->offset + 1);
         client->step = AWAITS_REPLY;
-        redis_link_send(&client->link, slice_of_string(text));
-        sim_world_schedule_in(simulation->world, &client->link.timeout,
-                              simulation_draw(simulation, 1, STAY_US_MAX));
+        redis_link_ask_line(link, simulation_draw(simulation, 1, STAY_US_MAX), "PSYNC %s %" PRIu64,
+                            client->id, client->offset + 1);
     }
 }
 
 static void on_lost(struct redis_link *link)
 {
-    sim_world_cancel(link->simulation->world, &link->timeout);
-    sim_world_schedule_in(link->simulation->world, &link->next,
-                          simulation_draw(link->simulation, 1000, PAUSE_US_MAX));
+    redis_link_end_round(link);
+    redis_link_pause(link);
 }
 
-struct replica_client *replica_client_new(struct simulation *simulation)
+/* With crash faults, the reference may lag behind the servers. */
+static bool may_run(const struct simulation *simulation)
 {
-    /* With crash faults, the reference may lag behind the servers. */
-    if (simulation->options->seed % REPLICA_SEEDS != REPLICA_SEEDS - 1 ||
-        simulation->options->calm || crash_faults_are_drawn(simulation->crashes)) {
-        return NULL;
-    }
-    struct replica_client *client = memory_new(1, sizeof *client);
+    return !crash_faults_are_drawn(simulation->crashes);
+}
+
+static void init(struct client_group *group)
+{
+    struct replica_client *client = group->state;
     client->id[0] = '?';
-    redis_link_init(&client->link, simulation->workload, NETWORK, 0);
-    client->link.on_received = on_received;
-    client->link.on_lost = on_lost;
-    client->link.next.run = next;
-    redis_link_boot(&client->link);
-    on_lost(&client->link);
-    return client;
+    redis_link_init(&client->link, group, next, on_received, on_lost);
+    client->link.pause_us_max = PAUSE_US_MAX;
 }
 
-void replica_client_free(struct replica_client *client)
+static void done(void *state)
 {
-    if (client != NULL) {
-        redis_link_done(&client->link);
-        for (size_t i = 0; i < client->stream_count; i++) {
-            buf_done(&client->streams[i].bytes);
-        }
-        free(client->streams);
-        free(client);
+    struct replica_client *client = state;
+    for (size_t i = 0; i < client->stream_count; i++) {
+        buf_done(&client->streams[i].bytes);
     }
+    free(client->streams);
 }
+
+const struct client_kind replica_kind = {
+    .size = sizeof(struct replica_client),
+    .init = init,
+    .may_run = may_run,
+    .done = done,
+    .intercept = intercept,
+};

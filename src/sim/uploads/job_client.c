@@ -1,17 +1,22 @@
-#include "sim/uploads/job_client.h"
+/*
+ * A Redis client that passes large jobs through a list, a hash and a stream, as job queues do. With
+ * tiny limits the jobs are stored in blocks. Otherwise they are small, but are logged in parts,
+ * because the client makes the parts of its connection small.
+ *
+ * The client has a database of its own, which the model does not know, and compares each reply with
+ * the only correct one. A step that gets an error is repeated, so it must have had no effect.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
-#include "sim/clients/redis_link.h"
+#include "base/assert.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/model/unmodelled.h"
 #include "state/commands/call.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
-    RUNS_PERCENT = 15, /* percentage of the runs with this client */
     DATABASE = 9,
     PATIENCE_US = 8 * 1000 * 1000,
     PART_SIZE = LIMIT(128, VALUE_SIZE_MAX),
@@ -72,32 +77,27 @@ static struct slice take_word(const char **text)
 
 static void put_request(const struct job_client *client, const char *text, struct buf *out)
 {
-    size_t count = 0;
-    for (const char *rest = text; *rest != '\0'; count++) {
-        (void)take_word(&rest);
-    }
-    buf_print(out, "*%zu\r\n", count);
+    struct buf words = {0};
     struct buf word = {0};
     while (*text != '\0') {
         buf_clear(&word);
         put_word(client, take_word(&text), &word);
-        buf_print(out, "$%zu\r\n", word.size);
-        buf_append_slice(out, buf_slice(&word));
-        buf_append(out, "\r\n", 2);
+        buf_put_sized(&words, buf_slice(&word));
     }
+    redis_request_encode(buf_slice(&words), out);
     buf_done(&word);
+    buf_done(&words);
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct job_client *client = CONTAINER_OF(event, struct job_client, link.next);
+    struct job_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
-    const struct server *leader = cluster_leader(simulation->cluster);
     if (simulation->workload->quiet || client->reply_count > 0 ||
         client->request_count == REQUESTS_MAX) {
         return;
     }
-    if (!client->is_ready && (leader == NULL || leader->node->level.used < LEVEL_NEWEST)) {
+    if (!client->is_ready && !redis_link_may_use(link, LEVEL_NEWEST)) {
         redis_link_pause(&client->link);
         return;
     }
@@ -112,8 +112,7 @@ static void next(struct sim_event *event)
         buf_print(&out, "SELECT %d\r\nCLIENT ID\r\n", DATABASE);
         client->reply_count = 2;
     }
-    redis_link_send(&client->link, buf_slice(&out));
-    sim_world_schedule_in(simulation->world, &client->link.timeout, PATIENCE_US);
+    redis_link_ask(link, buf_slice(&out), PATIENCE_US);
     buf_done(&out);
 }
 
@@ -131,16 +130,13 @@ static void take_new_job(struct job_client *client)
 
 static void end_step(struct job_client *client)
 {
-    sim_world_cancel(client->link.simulation->world, &client->link.timeout);
     client->reply_count = 0;
-    if (!client->link.simulation->workload->quiet) {
-        redis_link_pause(&client->link);
-    }
+    redis_link_rest(&client->link);
 }
 
 static void on_lost(struct redis_link *link)
 {
-    struct job_client *client = CONTAINER_OF(link, struct job_client, link);
+    struct job_client *client = link->clients;
     if (client->is_ready && client->reply_count > 0) {
         take_new_job(client); /* The outcome is unknown. */
     }
@@ -176,7 +172,7 @@ static void check_replies(struct job_client *client, struct slice replies)
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct job_client *client = CONTAINER_OF(link, struct job_client, link);
+    struct job_client *client = link->clients;
     struct redis_reply last = {0};
     bool has_error = false;
     size_t used = 0;
@@ -210,32 +206,35 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 /* ---- the client ---- */
 
-bool job_client_wrote(const struct job_client *client, const struct command *command)
+static bool is_own(const struct command *command)
 {
-    return client != NULL && unmodelled_command(command, DATABASE);
+    return unmodelled_command(command, DATABASE);
 }
 
-struct job_client *job_client_new(struct simulation *simulation)
+static bool intercept(void *state, const struct client_entry *entry)
 {
-    if (!unmodelled_client_may_run(simulation) || !simulation_chance(simulation, RUNS_PERCENT)) {
-        return NULL;
-    }
-    struct job_client *client = memory_new(1, sizeof *client);
-    redis_link_init(&client->link, simulation->workload, 23, 0);
-    client->link.on_received = on_received;
-    client->link.on_lost = on_lost;
-    client->link.next.run = next;
+    (void)state;
+    return entry->command != NULL && is_own(entry->command);
+}
+
+static void init(struct client_group *group)
+{
+    struct job_client *client = group->state;
+    redis_link_init(&client->link, group, next, on_received, on_lost);
     take_new_job(client);
-    redis_link_boot(&client->link);
-    redis_link_pause(&client->link);
-    return client;
 }
 
-void job_client_free(struct job_client *client)
+static void done(void *state)
 {
-    if (client != NULL) {
-        redis_link_done(&client->link);
-        buf_done(&client->job);
-        free(client);
-    }
+    struct job_client *client = state;
+    buf_done(&client->job);
 }
+
+const struct client_kind job_kind = {
+    .size = sizeof(struct job_client),
+    .init = init,
+    .may_run = unmodelled_client_may_run,
+    .done = done,
+    .intercept = intercept,
+    .scripted = is_own,
+};

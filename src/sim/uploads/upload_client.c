@@ -1,20 +1,21 @@
-#include "sim/uploads/upload_client.h"
+/*
+ * A Redis client whose writes are logged in parts: values, transactions and the arguments of
+ * scripts. They are small, since the client makes the parts of its connection small. It reads its
+ * key after each write, which must have had its whole effect once, or with an error none.
+ * Sometimes it leaves in the middle of a value.
+ */
+#include "sim/clients/client_kinds.h"
 
-#include "base/memory.h"
 #include "sim/checks/reference_log.h"
-#include "sim/clients/redis_link.h"
 #include "sim/clients/redis_replies.h"
-#include "sim/cluster.h"
 #include "sim/uploads/model_uploads.h"
 #include "state/commands/call.h"
 #include "state/commands/command_row.h"
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum {
-    RUNS_PERCENT = 12, /* percentage of the runs with this client */
     PATIENCE_US = 8 * 1000 * 1000,
     PART_SIZE = 128,
     PARTS_MAX = 4,      /* of a value */
@@ -30,7 +31,6 @@ enum upload_step { NEXT_ID, NEXT_WRITE, NEXT_TRANSACTION, NEXT_READ, NEXT_LEAVE 
 struct upload_client {
     struct redis_link link;
     enum upload_step step; /* whose reply comes next, or which is sent next */
-    bool is_asking;
     bool stalls; /* It stops in the middle of its first value, so that the parts expire. */
     size_t request_count;
     uint64_t key_number;
@@ -40,13 +40,6 @@ struct upload_client {
 };
 
 /* ---- requests ---- */
-
-static void put_words(struct buf *out, size_t count, const char *const *words)
-{
-    for (size_t i = 0; i < count; i++) {
-        buf_print(out, "$%zu\r\n%s\r\n", strlen(words[i]), words[i]);
-    }
-}
 
 /* Appends a request with these words and a large value, and adds that value to `written`. */
 static void put_write(struct upload_client *client, size_t count, const char *const *words,
@@ -58,9 +51,13 @@ static void put_write(struct upload_client *client, size_t count, const char *co
     for (size_t i = 0; i < size; i++) {
         value[i] = (uint8_t)('a' + (client->request_count + i * i / 7) % 26);
     }
-    buf_print(out, "*%zu\r\n", count + 1);
-    put_words(out, count, words);
-    buf_print(out, "$%zu\r\n%.*s\r\n", size, (int)size, (const char *)value);
+    struct buf all = {0};
+    for (size_t i = 0; i < count; i++) {
+        buf_put_sized(&all, slice_of_string(words[i]));
+    }
+    buf_put_sized(&all, slice_of(value, size));
+    redis_request_encode(buf_slice(&all), out);
+    buf_done(&all);
 }
 
 static void draw_write(struct upload_client *client, struct buf *out)
@@ -92,15 +89,14 @@ static void draw_write(struct upload_client *client, struct buf *out)
     }
 }
 
-static void next(struct sim_event *event)
+static void next(struct redis_link *link)
 {
-    struct upload_client *client = CONTAINER_OF(event, struct upload_client, link.next);
+    struct upload_client *client = link->clients;
     struct simulation *simulation = client->link.simulation;
-    const struct server *leader = cluster_leader(simulation->cluster);
-    if (simulation->workload->quiet || client->is_asking || client->request_count == REQUESTS_MAX) {
+    if (simulation->workload->quiet || link->is_asking || client->request_count == REQUESTS_MAX) {
         return;
     }
-    if (client->step == NEXT_ID && (leader == NULL || leader->node->level.used < LEVEL_UPLOADS)) {
+    if (client->step == NEXT_ID && !redis_link_may_use(link, LEVEL_UPLOADS)) {
         redis_link_pause(&client->link);
         return;
     }
@@ -112,7 +108,7 @@ static void next(struct sim_event *event)
     } else {
         draw_write(client, &out);
     }
-    client->is_asking = true;
+    link->is_asking = true;
     redis_link_send(&client->link, buf_slice(&out));
     if (client->step == NEXT_LEAVE && client->stalls) {
         client->stalls = false;
@@ -125,9 +121,8 @@ static void next(struct sim_event *event)
 
 static void go_to(struct upload_client *client, enum upload_step step)
 {
-    sim_world_cancel(client->link.simulation->world, &client->link.timeout);
+    redis_link_end_round(&client->link);
     client->step = step;
-    client->is_asking = false;
     if (client->link.simulation->workload->quiet) {
         return;
     }
@@ -150,8 +145,8 @@ static void take_new_key(struct upload_client *client)
 
 static void on_lost(struct redis_link *link)
 {
-    struct upload_client *client = CONTAINER_OF(link, struct upload_client, link);
-    if (client->is_asking && (client->step == NEXT_WRITE || client->step == NEXT_TRANSACTION)) {
+    struct upload_client *client = link->clients;
+    if (link->is_asking && (client->step == NEXT_WRITE || client->step == NEXT_TRANSACTION)) {
         take_new_key(client); /* The outcome is unknown. */
     }
     go_to(client, NEXT_ID);
@@ -187,14 +182,14 @@ static void take_outcome(struct upload_client *client, const struct redis_reply 
 
 static size_t on_received(struct redis_link *link, struct slice bytes)
 {
-    struct upload_client *client = CONTAINER_OF(link, struct upload_client, link);
+    struct upload_client *client = link->clients;
     struct redis_reply replies[QUEUED_REPLIES + 3];
     const size_t last = client->step == NEXT_TRANSACTION ? QUEUED_REPLIES : 0;
     size_t size = redis_replies_decode(bytes, replies, last + 1);
     if (size > 0 && replies[last].kind == '*') {
         size = redis_replies_decode(bytes, replies, last + 3);
     }
-    if (size == 0 || !client->is_asking) {
+    if (size == 0 || !link->is_asking) {
         return size;
     }
     if (client->step == NEXT_ID) {
@@ -211,18 +206,17 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
 
 /* ---- entries ---- */
 
-bool upload_client_scripted(const struct command *command)
+static bool scripted(const struct command *command)
 {
     return operation_is_batch(command->operation) &&
            slice_has_prefix(command_first(command).key, slice_of_string(prefix));
 }
 
-bool upload_client_applied(struct upload_client *client, const struct command *command,
-                           const struct model_reply *reply)
+static bool applied(void *state, const struct client_entry *entry)
 {
-    if (client == NULL) {
-        return false;
-    }
+    const struct upload_client *client = state;
+    const struct command *command = entry->command;
+    const struct model_reply *reply = entry->reply;
     struct simulation *simulation = client->link.simulation;
     const bool is_drop =
         operation_has(command->operation, CHANGES_UPLOAD) && command->value.size == 0;
@@ -242,35 +236,25 @@ bool upload_client_applied(struct upload_client *client, const struct command *c
 
 /* ---- the client ---- */
 
-struct upload_client *upload_client_new(struct workload *workload)
+static void init(struct client_group *group)
 {
-    if (!simulation_chance(workload->simulation, RUNS_PERCENT)) {
-        return NULL;
-    }
-    struct upload_client *client = memory_new(1, sizeof *client);
-    redis_link_init(&client->link, workload, 17, 0);
-    client->link.on_received = on_received;
-    client->link.on_lost = on_lost;
-    client->link.next.run = next;
-    client->stalls = simulation_chance(workload->simulation, 25);
+    struct upload_client *client = group->state;
+    redis_link_init(&client->link, group, next, on_received, on_lost);
+    client->stalls = simulation_chance(group->simulation, 25);
     take_new_key(client);
-    return client;
 }
 
-void upload_client_begin(struct upload_client *client)
+static void done(void *state)
 {
-    if (client != NULL) {
-        redis_link_boot(&client->link);
-        go_to(client, NEXT_ID);
-    }
+    struct upload_client *client = state;
+    buf_done(&client->stored);
+    buf_done(&client->written);
 }
 
-void upload_client_free(struct upload_client *client)
-{
-    if (client != NULL) {
-        redis_link_done(&client->link);
-        buf_done(&client->stored);
-        buf_done(&client->written);
-        free(client);
-    }
-}
+const struct client_kind upload_kind = {
+    .size = sizeof(struct upload_client),
+    .init = init,
+    .done = done,
+    .applied = applied,
+    .scripted = scripted,
+};
