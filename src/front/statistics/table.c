@@ -219,9 +219,8 @@ static void memory_rows(struct front *front, struct renderer *renderer)
     }
     struct memory_use use;
     memory_use(front, &use);
-    const struct memory_view memory = view_memory(front->node);
-    const struct memory_usage usage = memory.usage;
-    const uint64_t limit = memory.max;
+    const struct memory_usage usage = view_memory_usage(front->node);
+    const uint64_t limit = view_memory(front->node).max;
     const char *policy = kv_setting(kv, SETTING_MAXMEMORY_POLICY)->text;
     const bool has_ratio = use.resident >= use.used && use.used > 0;
     const struct statistic rows[] = {

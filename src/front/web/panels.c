@@ -29,14 +29,14 @@ static void put_cache(const struct front *front, struct buf *out)
 
 static void put_memory(const struct front *front, struct buf *out)
 {
-    const struct memory_view memory = view_memory(front->node);
+    const struct memory_usage usage = view_memory_usage(front->node);
     json_put_name(out, "memory");
     buf_put_u8(out, '{');
-    json_put_number(out, "limit_bytes", memory.max);
-    json_put_number(out, "keys_bytes", memory.usage.bytes[MEMORY_KEYS]);
-    json_put_number(out, "etcd_history_bytes", memory.usage.bytes[MEMORY_ETCD_HISTORY]);
-    json_put_number(out, "change_stream_bytes", memory.usage.bytes[MEMORY_CHANGE_STREAM]);
-    json_put_number(out, "clients_bytes", memory.usage.bytes[MEMORY_CLIENTS]);
+    json_put_number(out, "limit_bytes", view_memory(front->node).max);
+    json_put_number(out, "keys_bytes", usage.bytes[MEMORY_KEYS]);
+    json_put_number(out, "etcd_history_bytes", usage.bytes[MEMORY_ETCD_HISTORY]);
+    json_put_number(out, "change_stream_bytes", usage.bytes[MEMORY_CHANGE_STREAM]);
+    json_put_number(out, "clients_bytes", usage.bytes[MEMORY_CLIENTS]);
     buf_put_u8(out, '}');
 }
 

@@ -165,12 +165,16 @@ struct space view_space(const struct kvapp_node *node)
     };
 }
 
+struct memory_usage view_memory_usage(const struct kvapp_node *node)
+{
+    return memory_usage_now(node);
+}
+
 struct memory_view view_memory(const struct kvapp_node *node)
 {
     return (struct memory_view){
         .max = memory_configured_max(&node->memory),
         .can_evict = memory_can_evict(&node->memory),
-        .usage = memory_usage_now(node),
     };
 }
 

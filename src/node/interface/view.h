@@ -93,8 +93,7 @@ extern const char replay_sentence[]; /* why a request is refused until `is_repla
 struct lag {
     bool is_replay_awaited; /* replay_is_awaited */
     bool is_caught_up; /* It has made a linearizable read lately, and can answer the next one. */
-    /* the arrival of the oldest read that waits for an entry to be applied here; now, if none does
-     */
+    /* When the oldest read that waits for an entry to be applied arrived; now, if none waits. */
     uint64_t late_since_ms;
 };
 
@@ -181,11 +180,12 @@ struct memory_usage {
     uint64_t bytes[MEMORY_CONSUMERS];
 };
 
-/* What this server's memory is used for. The call measures all clients. */
+/* What this server's memory is used for. The call visits every client connection. */
+struct memory_usage view_memory_usage(const struct kvapp_node *node);
+
 struct memory_view {
     uint64_t max;   /* memory_configured_max */
     bool can_evict; /* memory_can_evict */
-    struct memory_usage usage;
 };
 
 struct memory_view view_memory(const struct kvapp_node *node);

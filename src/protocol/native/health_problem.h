@@ -1,5 +1,4 @@
-/* The problems that a server can report. Their names appear in admin responses, INFO and metrics.
- */
+/* The problems that a server reports, by name, in admin responses, INFO and metrics. */
 #ifndef PROTOCOL_NATIVE_HEALTH_PROBLEM_H
 #define PROTOCOL_NATIVE_HEALTH_PROBLEM_H
 
