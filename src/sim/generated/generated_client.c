@@ -207,11 +207,17 @@ static void check_counters(const struct generated_client *client)
     }
 }
 
+/* Whether the reply is a limit's error, or the EXECABORT that such an error has caused. */
 static bool is_limit(const struct redis_reply *reply)
 {
-    return reply->kind == '-' &&
-           (slice_has_prefix(reply->text, slice_of_string("ERR the reply would be too large")) ||
-            slice_has_prefix(reply->text, slice_of_string("ERR too much work")));
+    if (reply->kind != '-') {
+        return false;
+    }
+    const struct slice aborted = slice_of_string("EXECABORT Transaction discarded because of: ");
+    const size_t skipped = slice_has_prefix(reply->text, aborted) ? aborted.size : 0;
+    const struct slice text = slice_of(reply->text.data + skipped, reply->text.size - skipped);
+    return slice_has_prefix(text, slice_of_string("ERR the reply would be too large")) ||
+           slice_has_prefix(text, slice_of_string("ERR too much work"));
 }
 
 /* A transaction that was executed has lost no reply to a limit. */
