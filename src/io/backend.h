@@ -44,7 +44,18 @@ struct io_ready {
     void (*run)(struct io_ready *ready);
 };
 
+/* The functions of a stream: those of its backend, of TLS or of a proxy. Each follows the contract
+ * of its namesake in io.h. */
+struct io_stream_calls {
+    void (*receive_start)(struct io_stream *stream, struct io_receive *receive);
+    void (*receive_pause)(struct io_stream *stream);
+    void (*send_start)(struct io_stream *stream, struct io_send *send);
+    void (*close)(struct io_stream *stream, struct io_close *close);
+};
+
 struct io_stream {
+    const struct io_stream_calls *calls;
+    int fd; /* the socket; -1: none */
     struct io_address peer;
     bool is_proxy;          /* It stands for a stream of a network thread (threads/proxy.c). */
     struct tls_stream *tls; /* NULL: a plain stream, or a proxy */
@@ -53,7 +64,7 @@ struct io_stream {
 
 struct io_listener {
     uint16_t port;
-    bool is_on_thread; /* threads/thread_listener.c has made it. */
+    void (*close)(struct io_listener *listener);
 };
 
 /* Waits for a descriptor that is no stream. */
@@ -95,6 +106,18 @@ struct io_file_request {
     size_t part_count;
 };
 
+/* A file operation in flight: a request with copies of its paths, and its results. */
+struct io_file_task {
+    struct io_file_request request;
+    struct io_file *opened; /* the result of IO_FILE_OPEN */
+    struct buf names;       /* the result of IO_FILE_LIST */
+    int64_t result;
+};
+
+void io_file_task_init(struct io_file_task *task, const struct io_file_request *request);
+/* Moves the results to `op`, frees the rest and returns the result of the operation. */
+int64_t io_file_task_finish(struct io_file_task *task, struct io_file_op *op);
+
 /* The functions of a backend. Each follows the contract of its namesake in io.h. */
 struct io_calls {
     const char *name;
@@ -130,14 +153,10 @@ struct io_calls {
     void (*watch_stop)(struct io *io, struct io_watch *watch);
     int (*listen)(struct io *io, const struct io_address *address, struct io_accept *accept,
                   struct io_listener **ret_listener);
-    void (*listener_close)(struct io *io, struct io_listener *listener);
     void (*connect_start)(struct io *io, struct io_connect *connect,
                           const struct io_address *address);
     void (*connect_cancel)(struct io *io, struct io_connect *connect);
-    void (*receive_start)(struct io *io, struct io_stream *stream, struct io_receive *receive);
-    void (*receive_pause)(struct io *io, struct io_stream *stream);
-    void (*send_start)(struct io *io, struct io_stream *stream, struct io_send *send);
-    void (*stream_close)(struct io *io, struct io_stream *stream, struct io_close *close);
+    /* NULL: the socket is asked. */
     bool (*stream_is_cut_off)(const struct io_stream *stream, uint64_t us);
     void (*file_start)(struct io *io, struct io_file_op *op, const struct io_file_request *request);
     int (*lock)(struct io *io, struct io_file *file);
@@ -146,10 +165,18 @@ struct io_calls {
     void (*file_close)(struct io *io, struct io_file *file);
     int (*map)(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
     void (*unmap)(struct io *io, struct io_mapping *mapping);
-    int (*stream_socket)(struct io_stream *stream); /* NULL: streams have no socket */
     /* Returns the OpenSSL library context for TLS. NULL: the one of the process. */
     struct ossl_lib_ctx_st *(*tls_library)(struct io *io);
 };
+
+static inline size_t parts_size(const struct iovec *parts, size_t count)
+{
+    size_t size = 0;
+    for (size_t i = 0; i < count; i++) {
+        size += parts[i].iov_len;
+    }
+    return size;
+}
 
 /* For the constructor and the destructor of a backend. Before io_base_done, nothing may be in
  * flight. */

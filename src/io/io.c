@@ -8,17 +8,18 @@
 #include "io/io.h"
 
 #include "base/assert.h"
+#include "base/memory.h"
 #include "io/address.h"
 #include "io/backend.h"
 #include "io/crash.h"
 #include "io/name_cache.h"
 #include "io/posix.h"
 #include "io/threads/threads.h"
-#include "io/tls_stream.h"
 #include "kvapp/err.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 /* ---- life ---- */
 
@@ -99,9 +100,7 @@ void io_ready_run(struct io *io)
 {
     struct list batch;
     list_init(&batch);
-    for (struct list *node = list_pop(&io->ready); node != NULL; node = list_pop(&io->ready)) {
-        list_push(&batch, node);
-    }
+    list_move(&batch, &io->ready);
     for (struct list *node = list_pop(&batch); node != NULL; node = list_pop(&batch)) {
         struct io_ready *ready = CONTAINER_OF(node, struct io_ready, node);
         ready->run(ready);
@@ -260,11 +259,8 @@ uint16_t io_listener_port(const struct io_listener *listener)
 
 void io_listener_close(struct io *io, struct io_listener *listener)
 {
-    if (listener->is_on_thread) {
-        thread_listener_close(listener);
-    } else {
-        io->calls->listener_close(io, listener);
-    }
+    (void)io;
+    listener->close(listener);
 }
 
 int io_listen_all(struct io *io, const struct io_addresses *addresses, struct io_accept *accept,
@@ -312,54 +308,36 @@ void io_connect_cancel(struct io *io, struct io_connect *connect)
 void io_receive_start(struct io *io, struct io_stream *stream, struct io_receive *receive)
 {
     CHECK(receive->on_done != NULL);
-    if (stream->is_proxy) {
-        proxy_receive_start(stream, receive);
-    } else if (stream->tls != NULL) {
-        tls_receive_start(stream->tls, receive);
-    } else {
-        io->calls->receive_start(io, stream, receive);
-    }
+    (void)io;
+    stream->calls->receive_start(stream, receive);
 }
 
 void io_receive_pause(struct io *io, struct io_stream *stream)
 {
-    if (stream->is_proxy) {
-        proxy_receive_pause(stream);
-    } else if (stream->tls != NULL) {
-        tls_receive_pause(stream->tls);
-    } else {
-        io->calls->receive_pause(io, stream);
-    }
+    (void)io;
+    stream->calls->receive_pause(stream);
 }
 
 void io_send_start(struct io *io, struct io_stream *stream, struct io_send *send)
 {
     CHECK(send->on_done != NULL);
     CHECK(send->part_count <= IO_SEND_PARTS_MAX);
-    if (stream->is_proxy) {
-        proxy_send_start(stream, send);
-    } else if (stream->tls != NULL) {
-        tls_send_start(stream->tls, send);
-    } else {
-        io->calls->send_start(io, stream, send);
-    }
+    (void)io;
+    stream->calls->send_start(stream, send);
 }
 
 void io_stream_close(struct io *io, struct io_stream *stream, struct io_close *close)
 {
-    if (stream->is_proxy) {
-        proxy_close(stream, close);
-    } else if (stream->tls != NULL) {
-        tls_stream_close(stream->tls, close);
-    } else {
-        io->calls->stream_close(io, stream, close);
-    }
+    CHECK(close == NULL || close->on_done != NULL);
+    (void)io;
+    stream->calls->close(stream, close);
 }
 
 bool io_stream_is_cut_off(const struct io *io, const struct io_stream *stream, uint64_t us)
 {
-    return stream->is_proxy ? socket_is_cut_off(proxy_socket(stream), us)
-                            : io->calls->stream_is_cut_off(stream, us);
+    return stream->is_proxy || io->calls->stream_is_cut_off == NULL
+               ? socket_is_cut_off(stream->fd, us)
+               : io->calls->stream_is_cut_off(stream, us);
 }
 
 const struct io_address *io_stream_address(const struct io_stream *stream)
@@ -391,10 +369,8 @@ size_t io_stream_memory(struct io *io, struct io_stream *stream)
 
 int io_stream_descriptor(struct io *io, struct io_stream *stream)
 {
-    if (stream->is_proxy) {
-        return proxy_socket(stream);
-    }
-    return io->calls->stream_socket == NULL ? -1 : io->calls->stream_socket(stream);
+    (void)io;
+    return stream->fd;
 }
 
 void io_stream_peer(const struct io_stream *stream, char ret_text[ADDRESS_SIZE_MAX])
@@ -403,6 +379,31 @@ void io_stream_peer(const struct io_stream *stream, char ret_text[ADDRESS_SIZE_M
 }
 
 /* ---- files ---- */
+
+void io_file_task_init(struct io_file_task *task, const struct io_file_request *request)
+{
+    *task = (struct io_file_task){.request = *request};
+    if (request->path != NULL) {
+        task->request.path = memory_copy_string(request->path);
+    }
+    if (request->path_to != NULL) {
+        task->request.path_to = memory_copy_string(request->path_to);
+    }
+}
+
+int64_t io_file_task_finish(struct io_file_task *task, struct io_file_op *op)
+{
+    if (task->request.kind == IO_FILE_OPEN) {
+        op->file = task->opened;
+    }
+    if (task->request.kind == IO_FILE_LIST && task->result >= 0) {
+        buf_append_slice(op->names, buf_slice(&task->names));
+    }
+    buf_done(&task->names);
+    free((char *)task->request.path);
+    free((char *)task->request.path_to);
+    return task->result;
+}
 
 static void file_start(struct io *io, struct io_file_op *op, struct io_file_request request)
 {

@@ -188,7 +188,7 @@ struct libuv_work {
     uv_work_t work;
     struct libuv *libuv;
     struct io_file_op *op;
-    struct posix_file_task task;
+    struct io_file_task task;
 };
 
 static void on_work(uv_work_t *work)
@@ -203,7 +203,7 @@ static void on_work_done(uv_work_t *work, int status)
     CHECK(status == 0);
     libuv_turn(own->libuv);
     struct io_file_op *op = own->op;
-    int64_t result = posix_file_task_finish(&own->task, op);
+    int64_t result = io_file_task_finish(&own->task, op);
     own->next_idle = own->libuv->idle_works;
     own->libuv->idle_works = own;
     op->on_done(op, result);
@@ -227,7 +227,7 @@ static void libuv_file_start(struct io *io, struct io_file_op *op,
     struct libuv *libuv = libuv_of(io);
     struct libuv_work *own = work_new(libuv);
     own->op = op;
-    posix_file_task_init(&own->task, request);
+    io_file_task_init(&own->task, request);
     int err = uv_queue_work(&libuv->loop, &own->work, on_work, on_work_done);
     CHECK(err == 0);
 }
@@ -270,14 +270,8 @@ static const struct io_calls libuv_calls = {
     .watch_start = libuv_watch_start,
     .watch_stop = libuv_watch_stop,
     .listen = libuv_listen,
-    .listener_close = libuv_listener_close,
     .connect_start = libuv_connect_start,
     .connect_cancel = libuv_connect_cancel,
-    .receive_start = libuv_receive_start,
-    .receive_pause = libuv_receive_pause,
-    .send_start = libuv_send_start,
-    .stream_close = libuv_stream_close,
-    .stream_is_cut_off = libuv_stream_is_cut_off,
     .file_start = libuv_file_start,
     .lock = posix_file_lock,
     .map = posix_map,
@@ -285,7 +279,6 @@ static const struct io_calls libuv_calls = {
     .forget = posix_file_forget,
     .sector_size = posix_file_sector_size,
     .file_close = posix_file_close,
-    .stream_socket = libuv_stream_socket,
 };
 
 /* Checks that descriptors are left for a loop of libuv, which takes six. If the first loop of a

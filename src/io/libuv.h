@@ -30,16 +30,9 @@ void libuv_turn(struct libuv *libuv);
 /* libuv_stream.c and libuv_listen.c */
 int libuv_listen(struct io *io, const struct io_address *address, struct io_accept *accept,
                  struct io_listener **ret_listener);
-void libuv_listener_close(struct io *io, struct io_listener *listener);
 void libuv_connect_start(struct io *io, struct io_connect *connect,
                          const struct io_address *address);
 void libuv_connect_cancel(struct io *io, struct io_connect *connect);
-void libuv_receive_start(struct io *io, struct io_stream *stream, struct io_receive *receive);
-void libuv_receive_pause(struct io *io, struct io_stream *stream);
-void libuv_send_start(struct io *io, struct io_stream *stream, struct io_send *send);
-bool libuv_stream_is_cut_off(const struct io_stream *stream, uint64_t us);
-int libuv_stream_socket(struct io_stream *base);
-void libuv_stream_close(struct io *io, struct io_stream *stream, struct io_close *close);
 
 /* Makes a stream from a connected socket and owns the socket, even after an error. */
 int libuv_adopt(struct io *io, int fd, struct io_stream **ret_stream);

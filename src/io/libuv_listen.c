@@ -33,6 +33,20 @@ static void on_pause_over(struct io_timer *timer)
     CHECK(err == 0);
 }
 
+static void on_listener_closed(uv_handle_t *handle)
+{
+    free(CONTAINER_OF(handle, struct libuv_listener, poll));
+}
+
+static void listener_close(struct io_listener *base)
+{
+    struct libuv_listener *listener = CONTAINER_OF(base, struct libuv_listener, socket.base);
+    io_timer_cancel(listener->socket.io, &listener->socket.pause);
+    listener->socket.accept = NULL;
+    uv_close((uv_handle_t *)&listener->poll, on_listener_closed);
+    (void)close(listener->socket.fd);
+}
+
 int libuv_listen(struct io *io, const struct io_address *address, struct io_accept *accept,
                  struct io_listener **ret_listener)
 {
@@ -42,6 +56,7 @@ int libuv_listen(struct io *io, const struct io_address *address, struct io_acce
         free(listener);
         return err;
     }
+    listener->socket.base.close = listener_close;
     listener->libuv = libuv_of(io);
     io_timer_init(&listener->socket.pause, on_pause_over);
     err = uv_poll_init(&listener->libuv->loop, &listener->poll, listener->socket.fd);
@@ -54,18 +69,4 @@ int libuv_listen(struct io *io, const struct io_address *address, struct io_acce
     CHECK(err == 0);
     *ret_listener = &listener->socket.base;
     return 0;
-}
-
-static void on_listener_closed(uv_handle_t *handle)
-{
-    free(CONTAINER_OF(handle, struct libuv_listener, poll));
-}
-
-void libuv_listener_close(struct io *io, struct io_listener *base)
-{
-    struct libuv_listener *listener = CONTAINER_OF(base, struct libuv_listener, socket.base);
-    io_timer_cancel(io, &listener->socket.pause);
-    listener->socket.accept = NULL;
-    uv_close((uv_handle_t *)&listener->poll, on_listener_closed);
-    (void)close(listener->socket.fd);
 }

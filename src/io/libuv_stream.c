@@ -34,6 +34,8 @@ struct libuv_stream {
     struct io_ready close_ready;
 };
 
+static const struct io_stream_calls stream_calls;
+
 static struct libuv_stream *stream_of(struct io_stream *stream)
 {
     return CONTAINER_OF(stream, struct libuv_stream, base);
@@ -44,6 +46,7 @@ static struct libuv_stream *stream_of(struct io_stream *stream)
 static struct libuv_stream *stream_new(struct libuv *libuv)
 {
     struct libuv_stream *stream = memory_new(1, sizeof *stream);
+    stream->base = (struct io_stream){.calls = &stream_calls, .fd = -1};
     stream->libuv = libuv;
     int err = uv_tcp_init(&libuv->loop, &stream->tcp);
     CHECK(err == 0);
@@ -67,43 +70,35 @@ static void on_stream_closed(uv_handle_t *handle)
     io_ready_push(&stream->libuv->io, &stream->close_ready, finish_close);
 }
 
-static void stream_end(struct libuv_stream *stream, struct io_close *close)
+static void stream_close(struct io_stream *base, struct io_close *close)
 {
+    struct libuv_stream *stream = stream_of(base);
     CHECK(!stream->closing);
     stream->closing = true;
+    base->fd = -1;
     stream->close = close;
     stream->receive = NULL;
     uv_close((uv_handle_t *)&stream->tcp, on_stream_closed);
 }
 
-int libuv_stream_socket(struct io_stream *base)
+/* Gives the socket to the stream, or closes it after an error. */
+static int take_socket(struct libuv_stream *stream, int fd)
 {
-    uv_os_fd_t fd = -1;
-    (void)uv_fileno((uv_handle_t *)&stream_of(base)->tcp, &fd);
-    return fd;
-}
-
-void libuv_stream_close(struct io *io, struct io_stream *base, struct io_close *close)
-{
-    (void)io;
-    CHECK(close == NULL || close->on_done != NULL);
-    stream_end(stream_of(base), close);
-}
-
-bool libuv_stream_is_cut_off(const struct io_stream *base, uint64_t us)
-{
-    const struct libuv_stream *stream = CONTAINER_OF(base, const struct libuv_stream, base);
-    uv_os_fd_t fd = -1;
-    return uv_fileno((const uv_handle_t *)&stream->tcp, &fd) == 0 && socket_is_cut_off(fd, us);
+    const int err = uv_tcp_open(&stream->tcp, fd);
+    if (err != 0) {
+        (void)close(fd);
+        return err;
+    }
+    stream->base.fd = fd;
+    return 0;
 }
 
 int libuv_adopt(struct io *io, int fd, struct io_stream **ret_stream)
 {
     struct libuv_stream *stream = stream_new(libuv_of(io));
-    int err = uv_tcp_open(&stream->tcp, fd);
+    int err = take_socket(stream, fd);
     if (err != 0) {
-        (void)close(fd);
-        stream_end(stream, NULL);
+        stream_close(&stream->base, NULL);
         return err;
     }
     socket_peer(fd, &stream->base.peer);
@@ -132,7 +127,7 @@ static void finish_connect(struct libuv_connect *own, int err)
         return;
     }
     if (!stream->closing) {
-        stream_end(stream, NULL);
+        stream_close(&stream->base, NULL);
     }
     connect->on_done(connect, NULL, err);
 }
@@ -150,16 +145,6 @@ static void on_connect_failed(struct io_ready *ready)
     finish_connect(own, own->err);
 }
 
-static int open_socket(struct libuv_stream *stream, const struct io_address *address)
-{
-    int fd = socket_new(address);
-    int err = fd < 0 ? fd : uv_tcp_open(&stream->tcp, fd);
-    if (err != 0 && fd >= 0) {
-        (void)close(fd);
-    }
-    return err;
-}
-
 void libuv_connect_start(struct io *io, struct io_connect *connect,
                          const struct io_address *address)
 {
@@ -168,7 +153,8 @@ void libuv_connect_start(struct io *io, struct io_connect *connect,
     own->stream = stream_new(libuv_of(io));
     own->stream->base.peer = *address;
     connect->backend = own;
-    own->err = open_socket(own->stream, address);
+    const int fd = socket_new(address);
+    own->err = fd < 0 ? fd : take_socket(own->stream, fd);
     if (own->err == 0) {
         own->err = uv_tcp_connect(&own->request, &own->stream->tcp,
                                   (const struct sockaddr *)address->bytes, on_connect);
@@ -188,7 +174,7 @@ void libuv_connect_cancel(struct io *io, struct io_connect *connect)
     if (own->err != 0) {
         own->err = -ECANCELED;
     } else if (!own->stream->closing) {
-        stream_end(own->stream, NULL);
+        stream_close(&own->stream->base, NULL);
     }
 }
 
@@ -221,9 +207,8 @@ static void on_read(uv_stream_t *handle, ssize_t size, const uv_buf_t *buffer)
     receive->on_done(receive, slice_of(NULL, 0), size == UV_EOF ? 0 : size);
 }
 
-void libuv_receive_start(struct io *io, struct io_stream *base, struct io_receive *receive)
+static void receive_start(struct io_stream *base, struct io_receive *receive)
 {
-    (void)io;
     struct libuv_stream *stream = stream_of(base);
     CHECK(!stream->closing);
     if (stream->ended) {
@@ -236,9 +221,8 @@ void libuv_receive_start(struct io *io, struct io_stream *base, struct io_receiv
     stream->receive = receive;
 }
 
-void libuv_receive_pause(struct io *io, struct io_stream *base)
+static void receive_pause(struct io_stream *base)
 {
-    (void)io;
     struct libuv_stream *stream = stream_of(base);
     stream->receive = NULL;
     (void)uv_read_stop((uv_stream_t *)&stream->tcp);
@@ -296,18 +280,22 @@ static int64_t send_now(struct libuv_stream *stream, struct io_send *send)
     return err == 0 ? -EINPROGRESS : err;
 }
 
-void libuv_send_start(struct io *io, struct io_stream *base, struct io_send *send)
+static void send_start(struct io_stream *base, struct io_send *send)
 {
     struct libuv_stream *stream = stream_of(base);
     CHECK(!stream->closing);
     CHECK(stream->send == NULL);
     stream->send = send;
-    stream->send_total = 0;
-    for (size_t i = 0; i < send->part_count; i++) {
-        stream->send_total += (int64_t)send->parts[i].iov_len;
-    }
+    stream->send_total = (int64_t)parts_size(send->parts, send->part_count);
     stream->send_result = send_now(stream, send);
     if (stream->send_result != -EINPROGRESS) {
-        io_ready_push(io, &stream->send_ready, on_send_ready);
+        io_ready_push(&stream->libuv->io, &stream->send_ready, on_send_ready);
     }
 }
+
+static const struct io_stream_calls stream_calls = {
+    .receive_start = receive_start,
+    .receive_pause = receive_pause,
+    .send_start = send_start,
+    .close = stream_close,
+};

@@ -4,6 +4,8 @@
  */
 #include "io/process.h"
 
+#include "io/posix_groups.h"
+
 #include <dirent.h>
 #include <inttypes.h>
 #include <netinet/in.h>
@@ -87,20 +89,6 @@ static bool has_socket(const char *process, uint64_t inode)
     return found;
 }
 
-static void read_name(const char *process, char ret_name[NAME_SIZE])
-{
-    char path[PATH_SIZE];
-    (void)snprintf(path, sizeof path, "/proc/%s/comm", process);
-    (void)snprintf(ret_name, NAME_SIZE, "?");
-    FILE *file = fopen(path, "re");
-    if (file != NULL) {
-        if (fgets(ret_name, NAME_SIZE, file) != NULL) {
-            ret_name[strcspn(ret_name, "\n")] = '\0';
-        }
-        (void)fclose(file);
-    }
-}
-
 bool io_port_owner(const struct io_address *address, char *ret_text, size_t size)
 {
     uint64_t inode = find_socket("/proc/net/tcp", address);
@@ -113,9 +101,12 @@ bool io_port_owner(const struct io_address *address, char *ret_text, size_t size
                 has_socket(process->d_name, inode);
     }
     if (found) {
-        char name[NAME_SIZE];
-        read_name(process->d_name, name);
-        (void)snprintf(ret_text, size, "%s (process %s)", name, process->d_name);
+        char path[PATH_SIZE];
+        char text[FILE_TEXT_MAX];
+        (void)snprintf(path, sizeof path, "/proc/%s", process->d_name);
+        const char *name = posix_read_text(path, "comm", text) ? text : "?";
+        (void)snprintf(ret_text, size, "%.*s (process %s)", (int)strcspn(name, "\n"), name,
+                       process->d_name);
     }
     if (processes != NULL) {
         (void)closedir(processes);

@@ -63,22 +63,24 @@ void io_occupy_standard_streams(void)
 
 /* ---- clocks and chance ---- */
 
-/* CLOCK_BOOTTIME also counts the time in which the machine sleeps, unlike CLOCK_MONOTONIC. The
- * other servers continue meanwhile, so everything that this server knows becomes older. */
-uint64_t posix_now_us(void)
+static uint64_t read_clock_us(clockid_t clock)
 {
     struct timespec time;
-    int err = clock_gettime(CLOCK_BOOTTIME, &time);
+    const int err = clock_gettime(clock, &time);
     CHECK(err == 0);
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
 }
 
+/* CLOCK_BOOTTIME also counts the time in which the machine sleeps, unlike CLOCK_MONOTONIC. The
+ * other servers continue meanwhile, so everything that this server knows becomes older. */
+uint64_t posix_now_us(void)
+{
+    return read_clock_us(CLOCK_BOOTTIME);
+}
+
 uint64_t io_busy_us(void)
 {
-    struct timespec time;
-    const int err = clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
-    CHECK(err == 0);
-    return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_nsec / 1000;
+    return read_clock_us(CLOCK_THREAD_CPUTIME_ID);
 }
 
 uint64_t posix_clock_us(const struct io *io)
@@ -90,10 +92,7 @@ uint64_t posix_clock_us(const struct io *io)
 uint64_t posix_wall_ms(const struct io *io)
 {
     (void)io;
-    struct timespec time;
-    int err = clock_gettime(CLOCK_REALTIME, &time);
-    CHECK(err == 0);
-    return (uint64_t)time.tv_sec * 1000 + (uint64_t)time.tv_nsec / 1000000;
+    return read_clock_us(CLOCK_REALTIME) / 1000;
 }
 
 uint64_t posix_random(struct io *io)
@@ -150,12 +149,6 @@ int posix_start_small_thread(void *(*run)(void *context), void *context, pthread
 }
 
 /* ---- sockets ---- */
-
-static int turn_on(int fd, int level, int option)
-{
-    int on = 1;
-    return setsockopt(fd, level, option, &on, sizeof on) == 0 ? 0 : -errno;
-}
 
 /*
  * Sets the options of a connection. Accepted connections inherit them from their listener. An
@@ -242,12 +235,10 @@ static void limit_buffers(int fd, size_t size)
 
 static int bind_and_listen(int fd, const struct io_address *address, struct io_address *ret_bound)
 {
-    int err = turn_on(fd, SOL_SOCKET, SO_REUSEADDR);
-    if (err != 0) {
-        return err;
-    }
+    const int on = 1;
     socklen_t size = sizeof ret_bound->bytes;
-    if (bind(fd, (const struct sockaddr *)address->bytes, address->size) != 0 ||
+    if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0 ||
+        bind(fd, (const struct sockaddr *)address->bytes, address->size) != 0 ||
         listen(fd, LISTEN_BACKLOG) != 0 ||
         getsockname(fd, (struct sockaddr *)ret_bound->bytes, &size) != 0) {
         return -errno;

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "io/posix.h"
+#include "io/posix_groups.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -55,20 +56,6 @@ void posix_file_forget(struct io *io, struct io_file *file)
     (void)posix_fadvise(file->fd, 0, 0, POSIX_FADV_DONTNEED);
 }
 
-/* Reads a file of the system that contains one number. Returns 0 if there is none. */
-static uint32_t read_number(const char *path)
-{
-    char text[32] = "";
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        return 0;
-    }
-    ssize_t size = read(fd, text, sizeof text - 1);
-    (void)close(fd);
-    unsigned long number = size > 0 ? strtoul(text, NULL, 10) : 0;
-    return number <= UINT32_MAX ? (uint32_t)number : 0;
-}
-
 uint32_t posix_file_sector_size(struct io *io, struct io_file *file)
 {
     (void)io;
@@ -81,10 +68,11 @@ uint32_t posix_file_sector_size(struct io *io, struct io_file *file)
     static const char *const places[] = {"", "../"};
     uint32_t size = 0;
     for (size_t i = 0; i < sizeof places / sizeof places[0] && size == 0; i++) {
-        char path[96];
-        (void)snprintf(path, sizeof path, "/sys/dev/block/%u:%u/%squeue/physical_block_size",
-                       major(status.st_dev), minor(status.st_dev), places[i]);
-        size = read_number(path);
+        char queue[96];
+        (void)snprintf(queue, sizeof queue, "/sys/dev/block/%u:%u/%squeue", major(status.st_dev),
+                       minor(status.st_dev), places[i]);
+        const uint64_t number = posix_read_number(queue, "physical_block_size");
+        size = number <= UINT32_MAX ? (uint32_t)number : 0;
     }
     return size;
 }
@@ -115,7 +103,7 @@ void posix_file_close(struct io *io, struct io_file *file)
 
 /* ---- the operations ---- */
 
-static int64_t do_open(struct posix_file_task *task)
+static int64_t do_open(struct io_file_task *task)
 {
     const struct io_file_request *request = &task->request;
     int fd;
@@ -129,7 +117,7 @@ static int64_t do_open(struct posix_file_task *task)
     return 0;
 }
 
-static int64_t do_read(struct posix_file_task *task)
+static int64_t do_read(struct io_file_task *task)
 {
     const struct io_file_request *request = &task->request;
     size_t done = 0;
@@ -156,7 +144,7 @@ static int64_t do_sync(const struct io_file *file)
     return err == 0 ? 0 : -errno;
 }
 
-static int64_t do_write(struct posix_file_task *task)
+static int64_t do_write(struct io_file_task *task)
 {
     struct io_file_request *request = &task->request;
     bool durable = (request->flags & IO_WRITE_DURABLE) != 0;
@@ -217,7 +205,7 @@ static void sort_names(struct buf *names, size_t count)
     *names = sorted;
 }
 
-static int64_t do_list(struct posix_file_task *task)
+static int64_t do_list(struct io_file_task *task)
 {
     DIR *directory = opendir(task->request.path);
     if (directory == NULL) {
@@ -264,18 +252,7 @@ static int64_t do_named(const struct io_file_request *request)
 
 /* ---- a task ---- */
 
-void posix_file_task_init(struct posix_file_task *task, const struct io_file_request *request)
-{
-    *task = (struct posix_file_task){.request = *request};
-    if (request->path != NULL) {
-        task->request.path = memory_copy_string(request->path);
-    }
-    if (request->path_to != NULL) {
-        task->request.path_to = memory_copy_string(request->path_to);
-    }
-}
-
-void posix_file_task_run(struct posix_file_task *task)
+void posix_file_task_run(struct io_file_task *task)
 {
     switch (task->request.kind) {
     case IO_FILE_OPEN:
@@ -303,18 +280,4 @@ void posix_file_task_run(struct posix_file_task *task)
         return;
     }
     UNREACHABLE();
-}
-
-int64_t posix_file_task_finish(struct posix_file_task *task, struct io_file_op *op)
-{
-    if (task->request.kind == IO_FILE_OPEN) {
-        op->file = task->opened;
-    }
-    if (task->request.kind == IO_FILE_LIST && task->result >= 0) {
-        buf_append_slice(op->names, buf_slice(&task->names));
-    }
-    buf_done(&task->names);
-    free((char *)task->request.path);
-    free((char *)task->request.path_to);
-    return task->result;
 }

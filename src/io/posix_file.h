@@ -35,20 +35,8 @@ void posix_file_close(struct io *io, struct io_file *file);
  * the parent first, and so answer -EACCES for a directory that exists. It counts as -EEXIST. */
 int posix_file_directory_made(const char *path, int result);
 
-/* A request with copies of its paths. Any thread can execute it. */
-struct posix_file_task {
-    struct io_file_request request;
-    struct io_file *opened; /* the result of IO_FILE_OPEN */
-    struct buf names;       /* the result of IO_FILE_LIST */
-    int64_t result;
-};
-
-void posix_file_task_init(struct posix_file_task *task, const struct io_file_request *request);
-
-/* Executes the whole operation: continues short reads and writes, and retries interrupted calls. */
-void posix_file_task_run(struct posix_file_task *task);
-
-/* Moves the results to `op`, frees the rest and returns the result of the operation. */
-int64_t posix_file_task_finish(struct posix_file_task *task, struct io_file_op *op);
+/* Executes the whole operation, on any thread: continues short reads and writes, and retries
+ * interrupted calls. */
+void posix_file_task_run(struct io_file_task *task);
 
 #endif

@@ -26,7 +26,7 @@ bool posix_read_text(const char *directory, const char *name, char text[FILE_TEX
     return got == 0 && size > 0;
 }
 
-uint64_t posix_group_number(const char *directory, const char *name)
+uint64_t posix_read_number(const char *directory, const char *name)
 {
     char text[FILE_TEXT_MAX];
     if (!posix_read_text(directory, name, text) || text[0] < '0' || text[0] > '9') {

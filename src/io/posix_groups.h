@@ -13,9 +13,8 @@ enum { FILE_TEXT_MAX = 8192 };
 /* Reads the start of a file as text. Returns false if the file does not exist. */
 bool posix_read_text(const char *directory, const char *name, char text[FILE_TEXT_MAX]);
 
-/* Returns the number in a file of a control group, or UINT64_MAX for "max", -1 or a missing file.
- */
-uint64_t posix_group_number(const char *directory, const char *name);
+/* Returns the number in a file, or UINT64_MAX for "max", -1 or a missing file. */
+uint64_t posix_read_number(const char *directory, const char *name);
 
 /* Gets the directory of a control group, whose `version` is 1 or 2. */
 typedef void (*posix_group_fn)(void *context, int version, const char *directory);

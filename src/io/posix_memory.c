@@ -84,11 +84,11 @@ static void add_group(void *context, int version, const char *directory)
 {
     const struct group_files *files = &group_files[version == 2 ? 0 : 1];
     struct io_memory *memory = context;
-    uint64_t limit = posix_group_number(directory, files->limits[0]);
-    const uint64_t other = posix_group_number(directory, files->limits[1]);
+    uint64_t limit = posix_read_number(directory, files->limits[0]);
+    const uint64_t other = posix_read_number(directory, files->limits[1]);
     limit = other < limit ? other : limit;
     const uint64_t usage =
-        limit < UNLIMITED ? posix_group_number(directory, files->usage) : UINT64_MAX;
+        limit < UNLIMITED ? posix_read_number(directory, files->usage) : UINT64_MAX;
     if (usage == UINT64_MAX) {
         return;
     }

@@ -1,8 +1,13 @@
 #include "io/process.h"
 
+#include "io/crash.h"
+#include "io/posix_groups.h"
+
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/resource.h>
 #include <sys/statvfs.h>
 #include <sys/utsname.h>
@@ -14,17 +19,16 @@ static uint64_t microseconds(struct timeval time)
     return (uint64_t)time.tv_sec * 1000000 + (uint64_t)time.tv_usec;
 }
 
-static uint64_t resident_memory(void)
+uint64_t io_resident_bytes(void)
 {
-    unsigned long long total = 0;
-    unsigned long long resident = 0;
-    FILE *file = fopen("/proc/self/statm", "re");
-    if (file == NULL) {
-        return 0;
+    char text[96] = "";
+    const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
+    if (file >= 0) {
+        (void)!read(file, text, sizeof text - 1);
+        (void)close(file);
     }
-    const int fields = fscanf(file, "%llu %llu", &total, &resident);
-    (void)fclose(file);
-    return fields == 2 ? resident * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+    const uint64_t pages = strtoull(text + strcspn(text, " "), NULL, 10);
+    return pages * (uint64_t)getpagesize();
 }
 
 /* Returns the time of the machine's start in seconds since 1970, or 0. */
@@ -44,14 +48,10 @@ static uint64_t machine_start(void)
 
 uint64_t io_process_start_ms(void)
 {
-    char text[1024];
-    FILE *file = fopen("/proc/self/stat", "re");
-    if (file == NULL) {
+    char text[FILE_TEXT_MAX];
+    if (!posix_read_text("/proc/self", "stat", text)) {
         return 0;
     }
-    const size_t size = fread(text, 1, sizeof text - 1, file);
-    (void)fclose(file);
-    text[size] = '\0';
     /* The second field is the program's name in parentheses, which may contain spaces. The start is
      * field 22, in clock ticks since the machine started. */
     unsigned long long ticks = 0;
@@ -83,7 +83,7 @@ uint64_t io_process_files(void)
 
 void io_process(struct io_process *ret_process)
 {
-    *ret_process = (struct io_process){.memory = resident_memory()};
+    *ret_process = (struct io_process){.memory = io_resident_bytes()};
     struct rusage usage;
     if (getrusage(RUSAGE_SELF, &usage) == 0) {
         ret_process->user_us = microseconds(usage.ru_utime);
@@ -94,10 +94,7 @@ void io_process(struct io_process *ret_process)
     if (ret_process->memory_peak < ret_process->memory) {
         ret_process->memory_peak = ret_process->memory;
     }
-    struct rlimit files;
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        ret_process->files_max = files.rlim_cur; /* RLIM_INFINITY is the largest number */
-    }
+    ret_process->files_max = io_descriptors_max();
     struct utsname system;
     if (uname(&system) == 0) {
         (void)snprintf(ret_process->system, sizeof ret_process->system, "%.32s %.80s %.32s",

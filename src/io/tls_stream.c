@@ -13,6 +13,7 @@
  */
 #include "io/tls_stream.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "io/backend.h"
@@ -36,6 +37,7 @@ enum {
 struct tls_stream {
     struct io *io;
     struct io_stream *stream;
+    const struct io_stream_calls *backend; /* the functions that the stream had before TLS */
     SSL *session;
     BIO_METHOD *method;
     struct io_timer later;
@@ -208,11 +210,7 @@ static void encrypt_record(struct tls_stream *tls)
 
 static void encrypt_more(struct tls_stream *tls)
 {
-    size_t size = 0;
-    for (size_t i = 0; i < tls->part_count && size < SEND_SIZE; i++) {
-        size += tls->parts[i].iov_len;
-    }
-    size = size < SEND_SIZE ? size : SEND_SIZE;
+    const size_t size = least(parts_size(tls->parts, tls->part_count), SEND_SIZE);
     (void)buf_reserve(&tls->out, size + (size / RECORD_SIZE + 1) * RECORD_EXTRA_MAX);
     while (!tls->has_failed && tls->part_count > 0 && tls->out.size < SEND_SIZE) {
         encrypt_record(tls);
@@ -246,7 +244,7 @@ static void send_more(struct tls_stream *tls)
     tls->sending.part_count = 1;
     tls->sending.parts[0] =
         (struct iovec){.iov_base = tls->in_flight.data, .iov_len = tls->in_flight.size};
-    tls->io->calls->send_start(tls->io, tls->stream, &tls->sending);
+    tls->backend->send_start(tls->stream, &tls->sending);
 }
 
 static void finish_send(struct tls_stream *tls, int64_t result)
@@ -297,15 +295,13 @@ static void on_sent(struct io_send *send, int64_t result)
     check_send(tls);
 }
 
-void tls_send_start(struct tls_stream *tls, struct io_send *send)
+static void tls_send_start(struct io_stream *stream, struct io_send *send)
 {
+    struct tls_stream *tls = stream->tls;
     CHECK(!tls->is_closing);
     CHECK(tls->send == NULL);
     tls->send = send;
-    tls->send_size = 0;
-    for (size_t i = 0; i < send->part_count; i++) {
-        tls->send_size += (int64_t)send->parts[i].iov_len;
-    }
+    tls->send_size = (int64_t)parts_size(send->parts, send->part_count);
     tls->parts = send->parts;
     tls->part_count = send->part_count;
     parts_advance(&tls->parts, &tls->part_count, 0);
@@ -375,9 +371,9 @@ static void update_below(struct tls_stream *tls)
     }
     tls->below_receives = is_wanted;
     if (is_wanted) {
-        tls->io->calls->receive_start(tls->io, tls->stream, &tls->below);
+        tls->backend->receive_start(tls->stream, &tls->below);
     } else {
-        tls->io->calls->receive_pause(tls->io, tls->stream);
+        tls->backend->receive_pause(tls->stream);
     }
 }
 
@@ -430,8 +426,9 @@ static void on_later(struct io_timer *timer)
     take_bytes(tls, slice_of(NULL, 0));
 }
 
-void tls_receive_start(struct tls_stream *tls, struct io_receive *receive)
+static void tls_receive_start(struct io_stream *stream, struct io_receive *receive)
 {
+    struct tls_stream *tls = stream->tls;
     CHECK(!tls->is_closing);
     if (tls->end_told) {
         return;
@@ -445,8 +442,9 @@ void tls_receive_start(struct tls_stream *tls, struct io_receive *receive)
     }
 }
 
-void tls_receive_pause(struct tls_stream *tls)
+static void tls_receive_pause(struct io_stream *stream)
 {
+    struct tls_stream *tls = stream->tls;
     CHECK(!tls->is_closing);
     tls->receive = NULL;
     update_below(tls);
@@ -479,9 +477,9 @@ static void on_closed(struct io_close *closing)
     }
 }
 
-void tls_stream_close(struct tls_stream *tls, struct io_close *close)
+static void tls_stream_close(struct io_stream *stream, struct io_close *close)
 {
-    CHECK(close == NULL || close->on_done != NULL);
+    struct tls_stream *tls = stream->tls;
     CHECK(!tls->is_closing);
     if (tls->facts.is_ready && !tls->has_failed && !tls->below_ended && tls->send == NULL) {
         ERR_clear_error();
@@ -492,8 +490,15 @@ void tls_stream_close(struct tls_stream *tls, struct io_close *close)
     tls->close = close;
     tls->receive = NULL;
     io_timer_cancel(tls->io, &tls->later);
-    tls->io->calls->stream_close(tls->io, tls->stream, &tls->closing);
+    tls->backend->close(tls->stream, &tls->closing);
 }
+
+static const struct io_stream_calls tls_calls = {
+    .receive_start = tls_receive_start,
+    .receive_pause = tls_receive_pause,
+    .send_start = tls_send_start,
+    .close = tls_stream_close,
+};
 
 static struct tls_stream *prepare(const struct io_tls *tls)
 {
@@ -527,12 +532,14 @@ void tls_stream_start(struct tls_stream *tls, struct io *io, struct io_stream *s
     }
     tls->io = io;
     tls->stream = stream;
+    tls->backend = stream->calls;
+    stream->calls = &tls_calls;
     stream->tls = tls;
     stream->tls_facts = &tls->facts;
     /* Takes the receiving over from the owner. */
     tls->below_receives = true;
     tls->below.is_frugal = true; /* until the owner says otherwise; a handshake is small */
-    io->calls->receive_start(io, stream, &tls->below);
+    tls->backend->receive_start(stream, &tls->below);
     take_bytes(tls, received);
 }
 

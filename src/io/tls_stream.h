@@ -1,6 +1,6 @@
 /*
- * TLS between the owner of a stream and the backend. io.c passes the operations of a stream with
- * TLS to the functions here, which follow the contracts of their namesakes in io.h.
+ * TLS between the owner of a stream and the backend. tls_stream_start replaces the functions of
+ * the stream with those of TLS, which call the former ones.
  */
 #ifndef IO_TLS_STREAM_H
 #define IO_TLS_STREAM_H
@@ -32,13 +32,9 @@ void tls_stream_end_below(struct tls_stream *tls, int64_t result);
 /* Frees TLS that was never started. */
 void tls_stream_free(struct tls_stream *tls);
 
-void tls_receive_start(struct tls_stream *tls, struct io_receive *receive);
-void tls_receive_pause(struct tls_stream *tls);
-void tls_send_start(struct tls_stream *tls, struct io_send *send);
 /* For io_send_before_crash: encrypts the bytes, and returns everything that the backend has not
  * been given yet. */
 struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes);
-void tls_stream_close(struct tls_stream *tls, struct io_close *close);
 
 /* ---- for the files of TLS ---- */
 

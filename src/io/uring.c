@@ -330,14 +330,8 @@ static const struct io_calls uring_calls = {
     .watch_start = uring_watch_start,
     .watch_stop = uring_watch_stop,
     .listen = uring_listen,
-    .listener_close = uring_listener_close,
     .connect_start = uring_connect_start,
     .connect_cancel = uring_connect_cancel,
-    .receive_start = uring_receive_start,
-    .receive_pause = uring_receive_pause,
-    .send_start = uring_send_start,
-    .stream_close = uring_stream_close,
-    .stream_is_cut_off = uring_stream_is_cut_off,
     .file_start = uring_file_start,
     .lock = posix_file_lock,
     .map = posix_map,
@@ -345,7 +339,6 @@ static const struct io_calls uring_calls = {
     .forget = posix_file_forget,
     .sector_size = posix_file_sector_size,
     .file_close = posix_file_close,
-    .stream_socket = uring_stream_socket,
 };
 
 int uring_new(char *reason, size_t reason_size, struct io **ret_io)

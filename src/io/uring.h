@@ -63,13 +63,33 @@ void uring_wait_done(struct uring *uring);
  * errno. */
 int uring_wait(struct uring *uring, uint64_t until_us);
 
+/* uring_poll.c */
+
+/*
+ * Waits until a descriptor is readable. It is the first member of an allocated record, which is
+ * freed after uring_poll_stop, when the kernel has completed both requests.
+ */
+struct uring_poll {
+    struct uring *uring;
+    int fd;
+    bool owns_fd;      /* `fd` is closed together with the record */
+    bool is_multishot; /* reports only new arrivals, with one request for many of them */
+    bool is_stopped;
+    /* May stop the poll. Returns false to pause it until the owner starts `request` again. */
+    bool (*on_readable)(struct uring_poll *poll);
+    struct uring_request request;
+    struct uring_request cancel;
+};
+
+/* The caller has set `on_readable` and the flags. */
+void uring_poll_start(struct io *io, struct uring_poll *poll, int fd);
+void uring_poll_stop(struct uring_poll *poll);
+void uring_watch_start(struct io *io, struct io_watch *watch, int fd);
+void uring_watch_stop(struct io *io, struct io_watch *watch);
+
 /* uring_signal.c */
 int uring_signal_start(struct io *io, struct io_signal *signal);
 void uring_signal_stop(struct io *io, struct io_signal *signal);
-
-/* uring_watch.c */
-void uring_watch_start(struct io *io, struct io_watch *watch, int fd);
-void uring_watch_stop(struct io *io, struct io_watch *watch);
 
 /* uring_file.c */
 void uring_file_release(struct uring *uring);
@@ -78,7 +98,6 @@ void uring_file_start(struct io *io, struct io_file_op *op, const struct io_file
 /* uring_listen.c */
 int uring_listen(struct io *io, const struct io_address *address, struct io_accept *accept,
                  struct io_listener **ret_listener);
-void uring_listener_close(struct io *io, struct io_listener *listener);
 void uring_connect_start(struct io *io, struct io_connect *connect,
                          const struct io_address *address);
 void uring_connect_cancel(struct io *io, struct io_connect *connect);
@@ -87,13 +106,7 @@ void uring_connect_cancel(struct io *io, struct io_connect *connect);
 /* Makes a stream from a connected socket, which it then owns. */
 struct io_stream *uring_stream_new(struct uring *uring, int fd, const struct io_address *peer);
 int uring_adopt(struct io *io, int fd, struct io_stream **ret_stream);
-void uring_receive_start(struct io *io, struct io_stream *stream, struct io_receive *receive);
-void uring_receive_pause(struct io *io, struct io_stream *stream);
-void uring_send_start(struct io *io, struct io_stream *stream, struct io_send *send);
 /* Whether this is the completion of a whole send that is quiet (struct io_send). */
 bool uring_ends_quiet_send(struct uring_request *request, int result);
-bool uring_stream_is_cut_off(const struct io_stream *stream, uint64_t us);
-int uring_stream_socket(struct io_stream *base);
-void uring_stream_close(struct io *io, struct io_stream *stream, struct io_close *close);
 
 #endif

@@ -28,7 +28,7 @@ struct uring_file {
     struct uring_file *next_idle; /* in uring.idle_files */
     struct uring *uring;
     struct io_file_op *op;
-    struct posix_file_task task;
+    struct io_file_task task;
     uint64_t transferred;
     bool durable_each;   /* every request writes durably */
     bool syncing;        /* the fdatasync after the writes is in flight */
@@ -52,7 +52,7 @@ static void finish(struct uring_file *own, int64_t result)
         uring_direct_release(&own->task.request.file->direct);
     }
     own->task.result = result;
-    (void)posix_file_task_finish(&own->task, op);
+    (void)io_file_task_finish(&own->task, op);
     own->next_idle = own->uring->idle_files;
     own->uring->idle_files = own;
     op->on_done(op, result);
@@ -258,7 +258,7 @@ void uring_file_start(struct io *io, struct io_file_op *op, const struct io_file
     struct uring_file *own = record_new(uring_of(io));
     own->op = op;
     own->request = (struct uring_request){.prepare = prepare, .complete = on_request};
-    posix_file_task_init(&own->task, request);
+    io_file_task_init(&own->task, request);
     if (finished_at_once(own)) {
         io_ready_push(io, &own->ready, on_ready);
         return;

@@ -10,7 +10,6 @@
 #include "io/uring.h"
 
 #include <errno.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -18,50 +17,29 @@
 /* ---- listening ---- */
 
 struct uring_listener {
+    struct uring_poll poll;
     struct socket_listener socket;
-    struct uring *uring;
-    struct uring_request polling;
-    struct uring_request cancel;
 };
 
-static void listener_gone(struct uring_listener *listener)
+static bool on_connections(struct uring_poll *poll)
 {
-    if (!listener->polling.in_flight && !listener->cancel.in_flight) {
-        (void)close(listener->socket.fd);
-        free(listener);
-    }
-}
-
-static void prepare_polling(struct uring_request *request, struct io_uring_sqe *sqe)
-{
-    struct uring_listener *listener = CONTAINER_OF(request, struct uring_listener, polling);
-    io_uring_prep_poll_add(sqe, listener->socket.fd, POLLIN);
-}
-
-static void on_polling(struct uring_request *request, int result, unsigned flags)
-{
-    (void)result;
-    (void)flags;
-    struct uring_listener *listener = CONTAINER_OF(request, struct uring_listener, polling);
-    const bool goes_on = socket_accept(&listener->socket);
-    if (listener->socket.accept == NULL) {
-        listener_gone(listener);
-    } else if (goes_on) {
-        uring_start(listener->uring, request);
-    }
+    return socket_accept(&CONTAINER_OF(poll, struct uring_listener, poll)->socket);
 }
 
 static void on_pause_over(struct io_timer *timer)
 {
     struct uring_listener *listener = CONTAINER_OF(timer, struct uring_listener, socket.pause);
-    uring_start(listener->uring, &listener->polling);
+    uring_start(listener->poll.uring, &listener->poll.request);
 }
 
-static void on_listener_cancel(struct uring_request *request, int result, unsigned flags)
+static void listener_close(struct io_listener *base)
 {
-    (void)result;
-    (void)flags;
-    listener_gone(CONTAINER_OF(request, struct uring_listener, cancel));
+    struct uring_listener *listener = CONTAINER_OF(base, struct uring_listener, socket.base);
+    io_timer_cancel(listener->socket.io, &listener->socket.pause);
+    listener->socket.accept = NULL;
+    /* The request in flight keeps the socket open for a while, so end the listening explicitly. */
+    (void)shutdown(listener->socket.fd, SHUT_RDWR);
+    uring_poll_stop(&listener->poll);
 }
 
 int uring_listen(struct io *io, const struct io_address *address, struct io_accept *accept,
@@ -73,25 +51,12 @@ int uring_listen(struct io *io, const struct io_address *address, struct io_acce
         free(listener);
         return err;
     }
-    listener->uring = uring_of(io);
-    listener->polling = (struct uring_request){.prepare = prepare_polling, .complete = on_polling};
-    listener->cancel = (struct uring_request){.prepare = uring_prepare_cancel,
-                                              .target = &listener->polling,
-                                              .complete = on_listener_cancel};
+    listener->socket.base.close = listener_close;
+    listener->poll = (struct uring_poll){.owns_fd = true, .on_readable = on_connections};
     io_timer_init(&listener->socket.pause, on_pause_over);
-    uring_start(listener->uring, &listener->polling);
+    uring_poll_start(io, &listener->poll, listener->socket.fd);
     *ret_listener = &listener->socket.base;
     return 0;
-}
-
-void uring_listener_close(struct io *io, struct io_listener *base)
-{
-    struct uring_listener *listener = CONTAINER_OF(base, struct uring_listener, socket.base);
-    io_timer_cancel(io, &listener->socket.pause);
-    listener->socket.accept = NULL;
-    /* The request in flight keeps the socket open for a while, so end the listening explicitly. */
-    (void)shutdown(listener->socket.fd, SHUT_RDWR);
-    uring_start(listener->uring, &listener->cancel);
 }
 
 /* ---- connecting ---- */

@@ -34,7 +34,6 @@ enum { KEPT_PIECE_SIZE = 64 * 1024 };
 struct uring_stream {
     struct io_stream base;
     struct uring *uring;
-    int fd;
 
     struct io_receive *receive; /* NULL: paused */
     struct uring_request receiving;
@@ -148,9 +147,9 @@ static void prepare_receiving(struct uring_request *request, struct io_uring_sqe
 {
     struct uring_stream *stream = CONTAINER_OF(request, struct uring_stream, receiving);
     if (stream->is_frugal) {
-        io_uring_prep_recv(sqe, stream->fd, NULL, URING_BUFFER_SIZE, 0);
+        io_uring_prep_recv(sqe, stream->base.fd, NULL, URING_BUFFER_SIZE, 0);
     } else {
-        io_uring_prep_recv_multishot(sqe, stream->fd, NULL, 0, 0);
+        io_uring_prep_recv_multishot(sqe, stream->base.fd, NULL, 0, 0);
     }
     sqe->flags |= IOSQE_BUFFER_SELECT;
     sqe->buf_group = URING_BUFFER_GROUP;
@@ -173,9 +172,8 @@ static void cancel_receiving(struct uring_stream *stream)
     }
 }
 
-void uring_receive_start(struct io *io, struct io_stream *base, struct io_receive *receive)
+static void receive_start(struct io_stream *base, struct io_receive *receive)
 {
-    (void)io;
     struct uring_stream *stream = stream_of(base);
     CHECK(!stream->closing);
     if (!stream->end_told) {
@@ -186,9 +184,8 @@ void uring_receive_start(struct io *io, struct io_stream *base, struct io_receiv
     }
 }
 
-void uring_receive_pause(struct io *io, struct io_stream *base)
+static void receive_pause(struct io_stream *base)
 {
-    (void)io;
     struct uring_stream *stream = stream_of(base);
     CHECK(!stream->closing);
     stream->receive = NULL;
@@ -215,9 +212,9 @@ static void prepare_sending(struct uring_request *request, struct io_uring_sqe *
     enum { FLAGS = MSG_NOSIGNAL | MSG_WAITALL };
     if (stream->message.msg_iovlen == 1) {
         const struct iovec *part = stream->message.msg_iov;
-        io_uring_prep_send(sqe, stream->fd, part->iov_base, part->iov_len, FLAGS);
+        io_uring_prep_send(sqe, stream->base.fd, part->iov_base, part->iov_len, FLAGS);
     } else {
-        io_uring_prep_sendmsg(sqe, stream->fd, &stream->message, FLAGS);
+        io_uring_prep_sendmsg(sqe, stream->base.fd, &stream->message, FLAGS);
     }
 }
 
@@ -271,7 +268,7 @@ bool uring_ends_quiet_send(struct uring_request *request, int result)
            result > 0 && (size_t)result == stream->message.msg_iov->iov_len;
 }
 
-void uring_send_start(struct io *io, struct io_stream *base, struct io_send *send)
+static void send_start(struct io_stream *base, struct io_send *send)
 {
     struct uring_stream *stream = stream_of(base);
     CHECK(!stream->closing);
@@ -281,7 +278,7 @@ void uring_send_start(struct io *io, struct io_stream *base, struct io_send *sen
     stream->message = (struct msghdr){.msg_iov = send->parts, .msg_iovlen = send->part_count};
     parts_advance(&stream->message.msg_iov, &stream->message.msg_iovlen, 0);
     if (stream->message.msg_iovlen == 0) {
-        io_ready_push(io, &stream->send_ready, on_nothing_sent);
+        io_ready_push(&stream->uring->io, &stream->send_ready, on_nothing_sent);
     } else {
         uring_start(stream->uring, &stream->sending);
     }
@@ -310,7 +307,7 @@ static void update_closing(struct uring_stream *stream)
         return;
     }
     stream->closed = true;
-    (void)close(stream->fd);
+    (void)close(stream->base.fd);
     /* after deliveries and empty sends that are still in the ready queue */
     io_ready_push(&stream->uring->io, &stream->close_ready, finish_close);
 }
@@ -331,13 +328,29 @@ static void stream_update(struct uring_stream *stream)
     }
 }
 
+static void stream_close(struct io_stream *base, struct io_close *close)
+{
+    struct uring_stream *stream = stream_of(base);
+    CHECK(!stream->closing);
+    stream->closing = true;
+    stream->close = close;
+    stream->receive = NULL;
+    stream_update(stream);
+}
+
+static const struct io_stream_calls stream_calls = {
+    .receive_start = receive_start,
+    .receive_pause = receive_pause,
+    .send_start = send_start,
+    .close = stream_close,
+};
+
 struct io_stream *uring_stream_new(struct uring *uring, int fd, const struct io_address *peer)
 {
     CHECK(fd >= 0);
     struct uring_stream *stream = memory_new(1, sizeof *stream);
-    stream->base.peer = *peer;
+    stream->base = (struct io_stream){.calls = &stream_calls, .fd = fd, .peer = *peer};
     stream->uring = uring;
-    stream->fd = fd;
     stream->receiving =
         (struct uring_request){.prepare = prepare_receiving, .complete = on_receiving};
     stream->receive_cancel = (struct uring_request){.prepare = uring_prepare_cancel,
@@ -349,32 +362,10 @@ struct io_stream *uring_stream_new(struct uring *uring, int fd, const struct io_
     return &stream->base;
 }
 
-bool uring_stream_is_cut_off(const struct io_stream *base, uint64_t us)
-{
-    return socket_is_cut_off(CONTAINER_OF(base, const struct uring_stream, base)->fd, us);
-}
-
 int uring_adopt(struct io *io, int fd, struct io_stream **ret_stream)
 {
     struct io_address peer;
     socket_peer(fd, &peer);
     *ret_stream = uring_stream_new(uring_of(io), fd, &peer);
     return 0;
-}
-
-int uring_stream_socket(struct io_stream *base)
-{
-    return stream_of(base)->fd;
-}
-
-void uring_stream_close(struct io *io, struct io_stream *base, struct io_close *close)
-{
-    (void)io;
-    CHECK(close == NULL || close->on_done != NULL);
-    struct uring_stream *stream = stream_of(base);
-    CHECK(!stream->closing);
-    stream->closing = true;
-    stream->close = close;
-    stream->receive = NULL;
-    stream_update(stream);
 }

@@ -8,7 +8,6 @@
 #include "io/tls_stream.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -161,18 +160,6 @@ void io_send_before_crash(struct io *io, struct io_stream *stream, struct slice 
         const struct slice sent = stream->tls == NULL ? bytes : tls_encrypt_now(stream->tls, bytes);
         (void)send(fd, sent.data, sent.size, MSG_DONTWAIT | MSG_NOSIGNAL);
     }
-}
-
-uint64_t io_resident_bytes(void)
-{
-    char text[96] = "";
-    const int file = open("/proc/self/statm", O_RDONLY | O_CLOEXEC);
-    if (file >= 0) {
-        (void)!read(file, text, sizeof text - 1);
-        (void)close(file);
-    }
-    const uint64_t pages = strtoull(text + strcspn(text, " "), NULL, 10);
-    return pages * (uint64_t)getpagesize();
 }
 
 uint64_t io_oom_kills(void)

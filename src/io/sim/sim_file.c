@@ -30,16 +30,11 @@ struct sim_file_work {
     struct list held; /* in sim_host.disk_waiting */
     struct sim_io *io;
     struct io_file_op *op;
-    struct io_file_request request;
-    char *path;
-    char *path_to;
+    struct io_file_task task;
     struct sim_event event;
     struct io_ready ready;
     bool finished;
     bool synced; /* the sync was already executed when the operation started */
-    struct io_file *opened;
-    struct buf names;
-    int64_t result;
 };
 
 /* ---- what happens ---- */
@@ -57,9 +52,10 @@ static struct io_file *file_new(struct sim_io *io, struct sim_inode *inode, unsi
 static int64_t do_open(struct sim_file_work *work)
 {
     struct sim_inode *inode = NULL;
-    int err = sim_disk_open(&work->io->host->disk, work->path, work->request.flags, &inode);
+    int err = sim_disk_open(&work->io->host->disk, work->task.request.path,
+                            work->task.request.flags, &inode);
     if (err == 0) {
-        work->opened = file_new(work->io, inode, work->request.flags);
+        work->task.opened = file_new(work->io, inode, work->task.request.flags);
     }
     return err;
 }
@@ -67,30 +63,30 @@ static int64_t do_open(struct sim_file_work *work)
 static int64_t do_read(struct sim_file_work *work)
 {
     struct sim_host *host = work->io->host;
-    const struct sim_inode *inode = work->request.file->inode;
+    const struct sim_inode *inode = work->task.request.file->inode;
     if (inode->directory) {
         return -EISDIR;
     }
-    bool broken =
-        sim_page_cache_is_broken(&inode->content, work->request.offset, work->request.size);
+    bool broken = sim_page_cache_is_broken(&inode->content, work->task.request.offset,
+                                           work->task.request.size);
     if (sim_chance(&host->disk_chance, host->disk_faults.read_error_ppm) || broken) {
         sim_fault(host->world, host, SIM_FAULT_READ_ERROR);
         return -EIO;
     }
-    return (int64_t)sim_page_cache_read(&inode->content, work->request.offset, work->request.bytes,
-                                        work->request.size);
+    return (int64_t)sim_page_cache_read(&inode->content, work->task.request.offset,
+                                        work->task.request.bytes, work->task.request.size);
 }
 
 /* Writes up to `most` bytes of the parts to the page cache, or fewer if the disk is full. */
 static uint64_t write_parts(struct sim_file_work *work, uint64_t most)
 {
     struct sim_host *host = work->io->host;
-    struct sim_inode *inode = work->request.file->inode;
+    struct sim_inode *inode = work->task.request.file->inode;
     uint64_t done = 0;
-    for (size_t i = 0; i < work->request.part_count && done < most; i++) {
-        const struct iovec *part = &work->request.parts[i];
+    for (size_t i = 0; i < work->task.request.part_count && done < most; i++) {
+        const struct iovec *part = &work->task.request.parts[i];
         size_t size = part->iov_len < most - done ? part->iov_len : (size_t)(most - done);
-        size_t written = sim_disk_write(&host->disk, inode, work->request.offset + done,
+        size_t written = sim_disk_write(&host->disk, inode, work->task.request.offset + done,
                                         part->iov_base, size, host->disk_faults.space);
         done += written;
         if (written < size) {
@@ -98,15 +94,6 @@ static uint64_t write_parts(struct sim_file_work *work, uint64_t most)
         }
     }
     return done;
-}
-
-static uint64_t parts_size(const struct sim_file_work *work)
-{
-    uint64_t size = 0;
-    for (size_t i = 0; i < work->request.part_count; i++) {
-        size += work->request.parts[i].iov_len;
-    }
-    return size;
 }
 
 /* Makes a part of a file durable, unless a fault prevents it. */
@@ -137,11 +124,11 @@ static int64_t do_write(struct sim_file_work *work)
 {
     struct sim_host *host = work->io->host;
     struct sim_world *world = host->world;
-    const struct io_file *file = work->request.file;
+    const struct io_file *file = work->task.request.file;
     if (file->inode->directory || (file->flags & IO_OPEN_READ_ONLY) != 0) {
         return -EBADF;
     }
-    uint64_t size = parts_size(work);
+    uint64_t size = parts_size(work->task.request.parts, work->task.request.part_count);
     if (sim_chance(&host->disk_chance, host->disk_faults.write_error_ppm)) {
         (void)write_parts(work, prng_between(&host->disk_chance, 0, size));
         sim_fault(world, host, SIM_FAULT_WRITE_ERROR);
@@ -154,8 +141,8 @@ static int64_t do_write(struct sim_file_work *work)
         SIM_TRACE(world, host, "has no space for a write");
         return -ENOSPC;
     }
-    if ((work->request.flags & IO_WRITE_DURABLE) != 0 && size > 0) {
-        int64_t err = sync_content(host, file->inode, work->request.offset, size);
+    if ((work->task.request.flags & IO_WRITE_DURABLE) != 0 && size > 0) {
+        int64_t err = sync_content(host, file->inode, work->task.request.offset, size);
         if (err < 0) {
             return err;
         }
@@ -166,9 +153,9 @@ static int64_t do_write(struct sim_file_work *work)
 static int64_t do_sync(struct sim_file_work *work)
 {
     struct sim_host *host = work->io->host;
-    struct sim_inode *inode = work->request.file->inode;
+    struct sim_inode *inode = work->task.request.file->inode;
     if (work->synced) {
-        return work->result;
+        return work->task.result;
     }
     if (!inode->directory) {
         return sync_content(host, inode, 0, UINT64_MAX);
@@ -181,33 +168,20 @@ static int64_t do_sync(struct sim_file_work *work)
     return 0;
 }
 
-/* Executes operations on names. */
-static int64_t do_named(struct sim_file_work *work)
+static int64_t perform(struct sim_file_work *work)
 {
     struct sim_disk *disk = &work->io->host->disk;
-    switch (work->request.kind) {
+    switch (work->task.request.kind) {
     case IO_FILE_OPEN:
         return do_open(work);
     case IO_FILE_RENAME:
-        return sim_disk_rename(disk, work->path, work->path_to);
+        return sim_disk_rename(disk, work->task.request.path, work->task.request.path_to);
     case IO_FILE_UNLINK:
-        return sim_disk_unlink(disk, work->path);
+        return sim_disk_unlink(disk, work->task.request.path);
     case IO_FILE_MAKE_DIRECTORY:
-        return sim_disk_make_directory(disk, work->path);
+        return sim_disk_make_directory(disk, work->task.request.path);
     case IO_FILE_LIST:
-        return sim_disk_list(disk, work->path, &work->names);
-    case IO_FILE_READ:
-    case IO_FILE_WRITE:
-    case IO_FILE_SYNC:
-    case IO_FILE_SIZE:
-        break;
-    }
-    UNREACHABLE();
-}
-
-static int64_t perform(struct sim_file_work *work)
-{
-    switch (work->request.kind) {
+        return sim_disk_list(disk, work->task.request.path, &work->task.names);
     case IO_FILE_READ:
         return do_read(work);
     case IO_FILE_WRITE:
@@ -215,13 +189,7 @@ static int64_t perform(struct sim_file_work *work)
     case IO_FILE_SYNC:
         return do_sync(work);
     case IO_FILE_SIZE:
-        return (int64_t)work->request.file->inode->content.size;
-    case IO_FILE_OPEN:
-    case IO_FILE_RENAME:
-    case IO_FILE_UNLINK:
-    case IO_FILE_MAKE_DIRECTORY:
-    case IO_FILE_LIST:
-        return do_named(work);
+        return (int64_t)work->task.request.file->inode->content.size;
     }
     UNREACHABLE();
 }
@@ -232,7 +200,7 @@ static const char *kind_words(const struct sim_file_work *work)
 {
     static const char *const words[] = {"opens",   "reads",   "writes",          "syncs", "sizes",
                                         "renames", "unlinks", "makes directory", "lists"};
-    return words[work->request.kind];
+    return words[work->task.request.kind];
 }
 
 /* Returns a hash of the operation and its data. The first bytes of the data are enough, because
@@ -240,31 +208,24 @@ static const char *kind_words(const struct sim_file_work *work)
 static uint64_t work_hash(const struct sim_file_work *work)
 {
     enum { TELLING_SIZE = 64 };
-    uint64_t hash = work->request.offset;
-    bool write = work->request.kind == IO_FILE_WRITE;
-    for (size_t i = 0; write && i < work->request.part_count; i++) {
-        const struct iovec *part = &work->request.parts[i];
+    uint64_t hash = work->task.request.offset;
+    bool write = work->task.request.kind == IO_FILE_WRITE;
+    for (size_t i = 0; write && i < work->task.request.part_count; i++) {
+        const struct iovec *part = &work->task.request.parts[i];
         size_t size = part->iov_len < TELLING_SIZE ? part->iov_len : TELLING_SIZE;
         hash = hash_bytes_seeded(part->iov_base, size, hash ^ part->iov_len);
     }
-    return work->path == NULL ? hash : hash_bytes_seeded(work->path, strlen(work->path), hash);
+    return work->task.request.path == NULL
+               ? hash
+               : hash_bytes_seeded(work->task.request.path, strlen(work->task.request.path), hash);
 }
 
 static void on_done(struct io_ready *ready)
 {
     struct sim_file_work *work = CONTAINER_OF(ready, struct sim_file_work, ready);
     struct io_file_op *op = work->op;
-    int64_t result = work->result;
-    if (work->request.kind == IO_FILE_OPEN) {
-        op->file = work->opened;
-    }
-    if (work->request.kind == IO_FILE_LIST && result >= 0) {
-        buf_append_slice(op->names, buf_slice(&work->names));
-    }
+    const int64_t result = io_file_task_finish(&work->task, op);
     list_remove(&work->node);
-    buf_done(&work->names);
-    free(work->path);
-    free(work->path_to);
     free(work);
     op->on_done(op, result);
 }
@@ -273,7 +234,7 @@ static void work_finish(struct sim_file_work *work, int64_t result)
 {
     CHECK(!work->finished);
     work->finished = true;
-    work->result = result;
+    work->task.result = result;
     sim_ready(work->io, &work->ready, on_done);
 }
 
@@ -283,16 +244,16 @@ static void on_work(struct sim_event *event)
     struct sim_host *host = work->io->host;
     struct sim_world *world = host->world;
     if (host->disk_stalled_until_us > world->now_us &&
-        (!host->disk_stalls_reads || work->request.kind == IO_FILE_READ)) {
+        (!host->disk_stalls_reads || work->task.request.kind == IO_FILE_READ)) {
         list_push(&host->disk_waiting, &work->held);
         return;
     }
     int64_t result = perform(work);
-    uint64_t kind = (uint64_t)work->request.kind;
+    uint64_t kind = (uint64_t)work->task.request.kind;
     sim_note(world, host, SIM_RECORD_FILE, kind, work_hash(work) ^ (uint64_t)result);
     SIM_TRACE(world, host, "%s %s at %llu: %lld", kind_words(work),
-              work->path == NULL ? "a file" : work->path, (unsigned long long)work->request.offset,
-              (long long)result);
+              work->task.request.path == NULL ? "a file" : work->task.request.path,
+              (unsigned long long)work->task.request.offset, (long long)result);
     work_finish(work, result);
 }
 
@@ -313,11 +274,6 @@ static uint64_t work_time(struct sim_host *host, const struct io_file_request *r
     return time_us;
 }
 
-static char *copy_path(const char *path)
-{
-    return path == NULL ? NULL : memory_copy_string(path);
-}
-
 void sim_file_start(struct io *base, struct io_file_op *op, const struct io_file_request *request)
 {
     struct sim_io *io = sim_io_of(base);
@@ -325,9 +281,7 @@ void sim_file_start(struct io *base, struct io_file_op *op, const struct io_file
     struct sim_file_work *work = memory_new(1, sizeof *work);
     work->io = io;
     work->op = op;
-    work->request = *request;
-    work->path = copy_path(request->path);
-    work->path_to = copy_path(request->path_to);
+    io_file_task_init(&work->task, request);
     work->event.run = on_work;
     list_init(&work->node);
     list_init(&work->held);
@@ -339,7 +293,7 @@ void sim_file_start(struct io *base, struct io_file_op *op, const struct io_file
     sim_schedule(host->world, &work->event, host->world->now_us + work_time(host, request));
     bool file_sync = request->kind == IO_FILE_SYNC && !request->file->inode->directory;
     if (file_sync && prng_chance(&host->disk_chance, 1, 2)) {
-        work->result = do_sync(work);
+        work->task.result = do_sync(work);
         work->synced = true;
     }
 }
@@ -455,13 +409,15 @@ static void perform_perhaps(struct sim_file_work *work)
 {
     struct prng *chance = &work->io->host->disk_chance;
     bool happens = prng_chance(chance, 1, 2);
-    const struct io_file *file = work->request.file;
-    bool writes = work->request.kind == IO_FILE_WRITE && !file->inode->directory &&
+    const struct io_file *file = work->task.request.file;
+    bool writes = work->task.request.kind == IO_FILE_WRITE && !file->inode->directory &&
                   (file->flags & IO_OPEN_READ_ONLY) == 0;
     if (happens && writes) {
-        (void)write_parts(work, prng_between(chance, 0, parts_size(work)));
-    } else if (happens && work->path != NULL) {
-        (void)do_named(work);
+        (void)write_parts(work, prng_between(chance, 0,
+                                             parts_size(work->task.request.parts,
+                                                        work->task.request.part_count)));
+    } else if (happens && work->task.request.path != NULL) {
+        (void)perform(work);
     }
 }
 
@@ -475,10 +431,10 @@ void sim_files_cut_off(struct sim_io *io)
             perform_perhaps(work);
             work_finish(work, -EIO);
         }
-        work->result = -EIO;
-        if (work->opened != NULL) {
-            sim_file_close(&io->io, work->opened);
-            work->opened = NULL;
+        work->task.result = -EIO;
+        if (work->task.opened != NULL) {
+            sim_file_close(&io->io, work->task.opened);
+            work->task.opened = NULL;
         }
     }
     for (struct list *node = io->files.next; node != &io->files; node = node->next) {

@@ -149,10 +149,8 @@ static void on_turn(struct sim_event *event)
 void sim_ready(struct sim_io *io, struct io_ready *ready, void (*run)(struct io_ready *ready))
 {
     io_ready_push(&io->io, ready, run);
-    struct sim_host *host = io->host;
-    if (host != NULL && host->ready_us == UINT64_MAX) {
-        host->ready_us = host->world->now_us;
-        turn_schedule(host);
+    if (io->host != NULL) {
+        sim_host_wake(io->host);
     }
 }
 
@@ -508,13 +506,8 @@ static const struct io_calls sim_calls = {
     .query_start = sim_query_start,
     .query_cancel = sim_query_cancel,
     .listen = sim_listen,
-    .listener_close = sim_listener_close,
     .connect_start = sim_connect_start,
     .connect_cancel = sim_connect_cancel,
-    .receive_start = sim_receive_start,
-    .receive_pause = sim_receive_pause,
-    .send_start = sim_send_start,
-    .stream_close = sim_stream_close,
     .stream_is_cut_off = sim_stream_is_cut_off,
     .tls_library = sim_tls_library,
     .file_start = sim_file_start,

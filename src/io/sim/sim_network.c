@@ -300,37 +300,6 @@ static void on_accept_ready(struct io_ready *ready)
     listener_wake(listener);
 }
 
-int sim_listen(struct io *base, const struct io_address *address, struct io_accept *accept,
-               struct io_listener **ret_listener)
-{
-    struct sim_io *io = sim_io_of(base);
-    struct sim_host *host = io->host;
-    struct target target;
-    int err = host == NULL ? -ENETDOWN : target_of(address, &target);
-    if (err != 0) {
-        return err;
-    }
-    if (!is_itself(host, &target)) {
-        return -EADDRNOTAVAIL;
-    }
-    if (target.port != 0 && listener_find(host, target.six, target.port) != NULL) {
-        return -EADDRINUSE;
-    }
-    struct sim_listener *listener = memory_new(1, sizeof *listener);
-    listener->base.port = target.port != 0 ? target.port : port_next(host);
-    listener->io = io;
-    listener->accept = accept;
-    listener->six = target.six;
-    listener->ip = target.ip;
-    listener->retry.run = on_retry;
-    list_init(&listener->waiting);
-    list_init(&listener->node);
-    list_push(&io->listeners, &listener->node);
-    SIM_TRACE(host->world, host, "listens on port %u", listener->base.port);
-    *ret_listener = &listener->base;
-    return 0;
-}
-
 /* Ends the connections that were not accepted yet, and the events that would accept them. */
 static void listener_empty(struct sim_listener *listener)
 {
@@ -354,9 +323,8 @@ static void listener_empty(struct sim_listener *listener)
     listener->waiting_count = 0;
 }
 
-void sim_listener_close(struct io *io, struct io_listener *base)
+static void listener_close(struct io_listener *base)
 {
-    (void)io;
     struct sim_listener *listener = CONTAINER_OF(base, struct sim_listener, base);
     listener_empty(listener);
     if (listener->gone != NULL) {
@@ -364,6 +332,38 @@ void sim_listener_close(struct io *io, struct io_listener *base)
     }
     list_remove(&listener->node);
     free(listener);
+}
+
+int sim_listen(struct io *base, const struct io_address *address, struct io_accept *accept,
+               struct io_listener **ret_listener)
+{
+    struct sim_io *io = sim_io_of(base);
+    struct sim_host *host = io->host;
+    struct target target;
+    int err = host == NULL ? -ENETDOWN : target_of(address, &target);
+    if (err != 0) {
+        return err;
+    }
+    if (!is_itself(host, &target)) {
+        return -EADDRNOTAVAIL;
+    }
+    if (target.port != 0 && listener_find(host, target.six, target.port) != NULL) {
+        return -EADDRINUSE;
+    }
+    struct sim_listener *listener = memory_new(1, sizeof *listener);
+    listener->base.port = target.port != 0 ? target.port : port_next(host);
+    listener->base.close = listener_close;
+    listener->io = io;
+    listener->accept = accept;
+    listener->six = target.six;
+    listener->ip = target.ip;
+    listener->retry.run = on_retry;
+    list_init(&listener->waiting);
+    list_init(&listener->node);
+    list_push(&io->listeners, &listener->node);
+    SIM_TRACE(host->world, host, "listens on port %u", listener->base.port);
+    *ret_listener = &listener->base;
+    return 0;
 }
 
 /* ---- connecting ---- */

@@ -44,27 +44,37 @@ void sim_pipe_done(struct sim_pipe *pipe)
     sim_world_cancel(world, &pipe->room);
     list_remove(&pipe->parked);
     free(pipe->segments);
-    free(pipe->bytes);
+    buf_done(&pipe->bytes);
 }
 
 size_t sim_pipe_room(const struct sim_pipe *pipe)
 {
-    return SIM_PIPE_SIZE - (pipe->size - pipe->first);
+    return SIM_PIPE_SIZE - (pipe->bytes.size - pipe->first);
+}
+
+static int side_of(const struct sim_pipe *pipe)
+{
+    return pipe == &pipe->connection->pipes[0] ? 0 : 1;
 }
 
 static struct sim_host *sender_of(const struct sim_pipe *pipe)
 {
-    return pipe->connection->hosts[sim_pipe_side(pipe)];
+    return pipe->connection->hosts[side_of(pipe)];
 }
 
 static struct sim_host *receiver_of(const struct sim_pipe *pipe)
 {
-    return pipe->connection->hosts[1 - sim_pipe_side(pipe)];
+    return pipe->connection->hosts[1 - side_of(pipe)];
+}
+
+static struct sim_route *route_of(const struct sim_pipe *pipe)
+{
+    return &sender_of(pipe)->routes[receiver_of(pipe)->number];
 }
 
 static struct sim_pipe *other_way(const struct sim_pipe *pipe)
 {
-    return &pipe->connection->pipes[1 - sim_pipe_side(pipe)];
+    return &pipe->connection->pipes[1 - side_of(pipe)];
 }
 
 /* ---- the queue ---- */
@@ -108,7 +118,7 @@ static void segment_push(struct sim_pipe *pipe, enum sim_segment_kind kind, size
 static uint64_t delay_end(const struct sim_pipe *pipe)
 {
     struct sim_world *world = pipe->connection->world;
-    return world->now_us + sim_route_delay(world, sim_route_of(pipe));
+    return world->now_us + sim_route_delay(world, route_of(pipe));
 }
 
 /* Keeps a random number of the segments on the way and drops the rest. */
@@ -117,7 +127,7 @@ static void truncate_drawn(struct sim_pipe *pipe)
     size_t on_the_way = pipe->segment_count - pipe->segment_first;
     size_t kept = (size_t)prng_between(&pipe->connection->world->chance, 0, on_the_way);
     while (pipe->segment_count > pipe->segment_first + kept) {
-        pipe->size -= pipe->segments[--pipe->segment_count].size;
+        pipe->bytes.size -= pipe->segments[--pipe->segment_count].size;
     }
     arrival_schedule(pipe);
 }
@@ -125,7 +135,7 @@ static void truncate_drawn(struct sim_pipe *pipe)
 static void drop_all(struct sim_pipe *pipe)
 {
     pipe->segment_first = pipe->segment_count;
-    pipe->size = pipe->first + pipe->arrived;
+    pipe->bytes.size = pipe->first + pipe->arrived;
     arrival_schedule(pipe);
 }
 
@@ -133,25 +143,11 @@ static void drop_all(struct sim_pipe *pipe)
 
 static void bytes_append(struct sim_pipe *pipe, const void *bytes, size_t size)
 {
-    if (pipe->first == pipe->size) {
-        pipe->first = 0;
-        pipe->size = 0;
-    }
-    if (pipe->size + size > pipe->capacity && pipe->first > 0) {
-        pipe->size -= pipe->first;
-        memmove(pipe->bytes, pipe->bytes + pipe->first, pipe->size);
+    if (pipe->first == pipe->bytes.size || pipe->bytes.size + size > pipe->bytes.capacity) {
+        buf_consume(&pipe->bytes, pipe->first);
         pipe->first = 0;
     }
-    if (pipe->size + size > pipe->capacity) {
-        size_t capacity = pipe->capacity == 0 ? 1024 : pipe->capacity;
-        while (capacity < pipe->size + size) {
-            capacity *= 2;
-        }
-        pipe->bytes = memory_grow(pipe->bytes, capacity);
-        pipe->capacity = capacity;
-    }
-    memcpy(pipe->bytes + pipe->size, bytes, size);
-    pipe->size += size;
+    buf_append(&pipe->bytes, bytes, size);
 }
 
 /* Returns the arrival time of a segment that is sent now. */
@@ -159,7 +155,7 @@ static uint64_t arrival_draw(struct sim_pipe *pipe)
 {
     struct sim_world *world = pipe->connection->world;
     struct prng *chance = &world->chance;
-    const struct sim_link *link = &sim_route_of(pipe)->link;
+    const struct sim_link *link = &route_of(pipe)->link;
     uint64_t at_us = delay_end(pipe);
     for (unsigned i = 0; i < RETRANSMITS_MAX && sim_chance(chance, link->loss_ppm); i++) {
         at_us += prng_between(chance, RETRANSMIT_US_MIN, RETRANSMIT_US_MAX) << i;
@@ -177,7 +173,7 @@ static bool piece_send(struct sim_pipe *pipe, const uint8_t *bytes, size_t size)
 {
     struct sim_world *world = pipe->connection->world;
     struct prng *chance = &world->chance;
-    const struct sim_link *link = &sim_route_of(pipe)->link;
+    const struct sim_link *link = &route_of(pipe)->link;
     bool cut = sim_chance(chance, link->cut_ppm);
     size = cut ? (size_t)prng_between(chance, 0, size - 1) : size;
     uint64_t at_us = arrival_draw(pipe);
@@ -185,11 +181,11 @@ static bool piece_send(struct sim_pipe *pipe, const uint8_t *bytes, size_t size)
         bytes_append(pipe, bytes, size);
     }
     if (size > 0 && sim_chance(chance, link->corrupt_ppm)) {
-        size_t place = pipe->size - 1 - (size_t)prng_between(chance, 0, size - 1);
-        pipe->bytes[place] ^= (uint8_t)(1u << prng_between(chance, 0, 7));
+        size_t place = pipe->bytes.size - 1 - (size_t)prng_between(chance, 0, size - 1);
+        pipe->bytes.data[place] ^= (uint8_t)(1u << prng_between(chance, 0, 7));
         sim_fault(world, sender_of(pipe), SIM_FAULT_CORRUPTION);
         SIM_TRACE(world, sender_of(pipe), "byte %zu of %zu to %s is corrupted",
-                  size - (pipe->size - place), size, receiver_of(pipe)->address);
+                  size - (pipe->bytes.size - place), size, receiver_of(pipe)->address);
     }
     if (size > 0) {
         segment_push(pipe, SIM_SEGMENT_BYTES, size, at_us);
@@ -208,7 +204,7 @@ void sim_pipe_send(struct sim_pipe *pipe, const void *bytes, size_t size)
 {
     CHECK(size <= sim_pipe_room(pipe));
     struct sim_world *world = pipe->connection->world;
-    const struct sim_link *link = &sim_route_of(pipe)->link;
+    const struct sim_link *link = &route_of(pipe)->link;
     size_t pieces = 1;
     if (size > 1 && sim_chance(&world->chance, link->fragment_ppm)) {
         pieces = (size_t)prng_between(&world->chance, 2, PIECES_MAX);
@@ -227,7 +223,7 @@ void sim_pipe_send(struct sim_pipe *pipe, const void *bytes, size_t size)
         const bool waits = link->blocked || !receiver_of(pipe)->powered;
         const struct sim_sent sent = {
             .connection = pipe->connection->number,
-            .side = sim_pipe_side(pipe),
+            .side = side_of(pipe),
             .from = sender_of(pipe),
             .to = receiver_of(pipe),
             .bytes = slice_of(bytes, size),
@@ -282,7 +278,7 @@ static void on_give_up(struct sim_event *event)
 {
     struct sim_pipe *pipe = CONTAINER_OF(event, struct sim_pipe, arrival);
     struct sim_connection *connection = pipe->connection;
-    struct sim_stream *sender = connection->ends[sim_pipe_side(pipe)];
+    struct sim_stream *sender = connection->ends[side_of(pipe)];
     if (reset_queued(pipe)) {
         return;
     }
@@ -301,7 +297,7 @@ static void on_give_up(struct sim_event *event)
 static void park(struct sim_pipe *pipe)
 {
     struct sim_world *world = pipe->connection->world;
-    struct sim_route *route = sim_route_of(pipe);
+    struct sim_route *route = route_of(pipe);
     uint64_t most_us = route->link.break_max_us;
     list_push(&route->parked, &pipe->parked);
     sim_fault(world, sender_of(pipe), SIM_FAULT_BLOCK);
@@ -331,7 +327,7 @@ static void answer_with_reset(struct sim_pipe *pipe)
 {
     bool reset = first_segment(pipe)->kind == SIM_SEGMENT_RESET;
     drop_all(pipe);
-    if (!reset && pipe->connection->ends[sim_pipe_side(pipe)] != NULL) {
+    if (!reset && pipe->connection->ends[side_of(pipe)] != NULL) {
         sim_pipe_reset(other_way(pipe));
     }
 }
@@ -340,10 +336,10 @@ static void bytes_arrive(struct sim_pipe *pipe, size_t size)
 {
     struct sim_world *world = pipe->connection->world;
     struct sim_host *host = receiver_of(pipe);
-    const uint8_t *bytes = pipe->bytes + pipe->first + pipe->arrived;
+    const uint8_t *bytes = pipe->bytes.data + pipe->first + pipe->arrived;
     sim_note(world, host, SIM_RECORD_ARRIVAL, size, hash_bytes(bytes, size));
     SIM_TRACE(world, host, "gets %zu bytes from %s", size, sender_of(pipe)->address);
-    if (pipe->connection->ends[sim_pipe_side(pipe)] == NULL) {
+    if (pipe->connection->ends[side_of(pipe)] == NULL) {
         sim_fault(world, host, SIM_FAULT_LATE);
     }
     pipe->arrived += size;
@@ -375,11 +371,11 @@ static void on_arrival(struct sim_event *event)
     struct sim_pipe *pipe = CONTAINER_OF(event, struct sim_pipe, arrival);
     struct sim_connection *connection = pipe->connection;
     struct sim_world *world = connection->world;
-    if (sim_route_of(pipe)->link.blocked || !receiver_of(pipe)->powered) {
+    if (route_of(pipe)->link.blocked || !receiver_of(pipe)->powered) {
         park(pipe);
         return;
     }
-    struct sim_stream *receiver = connection->ends[1 - sim_pipe_side(pipe)];
+    struct sim_stream *receiver = connection->ends[1 - side_of(pipe)];
     if (receiver == NULL || receiver->broken != 0) {
         answer_with_reset(pipe);
         return;
@@ -391,13 +387,13 @@ static void on_arrival(struct sim_event *event)
         pipe->segment_first++;
     }
     arrival_schedule(pipe);
-    sim_stream_arrival(receiver);
+    sim_stream_wake(receiver);
 }
 
 static void on_room(struct sim_event *event)
 {
     const struct sim_pipe *pipe = CONTAINER_OF(event, struct sim_pipe, room);
-    struct sim_stream *sender = pipe->connection->ends[sim_pipe_side(pipe)];
+    struct sim_stream *sender = pipe->connection->ends[side_of(pipe)];
     if (sender != NULL) {
         sim_stream_room(sender);
     }
@@ -406,15 +402,15 @@ static void on_room(struct sim_event *event)
 size_t sim_pipe_take(struct sim_pipe *pipe, void *bytes, size_t size)
 {
     struct sim_world *world = pipe->connection->world;
-    const struct sim_stream *sender = pipe->connection->ends[sim_pipe_side(pipe)];
+    const struct sim_stream *sender = pipe->connection->ends[side_of(pipe)];
     size = size < pipe->arrived ? size : pipe->arrived;
-    memcpy(bytes, pipe->bytes + pipe->first, size);
+    memcpy(bytes, pipe->bytes.data + pipe->first, size);
     pipe->first += size;
     pipe->arrived -= size;
     bool waits = sender != NULL && sender->send != NULL && !sender->send_pending;
     if (waits && !heap_holds(&pipe->room.node)) {
         sim_schedule(world, &pipe->room,
-                     world->now_us + sim_route_delay(world, sim_route_of(other_way(pipe))));
+                     world->now_us + sim_route_delay(world, route_of(other_way(pipe))));
     }
     return size;
 }

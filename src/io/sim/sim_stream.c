@@ -15,6 +15,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+static const struct io_stream_calls stream_calls;
+
 static struct sim_stream *stream_of(struct io_stream *stream)
 {
     return CONTAINER_OF(stream, struct sim_stream, base);
@@ -38,7 +40,8 @@ struct sim_stream *sim_stream_new(struct sim_io *io, struct sim_connection *conn
     stream->io = io;
     stream->connection = connection;
     stream->side = side;
-    stream->base.peer = connection->addresses[1 - side];
+    stream->base = (struct io_stream){
+        .calls = &stream_calls, .fd = -1, .peer = connection->addresses[1 - side]};
     connection->ends[side] = stream;
     return stream;
 }
@@ -58,7 +61,7 @@ static bool has_news(const struct sim_stream *stream)
 
 static void on_receive_ready(struct io_ready *ready);
 
-static void receive_wake(struct sim_stream *stream)
+void sim_stream_wake(struct sim_stream *stream)
 {
     if (stream->receive != NULL && !stream->receive_pending && has_news(stream)) {
         stream->receive_pending = true;
@@ -81,7 +84,7 @@ static void on_receive_ready(struct io_ready *ready)
         }
         size_t size = sim_pipe_take(pipe_in(stream), io->receive_buffer, SIM_RECEIVE_SIZE);
         /* before `on_done`, which may close the stream */
-        receive_wake(stream);
+        sim_stream_wake(stream);
         receive->on_done(receive, slice_of(io->receive_buffer, size), 0);
         return;
     }
@@ -90,25 +93,18 @@ static void on_receive_ready(struct io_ready *ready)
     receive->on_done(receive, slice_of(NULL, 0), stream->broken);
 }
 
-void sim_stream_arrival(struct sim_stream *stream)
+static void receive_start(struct io_stream *base, struct io_receive *receive)
 {
-    receive_wake(stream);
-}
-
-void sim_receive_start(struct io *io, struct io_stream *base, struct io_receive *receive)
-{
-    (void)io;
     struct sim_stream *stream = stream_of(base);
     CHECK(!stream->closing);
     if (!stream->told_end) {
         stream->receive = receive;
-        receive_wake(stream);
+        sim_stream_wake(stream);
     }
 }
 
-void sim_receive_pause(struct io *io, struct io_stream *base)
+static void receive_pause(struct io_stream *base)
 {
-    (void)io;
     stream_of(base)->receive = NULL;
 }
 
@@ -166,19 +162,15 @@ void sim_stream_room(struct sim_stream *stream)
     }
 }
 
-void sim_send_start(struct io *io, struct io_stream *base, struct io_send *send)
+static void send_start(struct io_stream *base, struct io_send *send)
 {
-    (void)io;
     struct sim_stream *stream = stream_of(base);
     CHECK(!stream->closing);
     CHECK(stream->send == NULL);
     stream->send = send;
     stream->send_part = 0;
     stream->send_offset = 0;
-    stream->send_total = 0;
-    for (size_t i = 0; i < send->part_count; i++) {
-        stream->send_total += (int64_t)send->parts[i].iov_len;
-    }
+    stream->send_total = (int64_t)parts_size(send->parts, send->part_count);
     if (stream->broken != 0) {
         send_finish(stream, -EPIPE);
     } else {
@@ -198,7 +190,7 @@ void sim_stream_break(struct sim_stream *stream, int64_t error)
     if (stream->send != NULL && !stream->send_pending) {
         send_finish(stream, error);
     }
-    receive_wake(stream);
+    sim_stream_wake(stream);
 }
 
 void sim_stream_cut_off(struct sim_stream *stream)
@@ -249,12 +241,10 @@ bool sim_stream_is_cut_off(const struct io_stream *base, uint64_t us)
     return stream->connection != NULL && !list_empty(&pipe_out(stream)->parked);
 }
 
-void sim_stream_close(struct io *io, struct io_stream *base, struct io_close *close)
+static void stream_close(struct io_stream *base, struct io_close *close)
 {
-    (void)io;
     struct sim_stream *stream = stream_of(base);
     CHECK(!stream->closing);
-    CHECK(close == NULL || close->on_done != NULL);
     stream->closing = true;
     stream->close = close;
     stream->receive = NULL;
@@ -270,3 +260,10 @@ void sim_stream_close(struct io *io, struct io_stream *base, struct io_close *cl
     }
     sim_ready(stream->io, &stream->close_ready, on_close_ready);
 }
+
+static const struct io_stream_calls stream_calls = {
+    .receive_start = receive_start,
+    .receive_pause = receive_pause,
+    .send_start = send_start,
+    .close = stream_close,
+};

@@ -44,7 +44,8 @@ static int generator_start(void *generator, unsigned strength, int resists_predi
     return 1;
 }
 
-static int generator_stop(void *generator)
+/* There is nothing to stop, and nothing to lock, since the world runs in one thread. */
+static int do_nothing(void *generator)
 {
     (void)generator;
     return 1;
@@ -74,13 +75,6 @@ static int generate(void *generator, unsigned char *bytes, size_t size, unsigned
     return 1;
 }
 
-/* The world runs in one thread. */
-static int enable_locking(void *generator)
-{
-    (void)generator;
-    return 1;
-}
-
 static int get_parameters(void *generator, OSSL_PARAM params[])
 {
     (void)generator;
@@ -102,10 +96,10 @@ static const OSSL_ALGORITHM *query(void *provider, int operation, int *ret_no_ca
         {OSSL_FUNC_RAND_NEWCTX, (call)generator_new},
         {OSSL_FUNC_RAND_FREECTX, (call)generator_free},
         {OSSL_FUNC_RAND_INSTANTIATE, (call)generator_start},
-        {OSSL_FUNC_RAND_UNINSTANTIATE, (call)generator_stop},
+        {OSSL_FUNC_RAND_UNINSTANTIATE, (call)do_nothing},
         {OSSL_FUNC_RAND_RESEED, (call)seed},
         {OSSL_FUNC_RAND_GENERATE, (call)generate},
-        {OSSL_FUNC_RAND_ENABLE_LOCKING, (call)enable_locking},
+        {OSSL_FUNC_RAND_ENABLE_LOCKING, (call)do_nothing},
         {OSSL_FUNC_RAND_GET_CTX_PARAMS, (call)get_parameters},
         {0, NULL},
     };

@@ -181,10 +181,8 @@ struct sim_pipe {
     size_t segment_count; /* counted from the start of the array */
     size_t segment_capacity;
     uint64_t last_us;
-    uint8_t *bytes; /* `first` to `size`: bytes that have arrived, then bytes on the way */
+    struct buf bytes; /* from `first` on: bytes that have arrived, then bytes on the way */
     size_t first;
-    size_t size;
-    size_t capacity;
     size_t arrived;
     bool ended; /* the end or a reset was sent, or nothing will be sent any more */
     bool end_arrived;
@@ -225,18 +223,6 @@ struct sim_stream {
     bool closing;
 };
 
-static inline struct sim_route *sim_route_of(const struct sim_pipe *pipe)
-{
-    const struct sim_connection *connection = pipe->connection;
-    int side = pipe == &connection->pipes[0] ? 0 : 1;
-    return &connection->hosts[side]->routes[connection->hosts[1 - side]->number];
-}
-
-static inline int sim_pipe_side(const struct sim_pipe *pipe)
-{
-    return pipe == &pipe->connection->pipes[0] ? 0 : 1;
-}
-
 uint64_t sim_route_delay(struct sim_world *world, const struct sim_route *route);
 
 /* sim_network.c */
@@ -246,7 +232,6 @@ void sim_connection_release(struct sim_connection *connection);
 void sim_route_open(struct sim_world *world, struct sim_route *route);
 int sim_listen(struct io *io, const struct io_address *address, struct io_accept *accept,
                struct io_listener **ret_listener);
-void sim_listener_close(struct io *io, struct io_listener *listener);
 void sim_connect_start(struct io *io, struct io_connect *connect, const struct io_address *address);
 void sim_connect_cancel(struct io *io, struct io_connect *connect);
 void sim_network_cut_off(struct sim_io *io, enum sim_crash crash);
@@ -279,17 +264,14 @@ size_t sim_pipe_take(struct sim_pipe *pipe, void *bytes, size_t size);
 
 /* sim_stream.c */
 struct sim_stream *sim_stream_new(struct sim_io *io, struct sim_connection *connection, int side);
-/* Called when data has arrived, or when the send buffer has space again. */
-void sim_stream_arrival(struct sim_stream *stream);
+/* Queues a receive callback if data, the end or an error waits for one. */
+void sim_stream_wake(struct sim_stream *stream);
+/* Called when the send buffer has space again. */
 void sim_stream_room(struct sim_stream *stream);
 /* Breaks the connection for this end, with this error. */
 void sim_stream_break(struct sim_stream *stream, int64_t error);
 void sim_stream_cut_off(struct sim_stream *stream);
-void sim_receive_start(struct io *io, struct io_stream *stream, struct io_receive *receive);
-void sim_receive_pause(struct io *io, struct io_stream *stream);
-void sim_send_start(struct io *io, struct io_stream *stream, struct io_send *send);
 bool sim_stream_is_cut_off(const struct io_stream *stream, uint64_t us);
-void sim_stream_close(struct io *io, struct io_stream *stream, struct io_close *close);
 
 /* ---- network threads: sim_threads.c ---- */
 

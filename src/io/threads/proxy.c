@@ -37,7 +37,6 @@ struct proxy {
     struct io_ready kept_ready;
     struct io_close *close;
     struct tls_facts *tls_facts; /* a copy of the thread's */
-    int fd;
 
     uint8_t gap[CACHE_GAP_SIZE];
     struct thread_stream other_half;
@@ -143,7 +142,7 @@ void proxy_on_window_used(void *subject, int64_t unused, struct slice nothing)
     }
 }
 
-void proxy_receive_start(struct io_stream *stream, struct io_receive *receive)
+static void proxy_receive_start(struct io_stream *stream, struct io_receive *receive)
 {
     struct proxy *proxy = proxy_of(stream);
     CHECK(!proxy->is_closing);
@@ -153,7 +152,7 @@ void proxy_receive_start(struct io_stream *stream, struct io_receive *receive)
     }
 }
 
-void proxy_receive_pause(struct io_stream *stream)
+static void proxy_receive_pause(struct io_stream *stream)
 {
     struct proxy *proxy = proxy_of(stream);
     CHECK(!proxy->is_closing);
@@ -170,7 +169,7 @@ static void order_send(struct proxy *proxy)
           slice_of(send->parts, send->part_count * sizeof send->parts[0]));
 }
 
-void proxy_send_start(struct io_stream *stream, struct io_send *send)
+static void proxy_send_start(struct io_stream *stream, struct io_send *send)
 {
     struct proxy *proxy = proxy_of(stream);
     CHECK(!proxy->is_closing);
@@ -233,34 +232,9 @@ void proxy_on_tls_facts(void *subject, int64_t unused, struct slice facts)
 
 /* ---- life ---- */
 
-struct io_stream *proxy_new(struct io_threads *all, int fd, struct io_stream *below,
-                            const struct io_address *peer)
-{
-    struct network_thread *thread = &all->threads[0];
-    for (size_t i = 1; i < all->count; i++) {
-        thread = all->threads[i].stream_count < thread->stream_count ? &all->threads[i] : thread;
-    }
-    thread->stream_count++;
-    all->open_count++;
-    struct proxy *proxy = memory_new(1, sizeof *proxy);
-    proxy->base = (struct io_stream){.peer = *peer, .is_proxy = true};
-    proxy->thread = thread;
-    proxy->fd = fd;
-    list_init(&proxy->kept_ready.node);
-    proxy->other_half = (struct thread_stream){.thread = thread, .proxy = proxy, .below = below};
-    order(proxy, thread_stream_open, fd, slice_of(NULL, 0));
-    return &proxy->base;
-}
-
-int proxy_socket(const struct io_stream *stream)
-{
-    return CONTAINER_OF(stream, const struct proxy, base)->fd;
-}
-
-void proxy_close(struct io_stream *stream, struct io_close *close)
+static void proxy_close(struct io_stream *stream, struct io_close *close)
 {
     struct proxy *proxy = proxy_of(stream);
-    CHECK(close == NULL || close->on_done != NULL);
     CHECK(!proxy->is_closing);
     proxy->is_closing = true;
     proxy->close = close;
@@ -271,6 +245,32 @@ void proxy_close(struct io_stream *stream, struct io_close *close)
     if (proxy->next_tls == NULL) {
         order(proxy, thread_stream_close, 0, slice_of(NULL, 0));
     }
+}
+
+static const struct io_stream_calls proxy_calls = {
+    .receive_start = proxy_receive_start,
+    .receive_pause = proxy_receive_pause,
+    .send_start = proxy_send_start,
+    .close = proxy_close,
+};
+
+struct io_stream *proxy_new(struct io_threads *all, int fd, struct io_stream *below,
+                            const struct io_address *peer)
+{
+    struct network_thread *thread = &all->threads[0];
+    for (size_t i = 1; i < all->count; i++) {
+        thread = all->threads[i].stream_count < thread->stream_count ? &all->threads[i] : thread;
+    }
+    thread->stream_count++;
+    all->open_count++;
+    struct proxy *proxy = memory_new(1, sizeof *proxy);
+    proxy->base =
+        (struct io_stream){.calls = &proxy_calls, .fd = fd, .peer = *peer, .is_proxy = true};
+    proxy->thread = thread;
+    list_init(&proxy->kept_ready.node);
+    proxy->other_half = (struct thread_stream){.thread = thread, .proxy = proxy, .below = below};
+    order(proxy, thread_stream_open, fd, slice_of(NULL, 0));
+    return &proxy->base;
 }
 
 void proxy_on_closed(void *subject, int64_t unused, struct slice nothing)

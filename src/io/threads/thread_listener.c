@@ -129,6 +129,17 @@ static void on_closed(void *subject, int64_t unused, struct slice nothing)
     free(listener);
 }
 
+static void listener_close(struct io_listener *base)
+{
+    struct thread_listener *listener = CONTAINER_OF(base, struct thread_listener, socket.base);
+    io_timer_cancel(listener->socket.io, &listener->socket.pause);
+    listener->socket.accept = NULL;
+    (void)shutdown(listener->socket.fd, SHUT_RDWR); /* The port is free when this call returns. */
+    listener->thread->all->open_count--;
+    listener->thread->all->closing_count++;
+    call_queue_put(&listener->thread->orders, on_close_ordered, listener, 0, slice_of(NULL, 0));
+}
+
 int thread_listen(struct io_threads *all, const struct io_address *address,
                   struct io_accept *accept, struct io_listener **ret_listener)
 {
@@ -140,20 +151,9 @@ int thread_listen(struct io_threads *all, const struct io_address *address,
     }
     all->open_count++;
     listener->thread = &all->threads[0];
-    listener->socket.base.is_on_thread = true;
+    listener->socket.base.close = listener_close;
     io_timer_init(&listener->socket.pause, order_batch);
     order_batch(&listener->socket.pause);
     *ret_listener = &listener->socket.base;
     return 0;
-}
-
-void thread_listener_close(struct io_listener *base)
-{
-    struct thread_listener *listener = CONTAINER_OF(base, struct thread_listener, socket.base);
-    io_timer_cancel(listener->socket.io, &listener->socket.pause);
-    listener->socket.accept = NULL;
-    (void)shutdown(listener->socket.fd, SHUT_RDWR); /* The port is free when this call returns. */
-    listener->thread->all->open_count--;
-    listener->thread->all->closing_count++;
-    call_queue_put(&listener->thread->orders, on_close_ordered, listener, 0, slice_of(NULL, 0));
 }

@@ -63,14 +63,12 @@ void threads_submit(struct io_threads *all);
 /* Like `run` of a backend, which it calls. It also ends the wait for reports, and runs them. */
 int threads_run(struct io_threads *all, uint64_t until_us);
 
-/* ---- thread_listener.c: on the main thread; each follows the contract of its namesake in io.h
- * --*/
+/* ---- thread_listener.c: on the main thread; follows the contract of io_listen ---- */
 
 int thread_listen(struct io_threads *all, const struct io_address *address,
                   struct io_accept *accept, struct io_listener **ret_listener);
-void thread_listener_close(struct io_listener *listener);
 
-/* ---- proxy.c: on the main thread; the same ---- */
+/* ---- proxy.c: on the main thread ---- */
 
 /*
  * Gives a connection to the thread that has the fewest, and returns the stream that stands for it.
@@ -78,11 +76,6 @@ void thread_listener_close(struct io_listener *listener);
  */
 struct io_stream *proxy_new(struct io_threads *all, int fd, struct io_stream *below,
                             const struct io_address *peer);
-void proxy_receive_start(struct io_stream *stream, struct io_receive *receive);
-void proxy_receive_pause(struct io_stream *stream);
-void proxy_send_start(struct io_stream *stream, struct io_send *send);
-void proxy_close(struct io_stream *stream, struct io_close *close);
-int proxy_socket(const struct io_stream *stream);
 /* Lets the thread call tls_stream_start, with `received` and all that has arrived since. */
 void proxy_start_tls(struct io_stream *stream, struct tls_stream *tls, struct slice received);
 

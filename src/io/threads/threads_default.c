@@ -21,10 +21,10 @@ static void limit_by_group(void *context, int version, const char *directory)
     uint64_t *cores = context;
     char text[FILE_TEXT_MAX];
     const uint64_t quota =
-        posix_group_number(directory, version == 2 ? "cpu.max" : "cpu.cfs_quota_us");
+        posix_read_number(directory, version == 2 ? "cpu.max" : "cpu.cfs_quota_us");
     uint64_t period = UINT64_MAX;
     if (version == 1) {
-        period = posix_group_number(directory, "cpu.cfs_period_us");
+        period = posix_read_number(directory, "cpu.cfs_period_us");
     } else if (posix_read_text(directory, "cpu.max", text)) {
         period = strtoull(text + strcspn(text, " "), NULL, 10);
     }
