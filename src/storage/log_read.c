@@ -35,7 +35,6 @@ struct read_job {
     size_t size;  /* size of `bytes` */
     size_t taken; /* bytes of the packed entries at the beginning of `bytes` */
     uint64_t count;
-    bool filled; /* `bytes` were copied from the cache */
     size_t extent_count;
     struct extent extents[];
 };
@@ -217,7 +216,7 @@ static void start_from_disk(struct read_job *job)
 static void on_timer(struct io_timer *timer)
 {
     struct read_job *job = CONTAINER_OF(timer, struct read_job, timer);
-    if (job->filled) {
+    if (job->count > 0) {
         job_finish(job);
     } else {
         job_end(job, KV_ERR_NOT_FOUND, "the entry is not in the log");
@@ -235,7 +234,6 @@ static void fill_from_cache(struct read_job *job)
     job->bytes = entries.data;
     job->taken = job->size = entries.size;
     job->count = last - job->first + 1;
-    job->filled = true;
 }
 
 void storage_read_start(struct storage *storage, struct storage_read *read, uint64_t first,

@@ -24,8 +24,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void move_next(struct storage_recovery *recovery);
-
 /* ---- VOTE, both slots ---- */
 
 static void write_slot(struct storage_recovery *recovery, recovery_step *step)
@@ -68,7 +66,7 @@ static void end_echoed(struct storage_recovery *recovery)
     if (recovery->storage->quarantining) {
         finish_open(recovery->storage);
     } else {
-        recovery_restart(recovery);
+        recovery_restart(recovery->storage, true);
     }
 }
 
@@ -88,8 +86,7 @@ static void names_synced(struct storage_recovery *recovery)
 
 static void quarantine_synced(struct storage_recovery *recovery)
 {
-    io_file_close(recovery->storage->io, recovery->file);
-    recovery->file = NULL;
+    recovery_close_file(recovery);
     recovery_sync_directory(recovery, names_synced);
 }
 

@@ -29,10 +29,8 @@ void recovery_free(struct storage *storage)
     CHECK(!recovery_is_busy(recovery));
     snapshot_walk_done(&recovery->walk);
     data_dir_done(&recovery->dir);
-    if (recovery->file != recovery->tail_file) {
-        io_file_close(storage->io, recovery->file);
-    }
-    io_file_close(storage->io, recovery->tail_file);
+    recovery_close_file(recovery);
+    recovery_close_tail(recovery);
     buf_done(&recovery->bytes);
     free(recovery);
     storage->recovery = NULL;
@@ -285,8 +283,7 @@ static void check_files(struct storage_recovery *recovery)
 static void identity_read(struct storage_recovery *recovery)
 {
     struct storage *storage = recovery->storage;
-    io_file_close(storage->io, recovery->file);
-    recovery->file = NULL;
+    recovery_close_file(recovery);
     const struct identity *found = &recovery->dir.identity;
     int err = data_dir_take_identity(&recovery->dir,
                                      slice_of(recovery->bytes.data, (size_t)recovery->result));
@@ -377,8 +374,7 @@ static void lock_opened(struct storage_recovery *recovery)
 
 static void parent_synced(struct storage_recovery *recovery)
 {
-    io_file_close(recovery->storage->io, recovery->file);
-    recovery->file = NULL;
+    recovery_close_file(recovery);
     make_next_directory(recovery);
 }
 

@@ -157,8 +157,9 @@ void recovery_fail_version(struct storage_recovery *recovery, const char *name);
 /* Ends the recovery because the system failed to do `what` with a file. */
 void recovery_fail_io(struct storage_recovery *recovery, int64_t result, const char *what,
                       const char *name);
-/* Starts the recovery again after a quarantine, which has changed the list of files. */
-void recovery_restart(struct storage_recovery *recovery);
+/* Starts the recovery again. `repaired`: after a quarantine, which has changed the list of files.
+ */
+void recovery_restart(struct storage *storage, bool repaired);
 
 /* Starts the recovery again after a pause, since the disk may then be able to read the files.
  * Returns false when there are no more tries. */
@@ -173,6 +174,10 @@ void recovery_open_segment(struct storage_recovery *recovery, uint64_t number,
 /* The function `bytes` of struct log_walk. When it returns NULL, the reader's `resume` follows. */
 const uint8_t *recovery_segment_bytes(struct log_walk *log, uint64_t size);
 
+/* Closes recovery->file, unless that is the tail, which stays open. */
+void recovery_close_file(struct storage_recovery *recovery);
+/* Closes recovery->tail_file, unless that is the file that is being read. */
+void recovery_close_tail(struct storage_recovery *recovery);
 /* Syncs recovery->file, or the names in the data directory. Recovery continues with `step`. */
 void recovery_sync(struct storage_recovery *recovery, recovery_step *step, const char *name);
 void recovery_sync_directory(struct storage_recovery *recovery, recovery_step *step);

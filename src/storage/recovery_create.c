@@ -9,8 +9,6 @@
 
 #include "storage/storage_internal.h"
 
-static void make_open(struct storage_recovery *recovery);
-
 static const char *made_name(const struct storage_recovery *recovery)
 {
     return recovery->dir.has_identity ? "VOTE" : "IDENTITY";
@@ -21,29 +19,22 @@ static const char *made_temporary_name(const struct storage_recovery *recovery)
     return recovery->dir.has_identity ? "VOTE.tmp" : "IDENTITY.tmp";
 }
 
-static void make_end(struct storage_recovery *recovery)
+static void make_synced(struct storage_recovery *recovery)
 {
     struct storage *storage = recovery->storage;
+    if (!recovery->dir.has_identity) {
+        recovery_close_file(recovery);
+        recovery->dir.has_identity = true;
+        recovery_create(recovery);
+        return;
+    }
+    storage->vote.file = recovery->file;
+    recovery->file = NULL;
     storage->vote.newest = recovery->dir.vote;
     storage->vote.wanted = recovery->dir.vote;
     storage->vote.content = recovery->dir.vote.sequence;
     storage->vote.slot = 1;
     recovery_finish_start(recovery);
-}
-
-static void make_synced(struct storage_recovery *recovery)
-{
-    struct storage *storage = recovery->storage;
-    if (!recovery->dir.has_identity) {
-        io_file_close(storage->io, recovery->file);
-        recovery->file = NULL;
-        recovery->dir.has_identity = true;
-        make_open(recovery);
-        return;
-    }
-    storage->vote.file = recovery->file;
-    recovery->file = NULL;
-    make_end(recovery);
 }
 
 static void make_renamed(struct storage_recovery *recovery)
@@ -87,12 +78,7 @@ static void make_opened(struct storage_recovery *recovery)
              recovery->file, 0, &recovery->part, 1, IO_WRITE_DURABLE);
 }
 
-static void make_open(struct storage_recovery *recovery)
-{
-    recovery_open_file(recovery, make_opened, made_temporary_name(recovery), IO_OPEN_CREATE);
-}
-
 void recovery_create(struct storage_recovery *recovery)
 {
-    make_open(recovery);
+    recovery_open_file(recovery, make_opened, made_temporary_name(recovery), IO_OPEN_CREATE);
 }

@@ -14,9 +14,6 @@
 
 enum { ZEROS_SIZE = 64 * 1024 };
 
-static void unlink_next(struct storage_recovery *recovery);
-static void zero_next(struct storage_recovery *recovery);
-
 /* ---- the end ---- */
 
 /*
@@ -51,7 +48,6 @@ static void take_tail(struct storage_recovery *recovery)
     writer->segment = recovery->log.gap.segment;
     writer->offset = recovery->log.gap.offset;
     writer->sequence = recovery->log.expected - 1;
-    writer->synced_sequence = writer->sequence;
     writer->synced_segment = recovery->log.gap.segment.number;
     if (recovery->file == recovery->tail_file) {
         recovery->file = NULL;
@@ -160,7 +156,7 @@ static void unlinked(struct storage_recovery *recovery)
         recovery_fail_io(recovery, recovery->result, "removing a file left over in", "");
         return;
     }
-    unlink_next(recovery);
+    recovery_finish_start(recovery);
 }
 
 static bool is_leftover(const struct storage_recovery *recovery, struct data_file file)
@@ -202,12 +198,14 @@ static void rename_damaged(struct storage_recovery *recovery, const char *name)
     (void)snprintf(to, sizeof to, "%s.damaged", name);
     TRACE(storage->trace, TRACE_WARN, "%s/%s is damaged and was renamed to %s", storage->path, name,
           to);
-    storage_rename_file(storage,
-                        recovery_begin(recovery, unlink_next, "renaming a damaged snapshot in", ""),
-                        name, to);
+    storage_rename_file(
+        storage,
+        recovery_begin(recovery, recovery_finish_start, "renaming a damaged snapshot in", ""), name,
+        to);
 }
 
-static void unlink_next(struct storage_recovery *recovery)
+/* Removes or renames the next leftover. Each such operation continues here. */
+void recovery_finish_start(struct storage_recovery *recovery)
 {
     const char *name;
     while ((name = data_dir_next(&recovery->dir.names, &recovery->name_at)) != NULL) {
@@ -226,9 +224,4 @@ static void unlink_next(struct storage_recovery *recovery)
     if (!unlink_spare(recovery)) {
         leftovers_gone(recovery);
     }
-}
-
-void recovery_finish_start(struct storage_recovery *recovery)
-{
-    unlink_next(recovery);
 }

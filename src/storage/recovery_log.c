@@ -122,19 +122,11 @@ static void log_ended(struct storage_recovery *recovery)
 
 /* ---- gaps ---- */
 
-static void close_tail(struct storage_recovery *recovery)
-{
-    if (recovery->file != recovery->tail_file) {
-        io_file_close(recovery->storage->io, recovery->tail_file);
-    }
-    recovery->tail_file = NULL;
-}
-
 /* Notes the gap as the place where the log seems to end. */
 static void gap_opened(struct storage_recovery *recovery)
 {
     const struct log_gap *gap = &recovery->log.gap;
-    close_tail(recovery);
+    recovery_close_tail(recovery);
     recovery->tail_file = recovery->file;
     recovery->tail_torn_end =
         gap->offset + (gap->has_header ? batch_disk_size(&recovery->log.batch) : 0);
@@ -215,7 +207,7 @@ static void read_batches(struct storage_recovery *recovery)
             gap_opened(recovery);
             break;
         case LOG_GAP_CLOSED:
-            close_tail(recovery);
+            recovery_close_tail(recovery);
             break;
         case LOG_LATER_BATCH:
             lose_earlier_batch(recovery);

@@ -98,10 +98,7 @@ static void open_next(struct storage_recovery *recovery)
 
 void recovery_loss_bound_start(struct storage_recovery *recovery)
 {
-    if (recovery->file != recovery->tail_file) {
-        io_file_close(recovery->storage->io, recovery->tail_file);
-    }
-    recovery->tail_file = NULL;
+    recovery_close_tail(recovery);
     recovery->segment_at = recovery->dir.log_begin;
     recovery->bound_is_partial = data_dir_missing_segment(&recovery->dir) != 0;
     open_next(recovery);

@@ -69,3 +69,19 @@ void recovery_sync_directory(struct storage_recovery *recovery, recovery_step *s
     io_sync(recovery->storage->io, recovery_begin(recovery, step, "syncing the directory", ""),
             recovery->storage->directory);
 }
+
+void recovery_close_file(struct storage_recovery *recovery)
+{
+    if (recovery->file != recovery->tail_file) {
+        io_file_close(recovery->storage->io, recovery->file);
+    }
+    recovery->file = NULL;
+}
+
+void recovery_close_tail(struct storage_recovery *recovery)
+{
+    if (recovery->file != recovery->tail_file) {
+        io_file_close(recovery->storage->io, recovery->tail_file);
+    }
+    recovery->tail_file = NULL;
+}

@@ -48,7 +48,7 @@ void recovery_open_without_log(struct storage_recovery *recovery, uint64_t last)
     }
 }
 
-static void begin_again(struct storage *storage, bool repaired)
+void recovery_restart(struct storage *storage, bool repaired)
 {
     recovery_free(storage);
     forget_found(storage);
@@ -57,18 +57,13 @@ static void begin_again(struct storage *storage, bool repaired)
     recovery_list_files(recovery);
 }
 
-void recovery_restart(struct storage_recovery *recovery)
-{
-    begin_again(recovery->storage, true);
-}
-
 static void on_pause_over(struct io_timer *timer)
 {
     struct storage_recovery *recovery = CONTAINER_OF(timer, struct storage_recovery, pause);
     struct storage *storage = recovery->storage;
     recovery->busy = false;
     if (storage->state == STORAGE_OPENING) {
-        begin_again(storage, recovery->repaired);
+        recovery_restart(storage, recovery->repaired);
     } else {
         storage_continue(storage);
     }

@@ -121,10 +121,7 @@ static void opened(struct storage_recovery *recovery)
 void recovery_open_segment(struct storage_recovery *recovery, uint64_t number,
                            const struct segment_reader *reader)
 {
-    if (recovery->file != recovery->tail_file) {
-        io_file_close(recovery->storage->io, recovery->file);
-    }
-    recovery->file = NULL;
+    recovery_close_file(recovery);
     recovery->number = number;
     recovery->reader = reader;
     recovery->segment_file = segment_name(number);

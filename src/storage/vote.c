@@ -218,7 +218,7 @@ static void slot_write(struct vote_file *vote)
     struct vote record = vote->echoing ? vote->newest : vote->wanted;
     CHECK(record.term >= vote->newest.term);
     record.sequence = vote->newest.sequence + 1;
-    record.synced_sequence = vote->storage->writer.synced_sequence;
+    record.synced_sequence = vote->storage->writer.sequence;
     vote_encode(&record, &vote->storage->identity, vote->bytes);
     vote->part = (struct iovec){.iov_base = vote->bytes, .iov_len = SECTOR_SIZE};
     vote->op.on_done = on_slot_written;

@@ -197,7 +197,6 @@ static void on_batch_written(struct io_file_op *op, int64_t result)
     CHECK((uint64_t)result == batch_disk_size(batch));
     writer->offset += batch_disk_size(batch);
     writer->sequence = batch->sequence;
-    writer->synced_sequence = batch->sequence;
     writer->synced_segment = batch->segment;
     storage->unwritten -= batch->size < storage->unwritten ? batch->size : storage->unwritten;
     note_written(writer);

@@ -28,9 +28,8 @@ struct writer {
     struct storage *storage;
     struct io_file *file; /* the current segment's file; NULL: the next batch needs a new segment */
     struct segment segment;
-    uint64_t offset; /* where the next batch begins in the segment */
-    uint64_t sequence;
-    uint64_t synced_sequence;
+    uint64_t offset;           /* where the next batch begins in the segment */
+    uint64_t sequence;         /* of the newest synced batch */
     uint64_t synced_segment;   /* number of the segment with the newest synced batch */
     struct io_file *next_file; /* the preallocated segment's file, or NULL */
     struct segment next_segment;
