@@ -1,5 +1,6 @@
 #include "base/address_list.h"
 
+#include "base/fixed_text.h"
 #include "base/secret.h"
 #include "kvapp/err.h"
 
@@ -108,31 +109,28 @@ static int parse_member(const char *part, size_t size, bool numbered, uint64_t p
     if (numbered) {
         const char *equals = memchr(part, '=', size);
         if (equals == NULL) {
-            (void)snprintf(error, error_size,
-                           "member \"%.*s\" has no id, but others have: name all or none", shown,
-                           text);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "member \"%.*s\" has no id, but others have: name all or none", shown,
+                             text);
         }
         ret_member->id = parse_number(part, (size_t)(equals - part), ID_MAX);
         if (ret_member->id == 0) {
-            (void)snprintf(error, error_size,
-                           "member \"%.*s\": the id must be a number from 1 to %llu", shown, text,
-                           (unsigned long long)ID_MAX);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "member \"%.*s\": the id must be a number from 1 to %llu", shown, text,
+                             (unsigned long long)ID_MAX);
         }
         address = equals + 1;
         size -= (size_t)(address - part);
     }
     uint64_t port = 0;
     if (size >= ADDRESS_SIZE_MAX || find_port(address, size, &port) == NULL) {
-        (void)snprintf(error, error_size,
-                       text == part
-                           ? "\"%.*s\" is not an address: host:port with a port in "
-                             "1..65535 is needed%s"
-                           : "what is before \"%.*s\" does not belong to an address: write "
-                             "only host:port%s",
-                       shown, text, address_advice(slice_of(address, size)));
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         text == part
+                             ? "\"%.*s\" is not an address: host:port with a port in "
+                               "1..65535 is needed%s"
+                             : "what is before \"%.*s\" does not belong to an address: write "
+                               "only host:port%s",
+                         shown, text, address_advice(slice_of(address, size)));
     }
     memcpy(ret_member->address, address, size);
     ret_member->address[size] = '\0';
@@ -153,13 +151,13 @@ int address_list_parse(const char *text, struct address_list *ret_members, char 
             size--;
         }
         if (size == 0) {
-            (void)snprintf(error, error_size, "the list of members \"%.*s\" has an empty part",
-                           strchr(text, '@') == NULL ? 200 : 0, text);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "the list of members \"%.*s\" has an empty part",
+                             strchr(text, '@') == NULL ? 200 : 0, text);
         }
         if (members.count == MEMBERS_MAX) {
-            (void)snprintf(error, error_size, "a cluster has at most %d members", MEMBERS_MAX);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size, "a cluster has at most %d members",
+                             MEMBERS_MAX);
         }
         struct listed_member member;
         int err = parse_member(part, size, numbered, members.count + 1, &member, error, error_size);
@@ -167,13 +165,12 @@ int address_list_parse(const char *text, struct address_list *ret_members, char 
             return err;
         }
         if (address_list_find(&members, member.id) != NULL) {
-            (void)snprintf(error, error_size, "member id %llu is given twice",
-                           (unsigned long long)member.id);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size, "member id %llu is given twice",
+                             (unsigned long long)member.id);
         }
         if (address_list_find_address(&members, member.address) != NULL) {
-            (void)snprintf(error, error_size, "address %s is given twice", member.address);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size, "address %s is given twice",
+                             member.address);
         }
         members.at[members.count++] = member;
         if (part[end] == '\0') {

@@ -89,8 +89,8 @@ static int update_members(struct kvapp_activity_view *view)
         err = client_new_for_server(view->client, peers.at[i].address, &viewed->client);
         if (err == 0) {
             viewed->client->no_session = true;
-            client_copy_text(viewed->address, sizeof viewed->address,
-                             slice_of_string(peers.at[i].address));
+            text_copy(viewed->address, sizeof viewed->address,
+                      slice_of_string(peers.at[i].address));
             view->count++;
         }
     }

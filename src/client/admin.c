@@ -5,8 +5,6 @@
  */
 #include "client/client.h"
 
-#include <stdio.h>
-
 /* ---- answers ---- */
 
 /* Remembers the members in a reply as servers that can be asked later. */
@@ -322,8 +320,7 @@ int kvapp_void(struct kvapp_client *client, const struct kvapp_void_request *req
     struct admin_response response;
     const int status = call_admin(client, &admin, &response);
     ret_result->index = response.index;
-    (void)snprintf(ret_result->text, sizeof ret_result->text, "%.*s", (int)response.text.size,
-                   response.text.size == 0 ? "" : (const char *)response.text.data);
+    text_copy(ret_result->text, sizeof ret_result->text, response.text);
     return status;
 }
 
@@ -401,12 +398,12 @@ static void fill_health(const struct admin_response *response, struct kvapp_heal
         .count = health->finding_count,
         .backup_age_ms = response->index,
     };
-    client_copy_text(ret_health->backup_by, sizeof ret_health->backup_by, response->text);
+    text_copy(ret_health->backup_by, sizeof ret_health->backup_by, response->text);
     for (size_t i = 0; i < health->finding_count; i++) {
         struct kvapp_finding *finding = &ret_health->at[i];
         finding->member = health->findings[i].member;
-        client_copy_text(finding->problem, sizeof finding->problem, health->findings[i].problem);
-        client_copy_text(finding->sentence, sizeof finding->sentence, health->findings[i].sentence);
+        text_copy(finding->problem, sizeof finding->problem, health->findings[i].problem);
+        text_copy(finding->sentence, sizeof finding->sentence, health->findings[i].sentence);
     }
 }
 

@@ -38,12 +38,6 @@ void client_explain(struct kvapp_client *client, const char *format, ...)
     }
 }
 
-void client_copy_text(char *to, size_t size, struct slice text)
-{
-    (void)snprintf(to, size, "%.*s", (int)(text.size < size ? text.size : size),
-                   text.size > 0 ? (const char *)text.data : "");
-}
-
 void client_explain_loop(struct kvapp_client *client)
 {
     client_explain(client, "%s",
@@ -125,16 +119,14 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
     char error[256] = "there is no list of servers, or no such way to read";
     if (options->cluster == NULL || (size_t)options->reads >= KVAPP_READS_COUNT ||
         address_list_parse(options->cluster, &members, error, sizeof error) != 0) {
-        (void)snprintf(options->reason, options->reason_size, "%s", error);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, options->reason, options->reason_size, "%s", error);
     }
     struct loop *loop = NULL;
     struct access *access = NULL;
     int err = make_loop(io, options, &loop);
     if (err != 0) {
-        (void)snprintf(options->reason, options->reason_size,
-                       "the limit of open files is too low; see ulimit -n");
-        return err;
+        return EXPLAINED(err, options->reason, options->reason_size,
+                         "the limit of open files is too low; see ulimit -n");
     }
     err = make_access(loop->io, options, &access);
     if (err != 0) {

@@ -5,6 +5,7 @@
 #define CLIENT_CLIENT_H
 
 #include "base/address_list.h"
+#include "base/fixed_text.h"
 #include "client/access.h"
 #include "client/connection.h"
 #include "client/loop.h"
@@ -95,9 +96,6 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
 /* Formats the text that kvapp_client_error returns. */
 __attribute__((format(printf, 2, 3))) void client_explain(struct kvapp_client *client,
                                                           const char *format, ...);
-
-/* Copies a server's text into a buffer of `size` bytes, as far as it fits, with a NUL. */
-void client_copy_text(char *to, size_t size, struct slice text);
 
 /* Explains why a turn of the loop failed. */
 void client_explain_loop(struct kvapp_client *client);

@@ -53,9 +53,8 @@ int login_received(struct endpoint *endpoint, const struct client_response *resp
     /* Without a login, the answers to requests say best what is missing. */
     if (status == 0 || (status == KV_ERR_LOGIN && !has_user)) {
         endpoint->is_logging_in = false;
-        const struct slice name = response->reply.data;
-        (void)snprintf(endpoint->client->user_name, sizeof endpoint->client->user_name, "%.*s",
-                       status == 0 ? (int)name.size : 0, (const char *)name.data);
+        text_copy(endpoint->client->user_name, sizeof endpoint->client->user_name,
+                  status == 0 ? response->reply.data : slice_of(NULL, 0));
     } else if (response->request_id == LOGIN_ID) {
         refused(endpoint, status, response->error);
     } else {

@@ -223,7 +223,7 @@ static void leave(struct endpoint *endpoint, struct slice text)
 {
     struct connection *connection = &endpoint->connection;
     char reason[sizeof connection->close_reason];
-    client_copy_text(reason, sizeof reason, text);
+    text_copy(reason, sizeof reason, text);
     while (!list_empty(&endpoint->sent)) {
         requests_requeue(&endpoint->client->requests,
                          CONTAINER_OF(endpoint->sent.next, struct pending_request, queue_link));
@@ -299,7 +299,7 @@ static struct route_decision follow_redirect(struct endpoint *endpoint,
 {
     struct kvapp_client *client = endpoint->client;
     char address[ADDRESS_SIZE_MAX];
-    client_copy_text(address, sizeof address, redirect->address);
+    text_copy(address, sizeof address, redirect->address);
     struct endpoint *leader = endpoint_at(client, address, redirect->leader_id);
     if (leader == NULL) {
         return route_no_leader(&client->routes[ROUTE_LEADER]);

@@ -32,8 +32,8 @@ static void fill_member(struct kvapp_member *member, const struct status_respons
     member->log_syncs = status->log_syncs;
     member->log_entries = status->log_entries;
     member->log_bytes = status->log_bytes;
-    client_copy_text(member->io_backend, sizeof member->io_backend, status->io_backend);
-    client_copy_text(member->version, sizeof member->version, status->version);
+    text_copy(member->io_backend, sizeof member->io_backend, status->io_backend);
+    text_copy(member->version, sizeof member->version, status->version);
 }
 
 /* Handles the status of a server that says that it leads. If the previous leader is silent, closes

@@ -56,7 +56,7 @@ void trace_take_version(struct endpoint *endpoint, struct slice version, int ref
     if (endpoint->client->on_step == NULL || endpoint->can_trace) {
         return;
     }
-    client_copy_text(text, sizeof text, version);
+    text_copy(text, sizeof text, version);
     endpoint->can_trace = is_new_enough(text);
     if (refusal != 0) {
         (void)snprintf(reason, sizeof reason, "does not tell its version: %s",

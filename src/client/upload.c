@@ -117,7 +117,7 @@ int client_upload(struct kvapp_client *client, const struct command *command,
         char reason[sizeof client->error];
         const struct command drop = command_drop_uploads(upload.id);
         struct kvapp_reply unused;
-        client_copy_text(reason, sizeof reason, slice_of_string(client->error));
+        text_copy(reason, sizeof reason, slice_of_string(client->error));
         (void)client_call(client, &drop, NULL, &unused);
         client_explain(client, "%s", reason);
     }

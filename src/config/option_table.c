@@ -1,12 +1,12 @@
 #include "config/option_table.h"
 
+#include "base/fixed_text.h"
 #include "base/limits.h"
 #include "base/number.h"
 #include "kvapp/node.h"
 #include "state/etcd/request.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <strings.h>
 
 /* ---- the table ---- */
@@ -168,7 +168,6 @@ int option_field_check(const struct option *option, const struct kvapp_node_opti
     if (is_off || (number >= option->min && number <= max)) {
         return 0;
     }
-    (void)snprintf(error, error_size, "%s must be from %" PRIu64 " to %" PRIu64, option->field.name,
-                   option->min, max);
-    return KV_ERR_INVALID;
+    return EXPLAINED(KV_ERR_INVALID, error, error_size, "%s must be from %" PRIu64 " to %" PRIu64,
+                     option->field.name, option->min, max);
 }

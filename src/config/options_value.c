@@ -3,6 +3,7 @@
 
 #include "base/address_list.h"
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "state/commands/admin/settings.h"
 
 #include <stdio.h>
@@ -33,12 +34,11 @@ static int refuse_number(const struct option *option, const char *name, struct s
     char max[NUMBER_TEXT_SIZE];
     option_write_number(option, option->min, min);
     option_write_number(option, option->max, max);
-    (void)snprintf(error, error_size, "%s: \"%.*s\" is not a %s in %s%s%s..%s%s%s", name,
-                   shown(text), (const char *)text.data,
-                   option->type == OPTION_BYTES ? "size" : "number",
-                   option->off == NULL ? "" : option->off, option->off == NULL ? "" : ", ", min,
-                   max, unit, has_comma ? ", without a comma" : "");
-    return KV_ERR_INVALID;
+    return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                     "%s: \"%.*s\" is not a %s in %s%s%s..%s%s%s", name, shown(text),
+                     (const char *)text.data, option->type == OPTION_BYTES ? "size" : "number",
+                     option->off == NULL ? "" : option->off, option->off == NULL ? "" : ", ", min,
+                     max, unit, has_comma ? ", without a comma" : "");
 }
 
 static int refuse_choice(const struct option *option, const char *name, struct slice text,
@@ -65,10 +65,10 @@ static int check_address(const char *name, struct slice text, char *error, size_
         return 0;
     }
     text = address_without_login(text);
-    (void)snprintf(error, error_size,
-                   "%s: \"%.*s\" is not an address: host:port with a port in 1..65535 is needed%s",
-                   name, shown(text), (const char *)text.data, address_advice(text));
-    return KV_ERR_INVALID;
+    return EXPLAINED(
+        KV_ERR_INVALID, error, error_size,
+        "%s: \"%.*s\" is not an address: host:port with a port in 1..65535 is needed%s", name,
+        shown(text), (const char *)text.data, address_advice(text));
 }
 
 static int check_members(const char *name, struct slice text, char *error, size_t error_size)
@@ -91,10 +91,9 @@ static int check_setting(const struct option *option, const char *name, struct s
                               problem)) {
         return 0;
     }
-    (void)snprintf(error, error_size, "%s: \"%.*s\" is invalid: %s%s", name, shown(text),
-                   (const char *)text.data, problem,
-                   option == &option_table[OPTION_MAXMEMORY] ? ", such as 256mb or 2gb" : "");
-    return KV_ERR_INVALID;
+    return EXPLAINED(KV_ERR_INVALID, error, error_size, "%s: \"%.*s\" is invalid: %s%s", name,
+                     shown(text), (const char *)text.data, problem,
+                     option == &option_table[OPTION_MAXMEMORY] ? ", such as 256mb or 2gb" : "");
 }
 
 int option_check(const struct option *option, const char *name, struct slice text,
@@ -104,11 +103,10 @@ int option_check(const struct option *option, const char *name, struct slice tex
         return check_setting(option, name, text, error, error_size);
     }
     if (option->owners != OWNER_RANGE && secret_is_in(text)) {
-        (void)snprintf(error, error_size,
-                       "%s: this is the text of a key or certificate: write it into a file, and "
-                       "the path of the file here",
-                       name);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "%s: this is the text of a key or certificate: write it into a file, and "
+                         "the path of the file here",
+                         name);
     }
     switch (option->type) {
     case OPTION_U64:
@@ -129,8 +127,8 @@ int option_check(const struct option *option, const char *name, struct slice tex
     case OPTION_PATH:
     case OPTION_TEXT:
         if (text.size == 0 && (option->owners & OWNER_RANGE) == 0) {
-            (void)snprintf(error, error_size, "%s: an empty text is of no use here", name);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "%s: an empty text is of no use here", name);
         }
         return 0;
     case OPTION_SHORT_FORM:

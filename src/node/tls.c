@@ -1,5 +1,6 @@
 #include "node/tls.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "io/address.h"
 #include "node/node.h"
@@ -210,25 +211,23 @@ static int check_mode(const struct node_tls *own, const struct kvapp_node_option
                            options->tls_clients != KVAPP_TLS_CLIENTS_IGNORED;
     /* While a server runs, its options may be set one after the other. */
     if (own->shared->state == NODE_STARTING && options->tls_certificate == NULL && wants_tls) {
-        (void)snprintf(error, error_size,
-                       "there are options for TLS, but no certificate, without which every "
-                       "connection would be plain");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "there are options for TLS, but no certificate, without which every "
+                         "connection would be plain");
     }
     if (options->tls != KVAPP_TLS_REQUIRE) {
         return 0;
     }
     if (options->tls_certificate == NULL) {
-        (void)snprintf(
-            error, error_size,
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
             "TLS needs a certificate: --tls-cert, --tls-key and --tls-ca name its files");
-        return KV_ERR_INVALID;
     }
     if (own->shared->state == NODE_SERVING && own->mode == KVAPP_TLS_OFF) {
-        (void)snprintf(error, error_size,
-                       "clients and servers without TLS would be cut off: set tls to allow first, "
-                       "and to require when all of them use it");
-        return KV_ERR_INVALID;
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            "clients and servers without TLS would be cut off: set tls to allow first, "
+            "and to require when all of them use it");
     }
     return 0;
 }

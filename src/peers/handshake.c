@@ -5,10 +5,10 @@
  */
 #include "peers/peers.h"
 
+#include "base/fixed_text.h"
 #include "node/node.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 /* ---- checks ---- */
 
@@ -35,20 +35,18 @@ int handshake_check_member(const struct kvapp_node *node, const struct peer_hell
                            char ret_text[REFUSAL_TEXT_SIZE])
 {
     if (membership_is_removed(&node->core, hello->from, hello->membership_index)) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "node %" PRIu64 " was removed from the cluster by entry %" PRIu64,
-                       hello->from, raft_membership(node->core.raft)->index);
-        return KV_ERR_REMOVED;
+        return EXPLAINED(KV_ERR_REMOVED, ret_text, REFUSAL_TEXT_SIZE,
+                         "node %" PRIu64 " was removed from the cluster by entry %" PRIu64,
+                         hello->from, raft_membership(node->core.raft)->index);
     }
     const struct raft_member *member = node_member(&node->core, hello->from);
     if (member != NULL && member->incarnation != 0 && member->incarnation != hello->incarnation) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "node %" PRIu64
-                       " has another data directory than the cluster knows of it: was its disk "
-                       "wiped or replaced? What it acknowledged is lost there; replace it by a "
-                       "server with a new id (member replace) that starts with --join",
-                       hello->from);
-        return KV_ERR_FOREIGN;
+        return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
+                         "node %" PRIu64
+                         " has another data directory than the cluster knows of it: was its disk "
+                         "wiped or replaced? What it acknowledged is lost there; replace it by a "
+                         "server with a new id (member replace) that starts with --join",
+                         hello->from);
     }
     return 0;
 }
@@ -71,13 +69,13 @@ static int check_log(const struct kvapp_node *node, const struct peer_hello *hel
     if (hello->term == raft_term(node->core.raft) && is_complete) {
         return 0;
     }
-    (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                   "node %" PRIu64 " comes back in term %" PRIu64 " with a log up to entry %" PRIu64
-                   ", but has acknowledged entry %" PRIu64 " in term %" PRIu64
-                   ": its data directory is an older copy. Replace it by a server with a new id "
-                   "(member replace) that starts with --join",
-                   hello->from, hello->term, hello->last_index, match, raft_term(node->core.raft));
-    return KV_ERR_OUTDATED;
+    return EXPLAINED(
+        KV_ERR_OUTDATED, ret_text, REFUSAL_TEXT_SIZE,
+        "node %" PRIu64 " comes back in term %" PRIu64 " with a log up to entry %" PRIu64
+        ", but has acknowledged entry %" PRIu64 " in term %" PRIu64
+        ": its data directory is an older copy. Replace it by a server with a new id "
+        "(member replace) that starts with --join",
+        hello->from, hello->term, hello->last_index, match, raft_term(node->core.raft));
 }
 
 /* Returns 0, or an error with its explanation. */
@@ -86,47 +84,44 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
 {
     const struct kvapp_node *node = inbound->node;
     if (hello->protocol_min > PEER_PROTOCOL_MAX || hello->protocol_max < PEER_PROTOCOL_MIN) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "this server speaks peer protocol %d to %d, not %u to %u", PEER_PROTOCOL_MIN,
-                       PEER_PROTOCOL_MAX, hello->protocol_min, hello->protocol_max);
-        return KV_ERR_VERSION;
+        return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
+                         "this server speaks peer protocol %d to %d, not %u to %u",
+                         PEER_PROTOCOL_MIN, PEER_PROTOCOL_MAX, hello->protocol_min,
+                         hello->protocol_max);
     }
     const uint32_t level =
         node->core.raft == NULL ? 0 : level_of(&raft_membership(node->core.raft)->membership);
     if (hello->protocol_max < level) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "node %" PRIu64 " runs an older version of kvapp, which understands feature "
-                       "level %u: the cluster has level %" PRIu32
-                       ", so start a newer version there",
-                       hello->from, hello->protocol_max, level);
-        return KV_ERR_VERSION;
+        return EXPLAINED(
+            KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
+            "node %" PRIu64 " runs an older version of kvapp, which understands feature "
+            "level %u: the cluster has level %" PRIu32 ", so start a newer version there",
+            hello->from, hello->protocol_max, level);
     }
     int err = inbound_check_tls(inbound, hello, ret_text);
     if (err != 0 || hello->purpose == PEER_JOIN) {
         return err;
     }
     if (hello->cluster_id != node->cluster_id) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "this server belongs to cluster %016" PRIx64 ", not %016" PRIx64
-                       ": do the lists of members differ? A new server of a cluster that runs is "
-                       "started with --join and an empty directory",
-                       node->cluster_id, hello->cluster_id);
-        return KV_ERR_FOREIGN;
+        return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
+                         "this server belongs to cluster %016" PRIx64 ", not %016" PRIx64
+                         ": do the lists of members differ? A new server of a cluster that runs is "
+                         "started with --join and an empty directory",
+                         node->cluster_id, hello->cluster_id);
     }
     if (hello->to != node->config.id || hello->from == node->config.id) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "node %" PRIu64 " looks for node %" PRIu64
-                       " here, but this is node %" PRIu64,
-                       hello->from, hello->to, node->config.id);
-        return KV_ERR_FOREIGN;
+        return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
+                         "node %" PRIu64 " looks for node %" PRIu64
+                         " here, but this is node %" PRIu64,
+                         hello->from, hello->to, node->config.id);
     }
     if (has_lost_its_id(node, hello)) {
         /* Not KV_ERR_REMOVED, which would stop a new server that is only being moved. */
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "the id %" PRIu64 " now belongs to a new server at %.150s: stop this one if "
-                       "it was removed, or else start it at that address",
-                       hello->from, node_member(&node->core, hello->from)->address);
-        return KV_ERR_FOREIGN;
+        return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
+                         "the id %" PRIu64
+                         " now belongs to a new server at %.150s: stop this one if "
+                         "it was removed, or else start it at that address",
+                         hello->from, node_member(&node->core, hello->from)->address);
     }
     err = handshake_check_member(node, hello, ret_text);
     return err != 0 ? err : check_log(node, hello, ret_text);
@@ -169,8 +164,7 @@ static void note_refusal(struct kvapp_node *node, const struct peer_hello *hello
     }
     refusal->err = err;
     refusal->last_index = hello->last_index;
-    (void)snprintf(refusal->address, sizeof refusal->address, "%.*s", (int)hello->address.size,
-                   (const char *)hello->address.data);
+    text_copy(refusal->address, sizeof refusal->address, hello->address);
     if (err == KV_ERR_FOREIGN && hello->cluster_id != node->cluster_id && node->core.raft != NULL) {
         other_cluster_note_server(&node->other_cluster, hello->cluster_id, refusal->address);
     }
@@ -218,8 +212,7 @@ static void accept_peer(struct inbound *inbound, const struct peer_hello *hello)
     if (hello->purpose == PEER_MESSAGES) {
         io_timer_cancel(node->io, &inbound->deadline);
         char address[ADDRESS_SIZE_MAX];
-        (void)snprintf(address, sizeof address, "%.*s", (int)hello->address.size,
-                       (const char *)hello->address.data);
+        text_copy(address, sizeof address, hello->address);
         peers_note_hello(node, hello, address);
         waits_lost(&node->waits, hello->from); /* Answers on its old connection may be lost. */
         if (io_tls_is_on(inbound->stream)) {

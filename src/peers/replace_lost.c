@@ -1,5 +1,6 @@
 #include "peers/replace_lost.h"
 
+#include "base/fixed_text.h"
 #include "node/node.h"
 #include "peers/peers.h"
 
@@ -40,12 +41,12 @@ static int refuse_missing(const struct plan_question *question, size_t missing,
                           char sentence[PLAN_SENTENCE_SIZE])
 {
     const struct raft_member *member = &question->present->members[missing];
-    (void)snprintf(sentence, PLAN_SENTENCE_SIZE,
-                   "all other voters must be connected and up to date first, and node %" PRIu64
-                   " at %s is not: start it, or remove it if it is lost, too (`kvapp client member "
-                   "remove %" PRIu64 "`)",
-                   member->id, member->address, member->id);
-    return KV_ERR_REFUSED;
+    return EXPLAINED(
+        KV_ERR_REFUSED, sentence, PLAN_SENTENCE_SIZE,
+        "all other voters must be connected and up to date first, and node %" PRIu64
+        " at %s is not: start it, or remove it if it is lost, too (`kvapp client member "
+        "remove %" PRIu64 "`)",
+        member->id, member->address, member->id);
 }
 
 /* Takes the learners at this address out of `wanted`: their servers have lost their data as well,
@@ -90,21 +91,19 @@ int replace_lost_admit(const struct plan_question *question, const char *address
             continue;
         }
         if (question->views[i].reachable) {
-            (void)snprintf(sentence, PLAN_SENTENCE_SIZE,
-                           "node %" PRIu64 " is connected and has the same address, %s", member->id,
-                           address);
-            return KV_ERR_REFUSED;
+            return EXPLAINED(KV_ERR_REFUSED, sentence, PLAN_SENTENCE_SIZE,
+                             "node %" PRIu64 " is connected and has the same address, %s",
+                             member->id, address);
         }
         lost = member->voter ? i : lost;
         id = member->id;
         is_kept = is_kept || member->voter || member->keep_learner;
     }
     if (id == 0) {
-        (void)snprintf(sentence, PLAN_SENTENCE_SIZE,
-                       "no member has the address %s: add it, by `kvapp client member add N=%s` "
-                       "with an id N that no server ever had",
-                       address, address);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, sentence, PLAN_SENTENCE_SIZE,
+                         "no member has the address %s: add it, by `kvapp client member add N=%s` "
+                         "with an id N that no server ever had",
+                         address, address);
     }
     const size_t missing = find_missing(question, lost);
     if (missing != nowhere) {
@@ -113,12 +112,11 @@ int replace_lost_admit(const struct plan_question *question, const char *address
     struct raft_membership wanted = *present;
     drop_learners(&wanted, address);
     if (wanted.count == RAFT_MEMBERS_MAX) {
-        (void)snprintf(
-            sentence, PLAN_SENTENCE_SIZE,
+        return EXPLAINED(
+            KV_ERR_REFUSED, sentence, PLAN_SENTENCE_SIZE,
             "a cluster has at most %d members, and for a moment there would be one more: "
             "`kvapp client member remove %" PRIu64 "`, then `member add`",
             RAFT_MEMBERS_MAX, id);
-        return KV_ERR_REFUSED;
     }
     do {
         id += ID_STEP;

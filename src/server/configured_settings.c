@@ -1,13 +1,12 @@
 #include "server/configured_settings.h"
 
+#include "base/fixed_text.h"
 #include "front/front.h"
 #include "front/users/login.h"
 #include "node/node.h"
 #include "server/server.h"
 #include "state/commands/call.h"
 #include "state/commands/reply_value.h"
-
-#include <stdio.h>
 
 enum {
     RETRY_MS = 250,
@@ -32,8 +31,7 @@ int configured_settings_check(const struct kvapp_node_options *options, char *er
         char problem[SETTING_PROBLEM_SIZE] = "there is no such cluster-wide setting";
         if (id == CLUSTER_SETTINGS ||
             !cluster_setting_parse(id, slice_of_string(given->value), value, problem)) {
-            (void)snprintf(error, error_size, "%.100s: %s", given->name, problem);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size, "%.100s: %s", given->name, problem);
         }
     }
     return 0;

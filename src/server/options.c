@@ -1,6 +1,7 @@
 #include "server/options.h"
 
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "base/hash.h"
 #include "config/option_table.h"
 #include "front/web/http_host.h"
@@ -128,23 +129,21 @@ static int check_ranges(const struct kvapp_node_options *options, bool at_run_ti
 static int check_timing(const struct kvapp_timing *timing, char *error, size_t error_size)
 {
     if (timing->event_loop_ms == 0 || timing->heartbeat_ms == 0) {
-        (void)snprintf(error, error_size,
-                       "event loop delay (%u ms) and heartbeat interval (%u ms) must be above 0",
-                       timing->event_loop_ms, timing->heartbeat_ms);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "event loop delay (%u ms) and heartbeat interval (%u ms) must be above 0",
+                         timing->event_loop_ms, timing->heartbeat_ms);
     }
     if (timing->election_min_ms >= timing->election_max_ms) {
-        (void)snprintf(error, error_size,
-                       "election timeout minimum (%u ms) must be less than its maximum (%u ms)",
-                       timing->election_min_ms, timing->election_max_ms);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "election timeout minimum (%u ms) must be less than its maximum (%u ms)",
+                         timing->election_min_ms, timing->election_max_ms);
     }
     if (timing->heartbeat_ms >= timing->election_min_ms) {
-        (void)snprintf(error, error_size,
-                       "heartbeat interval (%u ms) must be less than the election timeout minimum "
-                       "(%u ms)",
-                       timing->heartbeat_ms, timing->election_min_ms);
-        return KV_ERR_INVALID;
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            "heartbeat interval (%u ms) must be less than the election timeout minimum "
+            "(%u ms)",
+            timing->heartbeat_ms, timing->election_min_ms);
     }
     return 0;
 }
@@ -157,30 +156,26 @@ static int find_self(const struct kvapp_node_options *options, const struct addr
     const struct listed_member *by_address =
         options->bind == NULL ? NULL : address_list_find_address(members, options->bind);
     if (options->node_id != 0 && by_id == NULL) {
-        (void)snprintf(error, error_size,
-                       "node id %llu is not one of the %zu members of the cluster",
-                       (unsigned long long)options->node_id, members->count);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "node id %llu is not one of the %zu members of the cluster",
+                         (unsigned long long)options->node_id, members->count);
     }
     if (options->bind != NULL && by_address == NULL) {
-        (void)snprintf(error, error_size,
-                       "the bind address %s is not in the list of members: write it as it stands "
-                       "there",
-                       options->bind);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "the bind address %s is not in the list of members: write it as it stands "
+                         "there",
+                         options->bind);
     }
     if (by_id != NULL && by_address != NULL && by_id != by_address) {
-        (void)snprintf(error, error_size,
-                       "node id %llu is %s in the list of members, but the bind address is %s",
-                       (unsigned long long)options->node_id, by_id->address, options->bind);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "node id %llu is %s in the list of members, but the bind address is %s",
+                         (unsigned long long)options->node_id, by_id->address, options->bind);
     }
     const struct listed_member *only = members->count == 1 ? &members->at[0] : NULL;
     *ret_self = by_id != NULL ? by_id : by_address != NULL ? by_address : only;
     if (*ret_self == NULL) {
-        (void)snprintf(error, error_size,
-                       "which member is this server? Give its node id or its bind address");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "which member is this server? Give its node id or its bind address");
     }
     return 0;
 }
@@ -191,11 +186,10 @@ static int check_ports(const struct address_list *members, uint32_t offset, char
     for (size_t i = 0; i < members->count; i++) {
         char client_address[ADDRESS_SIZE_MAX];
         if (address_add_port(members->at[i].address, offset, client_address) != 0) {
-            (void)snprintf(error, error_size,
-                           "the client port of %s would be beyond 65535: its raft port plus the "
-                           "client port offset of %u",
-                           members->at[i].address, offset);
-            return KV_ERR_ADDRESS;
+            return EXPLAINED(KV_ERR_ADDRESS, error, error_size,
+                             "the client port of %s would be beyond 65535: its raft port plus the "
+                             "client port offset of %u",
+                             members->at[i].address, offset);
         }
     }
     return 0;
@@ -206,39 +200,35 @@ static int check_reads(enum kvapp_reads reads, char *error, size_t error_size)
     if ((size_t)reads < KVAPP_READS_STALE) {
         return 0;
     }
-    (void)snprintf(error, error_size,
-                   "a server answers reads as leader, linearizable or lease; only a client can ask "
-                   "for stale reads");
-    return KV_ERR_INVALID;
+    return EXPLAINED(
+        KV_ERR_INVALID, error, error_size,
+        "a server answers reads as leader, linearizable or lease; only a client can ask "
+        "for stale reads");
 }
 
 int node_check_run_time_options(const struct kvapp_node_options *options, char *error,
                                 size_t error_size)
 {
     if ((size_t)options->redis_writes > KVAPP_REDIS_REFUSE) {
-        (void)snprintf(error, error_size,
-                       "writes of Redis clients can be forwarded, moved or refused; there is no "
-                       "choice %d",
-                       (int)options->redis_writes);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "writes of Redis clients can be forwarded, moved or refused; there is no "
+                         "choice %d",
+                         (int)options->redis_writes);
     }
     if (options->redis_role != KVAPP_REDIS_ACTUAL && options->redis_writes != KVAPP_REDIS_FORWARD) {
-        (void)snprintf(
-            error, error_size,
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
             "a server that refuses writes cannot tell Redis clients that it is a master: "
             "--redis-role master needs --redis-writes forward");
-        return KV_ERR_INVALID;
     }
     if ((size_t)options->tls > KVAPP_TLS_REQUIRE ||
         (size_t)options->tls_clients > KVAPP_TLS_CLIENTS_REQUIRED) {
-        (void)snprintf(error, error_size, "there is no such choice for TLS");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "there is no such choice for TLS");
     }
     if (options->snapshot_entries == 0 || options->snapshot_rate == 0) {
-        (void)snprintf(
-            error, error_size,
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
             "the entries between snapshots and the rate of sending them must be above 0");
-        return KV_ERR_INVALID;
     }
     const int err = check_ranges(options, true, error, error_size);
     return err != 0 ? err : configured_settings_check(options, error, error_size);
@@ -248,8 +238,8 @@ static int copy_text(const char *what, const char *text, char *to, size_t to_siz
                      size_t error_size)
 {
     if (strlen(text) >= to_size) {
-        (void)snprintf(error, error_size, "the %s is longer than %zu bytes", what, to_size - 1);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "the %s is longer than %zu bytes", what,
+                         to_size - 1);
     }
     memcpy(to, text, strlen(text) + 1);
     return 0;
@@ -260,8 +250,8 @@ static int take_data_dir(const struct kvapp_node_options *options, struct node_c
                          char *error, size_t error_size)
 {
     if (options->data_dir == NULL || options->data_dir[0] == '\0') {
-        (void)snprintf(error, error_size, "a data directory is needed, such as ./data");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "a data directory is needed, such as ./data");
     }
     return copy_text("path of the data directory", options->data_dir, config->data_dir,
                      sizeof config->data_dir, error, error_size);
@@ -291,8 +281,8 @@ static int take_list(const struct kvapp_node_options *options, struct node_confi
     char alone[ADDRESS_SIZE_MAX + 32];
     if (cluster == NULL) {
         if (options->bind == NULL) {
-            (void)snprintf(error, error_size, "a bind address is needed, such as 127.0.0.1:8080");
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "a bind address is needed, such as 127.0.0.1:8080");
         }
         (void)snprintf(alone, sizeof alone, "%llu=%s",
                        (unsigned long long)(options->node_id == 0 ? 1 : options->node_id),
@@ -327,17 +317,15 @@ static int take_join(const struct kvapp_node_options *options, struct node_confi
                      char *error, size_t error_size)
 {
     if (options->cluster != NULL || options->node_id == 0 || options->bind == NULL) {
-        (void)snprintf(error, error_size,
-                       "a server that joins needs its node id and its bind address, and no list "
-                       "of members");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "a server that joins needs its node id and its bind address, and no list "
+                         "of members");
     }
     char same[ADDRESS_SIZE_MAX];
     if (address_add_port(options->join, 0, same) != 0) {
-        (void)snprintf(error, error_size,
-                       "the address to join, \"%.200s\", is no host:port such as 127.0.0.1:8080",
-                       options->join);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "the address to join, \"%.200s\", is no host:port such as 127.0.0.1:8080",
+                         options->join);
     }
     config->members.count = 1;
     config->members.at[0].id = options->node_id;
@@ -363,12 +351,11 @@ static int take_listen(const struct kvapp_node_options *options, struct node_con
     const char *listen = options->listen == NULL ? config->address : options->listen;
     if (address_add_port(listen, 0, config->listen) != 0 ||
         address_add_port(listen, options->client_port_offset, config->client_listen) != 0) {
-        (void)snprintf(
-            error, error_size,
+        return EXPLAINED(
+            KV_ERR_ADDRESS, error, error_size,
             "the address to listen at, \"%.200s\", is no host:port such as 0.0.0.0:8080, "
             "or its port plus the client port offset of %u is beyond 65535",
             listen, options->client_port_offset);
-        return KV_ERR_ADDRESS;
     }
     return 0;
 }
@@ -388,26 +375,24 @@ static int take_http(const struct kvapp_node_options *options, struct node_confi
                      char *error, size_t error_size)
 {
     if (options->http_port > UINT16_MAX) {
-        (void)snprintf(error, error_size, "the HTTP port %u is above 65535", options->http_port);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "the HTTP port %u is above 65535",
+                         options->http_port);
     }
     if ((size_t)options->http_browse > KVAPP_BROWSE_ANYWHERE) {
-        (void)snprintf(error, error_size, "--http-browse takes auto, off or anywhere");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "--http-browse takes auto, off or anywhere");
     }
     if (options->http_url != NULL && options->http_url[0] != '\0' &&
         !http_host_take_url(options->http_url, config)) {
-        (void)snprintf(error, error_size,
-                       "--http-url takes one address such as https://kvapp.example.com/ or "
-                       "https://example.com/kvapp/, without a login, a query or a wildcard");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "--http-url takes one address such as https://kvapp.example.com/ or "
+                         "https://example.com/kvapp/, without a login, a query or a wildcard");
     }
     if (options->http_names != NULL && !http_host_take_names(options->http_names, config)) {
-        (void)snprintf(error, error_size,
-                       "--http-names takes host names without a scheme or a port, such as "
-                       "db.example.com,*.lb.example.com, and at most %zu bytes of them",
-                       sizeof config->http_names - 1);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "--http-names takes host names without a scheme or a port, such as "
+                         "db.example.com,*.lb.example.com, and at most %zu bytes of them",
+                         sizeof config->http_names - 1);
     }
     const char *host = options->http_host == NULL ? "" : options->http_host;
     if (options->http_host != NULL && options->http_host[0] == '\0') {
@@ -422,17 +407,17 @@ static int take_http(const struct kvapp_node_options *options, struct node_confi
 static int check_etcd(const struct kvapp_node_options *options, char *error, size_t error_size)
 {
     if (options->etcd_port > UINT16_MAX) {
-        (void)snprintf(error, error_size, "the etcd port %u is above 65535", options->etcd_port);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "the etcd port %u is above 65535",
+                         options->etcd_port);
     }
     if (options->etcd_history_percent > 100) {
-        (void)snprintf(error, error_size, "etcd's history cannot take %u percent of the memory",
-                       options->etcd_history_percent);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "etcd's history cannot take %u percent of the memory",
+                         options->etcd_history_percent);
     }
     if (options->etcd_progress_interval_ms < 100) {
-        (void)snprintf(error, error_size, "etcd's progress interval must be at least 100 ms");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "etcd's progress interval must be at least 100 ms");
     }
     return 0;
 }
@@ -446,9 +431,8 @@ static int take_redis_version(const char *version, struct node_config *config, c
     for (size_t part = 0; part < 3; part++) {
         const size_t digits = strspn(at, "0123456789");
         if (digits == 0 || digits > 3 || at[digits] != (part < 2 ? '.' : '\0')) {
-            (void)snprintf(error, error_size,
-                           "--redis-version takes three numbers below 1000, such as 8.2.0");
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "--redis-version takes three numbers below 1000, such as 8.2.0");
         }
         at += digits + 1;
     }
@@ -464,10 +448,9 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
         .client_port_offset = options->client_port_offset,
     };
     if (options->replace_lost && (options->cluster == NULL || options->join != NULL)) {
-        (void)snprintf(error, error_size,
-                       "a server that replaces a lost one needs the list of all servers: "
-                       "--replace-lost needs --cluster, and no --join");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "a server that replaces a lost one needs the list of all servers: "
+                         "--replace-lost needs --cluster, and no --join");
     }
     int err = options->join != NULL ? take_join(options, &config, error, error_size)
                                     : take_list(options, &config, error, error_size);

@@ -1,5 +1,6 @@
 #include "server/server.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/version.h"
 #include "front/etcd/etcd_front.h"
@@ -146,8 +147,7 @@ static int make_io(struct kvapp_node *node, char *error, size_t error_size)
     char reason[256];
     int err = io_new(backends[node->options.io], reason, sizeof reason, &node->io);
     if (err != 0) {
-        (void)snprintf(error, error_size, "no way to do I/O: %s", reason);
-        return err;
+        return EXPLAINED(err, error, error_size, "no way to do I/O: %s", reason);
     }
     node->server->owns_io = true;
     const size_t wanted = node->options.network_threads == KVAPP_NETWORK_THREADS_AUTO
@@ -377,8 +377,8 @@ static int bind_ports(struct kvapp_node *node, char *error, size_t error_size)
     }
     err = io_signal_start(node->io, &node->server->signal);
     if (err != 0) {
-        (void)snprintf(error, error_size, "signals cannot be handled: %s", io_error_sentence(err));
-        return KV_ERR_IO;
+        return EXPLAINED(KV_ERR_IO, error, error_size, "signals cannot be handled: %s",
+                         io_error_sentence(err));
     }
     node->server->signal_started = true;
     return 0;
@@ -389,20 +389,19 @@ int kvapp_node_new(const struct kvapp_node_options *options, char *error, size_t
 {
     /* The simulator may use smaller segments, because its entries are small. */
     if (options->segment_size < SEGMENT_SIZE_MIN || options->segment_size > SEGMENT_SIZE_MAX) {
-        (void)snprintf(error, error_size,
-                       "log segments must have %d to %" PRIu64 " bytes, not %" PRIu64,
-                       SEGMENT_SIZE_MIN, SEGMENT_SIZE_MAX, options->segment_size);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "log segments must have %d to %" PRIu64 " bytes, not %" PRIu64,
+                         SEGMENT_SIZE_MIN, SEGMENT_SIZE_MAX, options->segment_size);
     }
     if ((size_t)options->io > KVAPP_IO_PORTABLE) {
-        (void)snprintf(error, error_size, "there is no way of I/O of number %d", (int)options->io);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "there is no way of I/O of number %d",
+                         (int)options->io);
     }
     if (options->network_threads > NETWORK_THREADS_MAX &&
         options->network_threads != KVAPP_NETWORK_THREADS_AUTO) {
-        (void)snprintf(error, error_size, "a server has at most %d network threads, not %" PRIu32,
-                       NETWORK_THREADS_MAX, options->network_threads);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "a server has at most %d network threads, not %" PRIu32,
+                         NETWORK_THREADS_MAX, options->network_threads);
     }
     int err = node_check_run_time_options(options, error, error_size);
     if (err != 0) {

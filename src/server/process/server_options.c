@@ -1,5 +1,7 @@
 #include "server/process/server.h"
 
+#include "base/fixed_text.h"
+
 #include <stdio.h>
 
 void server_options_fill_field(const struct options *options, enum option_id id,
@@ -19,8 +21,7 @@ static int fill_fields(const struct options *options, struct kvapp_node_options 
     const char *mode = options_string(options, OPTION_TIMING_MODE);
     int err = kvapp_timing_mode(mode, &node_options->timing);
     if (err != 0) {
-        (void)snprintf(error, error_size, "there is no timing mode \"%s\"", mode);
-        return err;
+        return EXPLAINED(err, error, error_size, "there is no timing mode \"%s\"", mode);
     }
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
         server_options_fill_field(options, id, node_options);
@@ -82,17 +83,15 @@ int server_options_fill_member(const struct options *options,
     }
     if (join != NULL &&
         (cluster != NULL || bind == NULL || !options_given(options, OPTION_NODE_ID))) {
-        (void)snprintf(error, error_size,
-                       "--join needs --node-id and --bind, and cannot be used with --cluster");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "--join needs --node-id and --bind, and cannot be used with --cluster");
     }
     if (cluster != NULL && strchr(cluster, ',') != NULL && bind == NULL &&
         !options_given(options, OPTION_NODE_ID)) {
-        (void)snprintf(
-            error, error_size,
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
             "--cluster has several members; say which one this server is, with --node-id "
             "or --bind");
-        return KV_ERR_INVALID;
     }
     node_options->node_id = options_number(options, OPTION_NODE_ID);
     node_options->bind = bind == NULL && cluster == NULL ? "127.0.0.1:8080" : bind;

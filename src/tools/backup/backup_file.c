@@ -1,5 +1,6 @@
 #include "tools/backup/backup_file.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "io/io.h"
 #include "tools/backup/place.h"
@@ -36,8 +37,7 @@ static bool download(struct backup_file *file, const char *url, char *error, siz
     struct backup_place place;
     *file = (struct backup_file){0};
     if (!backup_place_init(&place, url)) {
-        (void)snprintf(error, error_size, "%s", place.error);
-        return false;
+        return EXPLAINED(false, error, error_size, "%s", place.error);
     }
     file->spooled = spool_open(&file->spool, error, error_size);
     if (file->spooled) {
@@ -66,8 +66,7 @@ static bool choose_newest(struct backup_file *file, const char *folder, char *er
         backup_place_done(&place);
     }
     if (file->chosen == NULL) {
-        (void)snprintf(error, error_size, "%s", place.error);
-        return false;
+        return EXPLAINED(false, error, error_size, "%s", place.error);
     }
     file->name = file->path = file->chosen;
     return true;
@@ -86,8 +85,7 @@ bool backup_file_open(struct backup_file *file, const char *word, char *error, s
         char owner[512];
         const int number = errno;
         io_explain_refusal(-number, file->name, file->name, owner, sizeof owner);
-        (void)snprintf(error, error_size, "%s: %s%s", file->name, strerror(number), owner);
-        return false;
+        return EXPLAINED(false, error, error_size, "%s: %s%s", file->name, strerror(number), owner);
     }
     bool opened = true;
     if (S_ISDIR(about.st_mode) && input != STDIN_FILENO) {

@@ -6,6 +6,7 @@
  */
 #include "tools/backup/job.h"
 
+#include "base/fixed_text.h"
 #include "tools/backup/notes.h"
 #include "tools/backup/rotation.h"
 #include "tools/common/clock.h"
@@ -48,9 +49,8 @@ static bool errno_means_full(void)
 static bool fail(struct attempt *attempt, const char *what)
 {
     attempt->is_full = errno_means_full();
-    (void)snprintf(attempt->sentence, sizeof attempt->sentence, "%s: %s failed: %s",
-                   attempt->temporary, what, strerror(errno));
-    return false;
+    return EXPLAINED(false, attempt->sentence, sizeof attempt->sentence, "%s: %s failed: %s",
+                     attempt->temporary, what, strerror(errno));
 }
 
 /* Gives the backup its first name, or the next one. Returns false if too many were taken. */
@@ -192,9 +192,8 @@ static bool send_to_stream(struct attempt *attempt, int file)
         return true;
     }
     attempt->is_interrupted = errno == EINTR;
-    (void)snprintf(attempt->sentence, sizeof attempt->sentence,
-                   "not all of the backup could be written: %s", strerror(errno));
-    return false;
+    return EXPLAINED(false, attempt->sentence, sizeof attempt->sentence,
+                     "not all of the backup could be written: %s", strerror(errno));
 }
 
 static bool send_to_bucket(struct attempt *attempt, int file)

@@ -1,5 +1,6 @@
 #include "tools/backup/place.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 
 #include <dirent.h>
@@ -56,18 +57,16 @@ char *backup_place_path(const struct backup_place *place, const char *name)
 /* Stores the message of the bucket, or for errno, and returns false. */
 static bool fail(struct backup_place *place, const char *name, const char *what)
 {
-    (void)snprintf(place->error, sizeof place->error, "%.200s%s%s %s: %s", place->name,
-                   name[0] == '\0' ? "" : "/", name, what,
-                   place->is_bucket ? place->s3.error : strerror(errno));
-    return false;
+    return EXPLAINED(false, place->error, sizeof place->error, "%.200s%s%s %s: %s", place->name,
+                     name[0] == '\0' ? "" : "/", name, what,
+                     place->is_bucket ? place->s3.error : strerror(errno));
 }
 
 static bool init_bucket(struct backup_place *place, const char *url)
 {
     if (!s3_init(&place->s3, url)) {
         /* The URL may have keys by mistake, so the message does not repeat it. */
-        (void)snprintf(place->error, sizeof place->error, "%s", place->s3.error);
-        return false;
+        return EXPLAINED(false, place->error, sizeof place->error, "%s", place->s3.error);
     }
     struct buf identity = {0};
     buf_print(&identity, "%s%s/%s", place->s3.settings.address, place->s3.settings.root,
@@ -83,11 +82,10 @@ static bool init_folder(struct backup_place *place, const char *path)
     const bool exists = stat(path, &found) == 0;
     if (!exists || !S_ISDIR(found.st_mode)) {
         const bool has_cause = !exists && errno != ENOENT;
-        (void)snprintf(place->error, sizeof place->error,
-                       "%s is not a folder%s%s; --every and --keep need one that exists, or "
-                       "s3://BUCKET/PREFIX",
-                       path, has_cause ? ": " : "", has_cause ? strerror(errno) : "");
-        return false;
+        return EXPLAINED(false, place->error, sizeof place->error,
+                         "%s is not a folder%s%s; --every and --keep need one that exists, or "
+                         "s3://BUCKET/PREFIX",
+                         path, has_cause ? ": " : "", has_cause ? strerror(errno) : "");
     }
     char *whole = realpath(path, NULL);
     place->identity = whole != NULL ? whole : memory_copy_string(path);

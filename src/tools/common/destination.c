@@ -1,5 +1,6 @@
 #include "tools/common/destination.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 
 #include <errno.h>
@@ -40,8 +41,7 @@ static int named_descriptor(const char *word)
 
 static bool refuse(char *error, size_t error_size, const char *word, const char *why)
 {
-    (void)snprintf(error, error_size, "%s %s", word[0] == '\0' ? "''" : word, why);
-    return false;
+    return EXPLAINED(false, error, error_size, "%s %s", word[0] == '\0' ? "''" : word, why);
 }
 
 static bool check_stream(int stream, const char *word, char *error, size_t error_size)
@@ -240,8 +240,7 @@ bool destination_lock(int file, bool waits)
 /* Stores the message for errno, and returns false. */
 static bool fail(const char *path, const char *what, char *error, size_t error_size)
 {
-    (void)snprintf(error, error_size, "%s: %s failed: %s", path, what, strerror(errno));
-    return false;
+    return EXPLAINED(false, error, error_size, "%s: %s failed: %s", path, what, strerror(errno));
 }
 
 static bool has_its_path(const struct unfinished_file *unfinished)
@@ -262,11 +261,11 @@ static bool open_locked(struct unfinished_file *unfinished, char *error, size_t 
     unfinished->file = file;
     if (file < 0) {
         const bool may_write = errno != EACCES && errno != EPERM && errno != EROFS;
-        (void)snprintf(error, error_size, "%s cannot be created: %s%s", path, strerror(errno),
-                       may_write ? ""
-                                 : "; if the file itself exists and is writable, use `- > FILE` "
-                                   "instead of its name");
-        return false;
+        return EXPLAINED(false, error, error_size, "%s cannot be created: %s%s", path,
+                         strerror(errno),
+                         may_write ? ""
+                                   : "; if the file itself exists and is writable, use `- > FILE` "
+                                     "instead of its name");
     }
     if (destination_lock(file, false) && has_its_path(unfinished)) {
         return ftruncate(file, 0) == 0 || fail(path, "emptying it", error, error_size);
@@ -325,8 +324,7 @@ bool unfinished_file_finish(struct unfinished_file *unfinished, const char *name
         return fail(unfinished->path, "syncing", error, error_size);
     }
     if (unfinished->interrupted != NULL && unfinished->interrupted()) {
-        (void)snprintf(error, error_size, "%s: interrupted", unfinished->path);
-        return false;
+        return EXPLAINED(false, error, error_size, "%s: interrupted", unfinished->path);
     }
     if (destination->replaces ? rename(unfinished->path, path) != 0
                               : !rename_to_new(unfinished->path, path)) {

@@ -1,5 +1,6 @@
 #include "tools/common/password.h"
 
+#include "base/fixed_text.h"
 #include "config/lookalike.h"
 #include "tools/common/interrupt.h"
 #include "tools/common/line_input.h"
@@ -27,7 +28,7 @@ bool password_read_file(const char *option, const char *path, char password[PASS
     const int number = errno;
     const bool is_read = input.file >= 0 && line_input_next(&input, &line);
     if (is_read) {
-        (void)snprintf(password, PASSWORD_SIZE, "%.*s", (int)line.size, (const char *)line.data);
+        text_copy(password, PASSWORD_SIZE, line);
         cut_line(password);
     } else {
         /* A word without a slash may be the password itself, which no log may have. */
@@ -58,8 +59,7 @@ static void read_variable(const char *given, char password[PASSWORD_SIZE])
     while (text.size > 0 && strchr("\r\n", text.data[text.size - 1]) != NULL) {
         text.size--;
     }
-    (void)snprintf(password, PASSWORD_SIZE, "%.*s", (int)text.size,
-                   text.size == 0 ? "" : (const char *)text.data);
+    text_copy(password, PASSWORD_SIZE, buf_slice(&text));
     buf_done(&text);
 }
 
@@ -141,10 +141,9 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
         return true;
     }
     if (user != NULL && !ask(user, ret_password)) {
-        (void)snprintf(error, error_size,
-                       "--user needs a password, and there is no terminal to ask for it: set "
-                       "KVAPP_PASSWORD, or name a file with --password-file");
-        return false;
+        return EXPLAINED(false, error, error_size,
+                         "--user needs a password, and there is no terminal to ask for it: set "
+                         "KVAPP_PASSWORD, or name a file with --password-file");
     }
     return true;
 }

@@ -1,6 +1,7 @@
 #include "tools/common/storage_blocking.h"
 
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "kvapp/err.h"
 #include "kvapp/node.h"
@@ -80,19 +81,17 @@ int backup_header(const char *path, struct snapshot_header *ret_header, char *er
     uint8_t bytes[SNAPSHOT_HEADER_SIZE];
     FILE *file = fopen(path, "rbe");
     if (file == NULL) {
-        (void)snprintf(error, error_size, "%s: %s", path, strerror(errno));
-        return KV_ERR_IO;
+        return EXPLAINED(KV_ERR_IO, error, error_size, "%s: %s", path, strerror(errno));
     }
     size_t size = fread(bytes, 1, sizeof bytes, file);
     bool failed = ferror(file) != 0;
     (void)fclose(file);
     if (failed) {
-        (void)snprintf(error, error_size, "%s: cannot be read", path);
-        return KV_ERR_IO;
+        return EXPLAINED(KV_ERR_IO, error, error_size, "%s: cannot be read", path);
     }
     if (!snapshot_header_is_one(slice_of(bytes, size))) {
-        (void)snprintf(error, error_size, "%s: %s", path, describe_stranger(bytes, size));
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "%s: %s", path,
+                         describe_stranger(bytes, size));
     }
     int err = size < sizeof bytes ? KV_ERR_DAMAGED : snapshot_header_decode(bytes, ret_header);
     if (err != 0) {
@@ -146,8 +145,7 @@ int backup_verify(const char *path, char *error, size_t error_size)
     struct io *io = NULL;
     int err = io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &io);
     if (err != 0) {
-        (void)snprintf(error, error_size, "%s: not verified: %s", path, reason);
-        return err;
+        return EXPLAINED(err, error, error_size, "%s: not verified: %s", path, reason);
     }
     err = verify_with(io, path, error, error_size);
     io_free(io);

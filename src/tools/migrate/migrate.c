@@ -140,8 +140,7 @@ void migration_close(struct migration *migration)
 
 bool migration_start_link(struct migration *migration, struct source_link *link, bool resets)
 {
-    (void)snprintf(link->source, sizeof link->source, "%.*s", LINK_TEXT_SIZE - 1,
-                   migration->url.shown);
+    text_copy(link->source, sizeof link->source, slice_of_string(migration->url.shown));
     return target_start(&migration->target, link, resets);
 }
 

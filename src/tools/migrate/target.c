@@ -192,9 +192,8 @@ uint64_t key_count_in_info(struct slice info)
 
 uint64_t cluster_id_in_info(struct slice info)
 {
-    const struct slice run_id = info_field(info, "run_id");
     char first_digits[2 * sizeof(uint64_t) + 1];
-    (void)snprintf(first_digits, sizeof first_digits, "%.*s", SHOWN(run_id));
+    text_copy(first_digits, sizeof first_digits, info_field(info, "run_id"));
     return strtoull(first_digits, NULL, 16);
 }
 
@@ -202,8 +201,7 @@ uint64_t cluster_id_in_info(struct slice info)
 
 static void copy_field(struct response map, const char *name, char text[LINK_TEXT_SIZE])
 {
-    const struct slice value = response_field(map, name).text;
-    (void)snprintf(text, LINK_TEXT_SIZE, "%.*s", SHOWN(value));
+    text_copy(text, LINK_TEXT_SIZE, response_field(map, name).text);
 }
 
 static struct source_link link_of(struct response map)

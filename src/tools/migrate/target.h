@@ -7,6 +7,7 @@
 #define TOOLS_MIGRATE_TARGET_H
 
 #include "base/address_list.h"
+#include "base/fixed_text.h"
 #include "state/commands/admin/follow.h"
 #include "state/values/links.h"
 #include "tools/common/cli.h"

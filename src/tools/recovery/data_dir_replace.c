@@ -1,5 +1,6 @@
 #include "tools/recovery/data_dir_replace.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "io/io.h"
 #include "kvapp/err.h"
@@ -19,9 +20,9 @@ static int fail(struct data_dir_replace *replace, const char *what, const char *
     char owner[512];
     const int number = errno;
     io_explain_refusal(-number, replace->path, replace->path, owner, sizeof owner);
-    (void)snprintf(replace->sentence, sizeof replace->sentence, "%s%s%s: %s failed: %s%s",
-                   replace->path, name[0] == '\0' ? "" : "/", name, what, strerror(number), owner);
-    return KV_ERR_IO;
+    return EXPLAINED(KV_ERR_IO, replace->sentence, sizeof replace->sentence,
+                     "%s%s%s: %s failed: %s%s", replace->path, name[0] == '\0' ? "" : "/", name,
+                     what, strerror(number), owner);
 }
 
 int data_dir_replace_init(struct data_dir_replace *replace, const char *path, const char *name,
@@ -35,10 +36,9 @@ int data_dir_replace_init(struct data_dir_replace *replace, const char *path, co
     (void)snprintf(names->before, sizeof names->before, "before-%s", name);
     int size = snprintf(replace->making, sizeof replace->making, "%s/%s.making", path, name);
     if (size < 0 || (size_t)size >= sizeof replace->making) {
-        (void)snprintf(replace->sentence, sizeof replace->sentence,
-                       "the path of the data directory "
-                       "is too long");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, replace->sentence, sizeof replace->sentence,
+                         "the path of the data directory "
+                         "is too long");
     }
     return 0;
 }
@@ -379,9 +379,8 @@ int data_dir_replace_finish(struct data_dir_replace *replace)
 {
     int locked = lock(replace);
     if (locked < 0 && errno == EWOULDBLOCK) {
-        (void)snprintf(replace->sentence, sizeof replace->sentence,
-                       "%s: a server is running on it; stop it first", replace->path);
-        return KV_ERR_LOCKED;
+        return EXPLAINED(KV_ERR_LOCKED, replace->sentence, sizeof replace->sentence,
+                         "%s: a server is running on it; stop it first", replace->path);
     }
     if (locked < 0) {
         return fail(replace, "locking", "LOCK");

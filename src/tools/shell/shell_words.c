@@ -11,11 +11,11 @@
 #include "tools/shell/shell_words.h"
 
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/utf8.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 struct splitter {
@@ -28,8 +28,7 @@ struct splitter {
 
 static int refuse(const struct splitter *splitter, const char *sentence)
 {
-    (void)snprintf(splitter->error, splitter->error_size, "%s", sentence);
-    return KV_ERR_INVALID;
+    return EXPLAINED(KV_ERR_INVALID, splitter->error, splitter->error_size, "%s", sentence);
 }
 
 /* Decodes an escape; the backslash has been read. */

@@ -3,13 +3,13 @@
  * memory is that of the message and of the longest string.
  */
 #include "base/base64.h"
+#include "base/fixed_text.h"
 #include "base/number.h"
 #include "base/protobuf.h"
 #include "base/utf8.h"
 #include "front/etcd/gateway/json.h"
 
 #include <math.h>
-#include <stdio.h>
 
 /* An object or array that has begun. */
 struct level {
@@ -65,9 +65,8 @@ bool json_scan_object(struct json_scan *scan, struct slice text)
 
 static bool expected(const struct parser *parser, const char *what)
 {
-    (void)snprintf(parser->error, JSON_ERROR_SIZE,
-                   "the request is not JSON: expected %s at byte %zu", what, parser->at + 1);
-    return false;
+    return EXPLAINED(false, parser->error, JSON_ERROR_SIZE,
+                     "the request is not JSON: expected %s at byte %zu", what, parser->at + 1);
 }
 
 /* Skips blanks, and returns the next byte; 0 at the end. */
@@ -192,10 +191,9 @@ static bool mismatch(const struct parser *parser, const struct schema_field *fie
         [FIELD_ENUM] = "a name such as ",
         [FIELD_MESSAGE] = "an object",
     };
-    (void)snprintf(parser->error, JSON_ERROR_SIZE, "the field \"%s\" takes %s%s%s", field->name,
-                   field->is_repeated ? "an array in which each element is " : "",
-                   wanted[field->type], field->type == FIELD_ENUM ? field->values[1] : "");
-    return false;
+    return EXPLAINED(false, parser->error, JSON_ERROR_SIZE, "the field \"%s\" takes %s%s%s",
+                     field->name, field->is_repeated ? "an array in which each element is " : "",
+                     wanted[field->type], field->type == FIELD_ENUM ? field->values[1] : "");
 }
 
 /* Takes both alphabets, with or without padding. Changes `text`. */
@@ -294,9 +292,8 @@ static bool put_scalar(struct parser *parser, const struct schema_field *field, 
 static bool enter(struct parser *parser, const struct schema_field *field, bool is_array)
 {
     if (parser->depth == JSON_DEPTH_MAX) {
-        (void)snprintf(parser->error, JSON_ERROR_SIZE, "the request is nested more than %d deep",
-                       JSON_DEPTH_MAX);
-        return false;
+        return EXPLAINED(false, parser->error, JSON_ERROR_SIZE,
+                         "the request is nested more than %d deep", JSON_DEPTH_MAX);
     }
     /* An array of numbers is one packed field. Other arrays are a field for each element. */
     const bool is_field = field != NULL && parser->depth > 0 && (!is_array || is_numeric(field));

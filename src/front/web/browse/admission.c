@@ -1,5 +1,6 @@
 #include "front/web/browse/admission.h"
 
+#include "base/fixed_text.h"
 #include "base/protobuf.h"
 #include "base/secret.h"
 #include "front/front.h"
@@ -8,8 +9,6 @@
 #include "front/web/http_host.h"
 #include "io/address.h"
 #include "protocol/http/http_request.h"
-
-#include <stdio.h>
 
 #define OPTION_REMEDY "--http-browse anywhere, which trusts everybody who reaches the HTTP port"
 #define TICKET_REMEDY "forward both ports with ssh -L, or set " OPTION_REMEDY
@@ -99,8 +98,7 @@ struct credentials {
 
 static void set_name(struct viewer *viewer, struct slice name)
 {
-    (void)snprintf(viewer->name, sizeof viewer->name, "%.*s", (int)name.size,
-                   (const char *)name.data);
+    text_copy(viewer->name, sizeof viewer->name, name);
 }
 
 static bool etcd_accepts(struct slice user, struct slice password)

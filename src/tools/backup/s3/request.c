@@ -1,12 +1,12 @@
 #include "tools/backup/s3/request.h"
 
+#include "base/fixed_text.h"
 #include "tools/backup/s3/exchange.h"
 #include "tools/backup/s3/failure.h"
 #include "tools/backup/s3/xml.h"
 #include "tools/common/clock.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <unistd.h>
 
 enum {
@@ -59,9 +59,8 @@ static bool back_off(struct s3 *s3, const struct s3_request *request)
 {
     if (s3->retry_after_s > RETRY_AFTER_S_MAX) {
         const size_t size = strlen(s3->error);
-        (void)snprintf(s3->error + size, sizeof s3->error - size,
-                       "; it asks to try again in %" PRIu64 " seconds", s3->retry_after_s);
-        return false;
+        return EXPLAINED(false, s3->error + size, sizeof s3->error - size,
+                         "; it asks to try again in %" PRIu64 " seconds", s3->retry_after_s);
     }
     if (request->retries + 1 == ATTEMPTS_MAX) {
         return false;

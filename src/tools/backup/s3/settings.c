@@ -1,5 +1,6 @@
 #include "tools/backup/s3/settings.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "tools/common/line_input.h"
@@ -105,10 +106,9 @@ static bool read_file(struct s3_settings *settings, const char *path, char *erro
     struct line_input input = {.file = open(path, O_RDONLY | O_CLOEXEC)};
     if (input.file < 0) {
         /* The variable may have the content of the file by mistake. */
-        (void)snprintf(error, error_size,
-                       "%.200s, which " FILE_VARIABLE " names, cannot be read: %s",
-                       strpbrk(path, "=\n") == NULL ? path : "the file", strerror(errno));
-        return false;
+        return EXPLAINED(false, error, error_size,
+                         "%.200s, which " FILE_VARIABLE " names, cannot be read: %s",
+                         strpbrk(path, "=\n") == NULL ? path : "the file", strerror(errno));
     }
     bool is_in_profile = true;
     struct slice line;
@@ -131,12 +131,6 @@ static bool read_file(struct s3_settings *settings, const char *path, char *erro
 }
 
 /* ---- checks ---- */
-
-static bool refuse(const char *sentence, char *error, size_t error_size)
-{
-    (void)snprintf(error, error_size, "%s", sentence);
-    return false;
-}
 
 static bool consists_of(const char *text, const char *allowed)
 {
@@ -163,27 +157,27 @@ static bool check_values(const struct s3_settings *settings, const char *path, c
     char *const *values = settings->values;
     if (values[S3_KEY_ID] == NULL || values[S3_SECRET] == NULL) {
         if (path == NULL || getenv("AWS_ACCESS_KEY_ID") != NULL) {
-            return refuse("a bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the "
-                          "environment, or in a file that " FILE_VARIABLE " names",
-                          error, error_size);
+            return EXPLAINED(false, error, error_size,
+                             "a bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the "
+                             "environment, or in a file that " FILE_VARIABLE " names");
         }
-        (void)snprintf(error, error_size,
-                       "%s lacks aws_access_key_id or aws_secret_access_key in the section [%s]",
-                       path, profile_name());
-        return false;
+        return EXPLAINED(false, error, error_size,
+                         "%s lacks aws_access_key_id or aws_secret_access_key in the section [%s]",
+                         path, profile_name());
     }
     if (!is_printable(values[S3_KEY_ID]) || !is_printable(values[S3_TOKEN])) {
-        return refuse("AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN contains a line break, a no-break "
-                      "space or the like",
-                      error, error_size);
+        return EXPLAINED(false, error, error_size,
+                         "AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN contains a line break, a no-break "
+                         "space or the like");
     }
     if (!has_style(settings, "auto") && !has_style(settings, "path") &&
         !has_style(settings, "virtual")) {
-        return refuse("AWS_S3_ADDRESSING_STYLE must be auto, path or virtual", error, error_size);
+        return EXPLAINED(false, error, error_size,
+                         "AWS_S3_ADDRESSING_STYLE must be auto, path or virtual");
     }
     return consists_of(values[S3_REGION], NAME_BYTES) ||
-           refuse("AWS_REGION is not the name of a region, such as eu-central-1", error,
-                  error_size);
+           EXPLAINED(false, error, error_size,
+                     "AWS_REGION is not the name of a region, such as eu-central-1");
 }
 
 /* ---- the endpoint ---- */
@@ -272,9 +266,10 @@ static bool find_bucket(struct s3_settings *settings, const char *bucket, char *
                         size_t error_size)
 {
     if (bucket[0] == '\0' || !consists_of(bucket, NAME_BYTES)) {
-        return refuse("s3:// must be followed by the name of a bucket, as in s3://BUCKET/PREFIX; "
-                      "AWS_ENDPOINT_URL names the server, and the keys are variables, too",
-                      error, error_size);
+        return EXPLAINED(
+            false, error, error_size,
+            "s3:// must be followed by the name of a bucket, as in s3://BUCKET/PREFIX; "
+            "AWS_ENDPOINT_URL names the server, and the keys are variables, too");
     }
     struct buf text = {0};
     write_url(settings, bucket, &text);
@@ -290,14 +285,14 @@ static bool find_bucket(struct s3_settings *settings, const char *bucket, char *
     }
     buf_done(&text);
     if (!is_valid) {
-        return refuse("AWS_ENDPOINT_URL is not like https://HOST or http://HOST:PORT", error,
-                      error_size);
+        return EXPLAINED(false, error, error_size,
+                         "AWS_ENDPOINT_URL is not like https://HOST or http://HOST:PORT");
     }
     settings->may_change_style = !has_style(settings, "path");
     return !wants_virtual_host(settings, bucket) || s3_settings_try_virtual_host(settings) ||
-           refuse("the bucket's name cannot be part of this host name; set "
-                  "AWS_S3_ADDRESSING_STYLE=path",
-                  error, error_size);
+           EXPLAINED(false, error, error_size,
+                     "the bucket's name cannot be part of this host name; set "
+                     "AWS_S3_ADDRESSING_STYLE=path");
 }
 
 /* ---- the proxy ---- */
@@ -320,9 +315,9 @@ static bool find_proxy(struct s3_settings *settings, char *error, size_t error_s
     }
     *proxy = (struct proxy){0};
     return proxy_is_exception(exceptions, settings->address) ||
-           refuse("HTTPS_PROXY is not like http://HOST:PORT or http://USER:PASSWORD@HOST:PORT; "
-                  "other kinds of proxies are not supported",
-                  error, error_size);
+           EXPLAINED(false, error, error_size,
+                     "HTTPS_PROXY is not like http://HOST:PORT or http://USER:PASSWORD@HOST:PORT; "
+                     "other kinds of proxies are not supported");
 }
 
 /* ---- all settings ---- */

@@ -73,8 +73,7 @@ static bool check_members(struct check *check, struct slice key, const struct ke
         if (!channel_read(channel, &reply)) {
             return false;
         }
-        const struct slice next = response_next(&reply).text;
-        (void)snprintf(cursor, sizeof cursor, "%.*s", SHOWN(next));
+        text_copy(cursor, sizeof cursor, response_next(&reply).text);
         struct response members = response_next(&reply);
         for (int64_t i = 0; members.text.size > 0; i++) {
             if (response_next(&members).text.size > MEMBER_SIZE_MAX && i % type->step == 0) {

@@ -196,7 +196,7 @@ static bool read_run_id(struct shard *shard, char ret_id[RUN_ID_SIZE])
     if (!shard_demand(shard, WORDS("INFO", "server"), &info)) {
         return false;
     }
-    (void)snprintf(ret_id, RUN_ID_SIZE, "%.*s", SHOWN(info_field(info.text, "run_id")));
+    text_copy(ret_id, RUN_ID_SIZE, info_field(info.text, "run_id"));
     return true;
 }
 

@@ -50,11 +50,11 @@ static bool compare(struct source *source, const struct compared_setting *settin
     if (setting->value_in(reply).type != '$') {
         return true;
     }
-    (void)snprintf(theirs, sizeof theirs, "%.*s", SHOWN(setting->value_in(reply).text));
+    text_copy(theirs, sizeof theirs, setting->value_in(reply).text);
     if (!target_call(&source->migration->target, setting->request, &reply)) {
         return migrate_fail_at_target(source->migration);
     }
-    (void)snprintf(ours, sizeof ours, "%.*s", SHOWN(setting->value_in(reply).text));
+    text_copy(ours, sizeof ours, setting->value_in(reply).text);
     if (setting->value_in(reply).type != '$' || setting->is_met(ours, theirs)) {
         return true;
     }

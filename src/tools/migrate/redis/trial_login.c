@@ -10,7 +10,7 @@ static bool read_setting(struct shard *shard, const char *name, char ret_value[S
         return false;
     }
     const struct slice value = response_field(reply, name).text;
-    (void)snprintf(ret_value, SETTING_SIZE, "%.*s", SHOWN(value));
+    text_copy(ret_value, SETTING_SIZE, value);
     return slice_equal(value, slice_of_string(ret_value));
 }
 
