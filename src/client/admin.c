@@ -256,10 +256,7 @@ int kvapp_change(struct kvapp_client *client, const struct kvapp_change *change,
     struct admin_response response;
     *ret_result = (struct kvapp_change_result){.has_plan = false};
     int status = make_request(client, change, &request);
-    if (status != 0) {
-        return status;
-    }
-    if (!change->dry_run) {
+    if (status == 0 && !change->dry_run) {
         status = find_leader(client);
     }
     if (status != 0) {

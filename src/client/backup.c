@@ -51,8 +51,7 @@ int backup_received(struct endpoint *endpoint, struct slice payload)
     }
     pending->backup->response = response;
     pending->backup->answered = true;
-    const struct kvapp_reply reply = {0};
-    client_finish(client, pending, &reply);
+    client_finish(client, pending, &(struct kvapp_reply){0});
     return 0;
 }
 
@@ -196,7 +195,6 @@ int kvapp_backup(struct kvapp_client *client, struct kvapp_backup *backup)
     for (int attempt = 1;; attempt++) {
         struct backup_call call = {.client = client, .backup = backup};
         start(&call);
-        bool was_started = call.started;
         if (call.err == 0) {
             fetch(&call);
         }
@@ -206,7 +204,7 @@ int kvapp_backup(struct kvapp_client *client, struct kvapp_backup *backup)
         }
         bool can_retry =
             call.err == KV_ERR_INVALID ||
-            (was_started && (call.err == KV_ERR_TIMEOUT || call.err == KV_ERR_CONNECTION));
+            (call.started && (call.err == KV_ERR_TIMEOUT || call.err == KV_ERR_CONNECTION));
         if (!can_retry || attempt == BACKUP_ATTEMPTS_MAX) {
             return call.err;
         }

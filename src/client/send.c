@@ -79,28 +79,9 @@ static struct pending_request *next_to_send(struct kvapp_client *client, enum ro
     return client->opening;
 }
 
-static void send_one(struct endpoint *endpoint, struct pending_request *pending)
+static void put_command(struct kvapp_client *client, struct pending_request *pending,
+                        struct buf *out)
 {
-    struct kvapp_client *client = endpoint->client;
-    if (pending->admin != NULL) {
-        struct admin_request request = *pending->admin;
-        requests_mark_sent(&client->requests, pending, endpoint, &endpoint->sent);
-        request.request_id = pending->request_id;
-        admin_request_encode(&request, &endpoint->connection.out);
-        return;
-    }
-    if (pending->config != NULL) {
-        struct config_request request = *pending->config;
-        requests_mark_sent(&client->requests, pending, endpoint, &endpoint->sent);
-        request.request_id = pending->request_id;
-        config_request_encode(&request, &endpoint->connection.out);
-        return;
-    }
-    if (pending->asks_activity) {
-        requests_mark_sent(&client->requests, pending, endpoint, &endpoint->sent);
-        activity_request_encode(pending->request_id, &endpoint->connection.out);
-        return;
-    }
     struct command command = pending->command;
     if (needs_session(client, pending)) {
         session_assign(&client->session, &pending->write);
@@ -112,19 +93,35 @@ static void send_one(struct endpoint *endpoint, struct pending_request *pending)
                                    ? session_acknowledged(&client->session)
                                    : 0;
     }
-    requests_mark_sent(&client->requests, pending, endpoint, &endpoint->sent);
-    if (pending->backup != NULL) {
-        pending->backup->request.request_id = pending->request_id;
-        backup_request_encode(&pending->backup->request, &endpoint->connection.out);
-        return;
-    }
-    struct buf *out = &endpoint->connection.out;
+
     if (client->on_step != NULL) {
         trace_request_encode(pending->request_id, pending->reads, &command, out);
     } else if (pending->reads == KVAPP_READS_DEFAULT) {
         client_request_encode(pending->request_id, &command, out);
     } else {
         read_request_encode(pending->request_id, pending->reads, &command, out);
+    }
+}
+
+static void send_one(struct endpoint *endpoint, struct pending_request *pending)
+{
+    struct buf *out = &endpoint->connection.out;
+    requests_mark_sent(&endpoint->client->requests, pending, endpoint, &endpoint->sent);
+    if (pending->admin != NULL) {
+        struct admin_request request = *pending->admin;
+        request.request_id = pending->request_id;
+        admin_request_encode(&request, out);
+    } else if (pending->config != NULL) {
+        struct config_request request = *pending->config;
+        request.request_id = pending->request_id;
+        config_request_encode(&request, out);
+    } else if (pending->asks_activity) {
+        activity_request_encode(pending->request_id, out);
+    } else if (pending->backup != NULL) {
+        pending->backup->request.request_id = pending->request_id;
+        backup_request_encode(&pending->backup->request, out);
+    } else {
+        put_command(endpoint->client, pending, out);
     }
 }
 
