@@ -1,5 +1,6 @@
 #include "tools/migrate/migrate.h"
 
+#include "tools/common/exit_status.h"
 #include "tools/common/interrupt.h"
 #include "tools/migrate/etcd/etcd.h"
 #include "tools/migrate/redis/source.h"
@@ -160,16 +161,16 @@ int migrate_main(const struct options *options)
 {
     struct migration migration = {.options = options};
     if (!read_mode(&migration) || !read_source(&migration)) {
-        return MIGRATE_USAGE;
+        return EXIT_USAGE;
     }
     if (!cli_connection_init(&migration.connection, options)) {
         (void)migrate_fail("%s", migration.connection.reason);
-        return MIGRATE_USAGE;
+        return EXIT_USAGE;
     }
     interrupt_hold_all();
-    int exit_status = MIGRATE_USAGE;
+    int exit_status = EXIT_USAGE;
     if (migration_open(&migration)) {
-        exit_status = run(&migration) ? MIGRATE_DONE : MIGRATE_FAILED;
+        exit_status = run(&migration) ? EXIT_DONE : EXIT_FAILED;
     }
     migration_close(&migration);
     interrupt_release();

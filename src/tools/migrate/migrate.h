@@ -5,8 +5,6 @@
 #include "tools/migrate/target.h"
 #include "tools/migrate/url.h"
 
-enum migrate_exit { MIGRATE_DONE = 0, MIGRATE_FAILED = 1, MIGRATE_USAGE = 2 };
-
 enum migrate_mode {
     MIGRATE_FOLLOW,
     MIGRATE_CHECK,

@@ -1,7 +1,6 @@
 #include "tools/migrate/target.h"
 
 #include "base/amounts.h"
-#include "base/memory.h"
 #include "base/number.h"
 
 #include <stdlib.h>
@@ -236,11 +235,7 @@ bool target_list(struct target *target, bool is_etcd, struct source_link **ret_l
         }
     }
     *ret_count = links.size / sizeof **ret_links;
-    *ret_links = memory_new(*ret_count + 1, sizeof **ret_links);
-    if (links.size > 0) {
-        memcpy(*ret_links, links.data, links.size);
-    }
-    buf_done(&links);
+    *ret_links = (void *)links.data;
     return true;
 }
 

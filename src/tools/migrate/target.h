@@ -75,7 +75,7 @@ uint64_t key_count_in_info(struct slice info);
 /* Returns the cluster id from the text of a kvapp server's INFO. */
 uint64_t cluster_id_in_info(struct slice info);
 
-/* Lists the links of one keyspace. The caller frees *ret_links. */
+/* Lists the links of one keyspace. The caller frees *ret_links, which is NULL if there are none. */
 bool target_list(struct target *target, bool is_etcd, struct source_link **ret_links,
                  size_t *ret_count);
 

@@ -125,10 +125,7 @@ static bool read_copy_page(struct etcd_follower *follower, struct copy_scan *sca
 {
     struct channel *channel = &follower->migration->target.channel;
     struct response reply;
-    request_begin(&channel->out, 3);
-    request_add(&channel->out, slice_of_string("KV.ETCDSCAN"));
-    request_add(&channel->out, slice_of_string(scan->revision));
-    request_add(&channel->out, scan->cursor);
+    request_put_key(&channel->out, WORDS("KV.ETCDSCAN", scan->revision), scan->cursor);
     if (!channel_read(channel, &reply)) {
         return etcd_follower_lose_target(follower);
     }

@@ -27,14 +27,9 @@ static void queue_receipt(struct etcd_follower *follower)
 
 /* ---- the steps of hand_over.h ---- */
 
-struct cut_over {
-    struct etcd_follower *follower;
-    struct buf leases;
-};
-
 static bool fence(void *context)
 {
-    struct etcd_follower *follower = ((struct cut_over *)context)->follower;
+    struct etcd_follower *follower = context;
     return etcd_source_fence(&follower->source, fence_number(follower)) ||
            etcd_follower_report(follower);
 }
@@ -42,22 +37,21 @@ static bool fence(void *context)
 /* Copies the last revisions, the leases and the users. */
 static bool drain(void *context)
 {
-    struct cut_over *cut_over = context;
-    struct etcd_follower *follower = cut_over->follower;
-    buf_clear(&cut_over->leases);
+    struct etcd_follower *follower = context;
+    buf_clear(&follower->leases);
     if (!etcd_follower_catch_up(follower) ||
-        !etcd_source_put_leases(&follower->source, &cut_over->leases) ||
+        !etcd_source_put_leases(&follower->source, &follower->leases) ||
         !etcd_follower_queue_users(follower)) {
         return etcd_follower_report(follower);
     }
-    etcd_follower_queue(follower, "LEASES", buf_slice(&cut_over->leases));
+    etcd_follower_queue(follower, "LEASES", buf_slice(&follower->leases));
     queue_receipt(follower);
     return etcd_follower_commit(follower) || etcd_follower_report(follower);
 }
 
 static bool prove(void *context)
 {
-    struct etcd_follower *follower = ((struct cut_over *)context)->follower;
+    struct etcd_follower *follower = context;
     bool is_fenced = false;
     if (!etcd_source_probe(&follower->source, 0) ||
         !etcd_source_is_fenced(&follower->source, fence_number(follower), &is_fenced)) {
@@ -88,8 +82,7 @@ static bool clear_fences(struct etcd_follower *follower, uint64_t number)
 
 static bool lift(void *context)
 {
-    struct etcd_follower *follower = ((struct cut_over *)context)->follower;
-    return clear_fences(follower, fence_number(follower));
+    return clear_fences(context, fence_number(context));
 }
 
 static bool say_what_is_lost(void *context, bool is_cluster_fenced)
@@ -105,31 +98,30 @@ static bool say_what_is_lost(void *context, bool is_cluster_fenced)
 static bool reopen(void *context, bool has_diverged)
 {
     (void)has_diverged;
-    return clear_fences(((struct cut_over *)context)->follower, ANY_FENCE);
+    return clear_fences(context, ANY_FENCE);
 }
 
-static struct hand_over hand_over_of(struct cut_over *cut_over)
+static struct hand_over hand_over_of(struct etcd_follower *follower)
 {
     static const struct hand_over_steps steps = {fence, drain, prove, lift, say_what_is_lost,
                                                  reopen};
     return (struct hand_over){.steps = &steps,
-                              .source = cut_over,
+                              .source = follower,
                               .name = "etcd",
-                              .migration = cut_over->follower->migration,
-                              .link = &cut_over->follower->link};
+                              .migration = follower->migration,
+                              .link = &follower->link};
 }
 
 /* ---- the modes ---- */
 
 /* Takes the link over from the follower, so that the cut-over also works without one. Reading the
  * leases in advance caches their TTLs, which shortens the pause of writes. */
-static bool run(struct cut_over *cut_over)
+static bool run(struct etcd_follower *follower)
 {
-    struct etcd_follower *follower = cut_over->follower;
-    struct hand_over hand_over = hand_over_of(cut_over);
+    struct hand_over hand_over = hand_over_of(follower);
     if (!etcd_follower_check_target(follower) || !etcd_follower_start(follower) ||
         !etcd_follower_resume(follower) ||
-        !etcd_source_put_leases(&follower->source, &cut_over->leases) ||
+        !etcd_source_put_leases(&follower->source, &follower->leases) ||
         !etcd_follower_catch_up(follower)) {
         return false;
     }
@@ -140,8 +132,7 @@ static bool run(struct cut_over *cut_over)
 
 bool etcd_roll_back(struct etcd_follower *follower)
 {
-    struct cut_over cut_over = {.follower = follower};
-    struct hand_over hand_over = hand_over_of(&cut_over);
+    struct hand_over hand_over = hand_over_of(follower);
     const bool is_done = hand_over_force_back(&hand_over);
     follower->setback = SETBACK_PRINTED;
     return is_done;
@@ -199,10 +190,9 @@ bool etcd_cut_over(struct etcd_follower *follower)
     if (follower->link.epoch == 0) {
         return confirm_earlier(follower);
     }
-    struct cut_over cut_over = {.follower = follower};
-    const bool is_done = run(&cut_over);
-    const uint64_t ttl = shortest_ttl(buf_slice(&cut_over.leases));
-    buf_done(&cut_over.leases);
+    const bool is_done = run(follower);
+    const uint64_t ttl = shortest_ttl(buf_slice(&follower->leases));
+    buf_done(&follower->leases);
     if (is_done) {
         migrate_say("Cut over at revision %" PRId64 ". The cluster has all of etcd's writes, and "
                     "accepts new ones.\netcd refuses writes because of a CORRUPT alarm that the "

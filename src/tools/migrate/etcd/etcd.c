@@ -3,8 +3,6 @@
 #include "tools/migrate/etcd/compare.h"
 #include "tools/migrate/etcd/cut_over.h"
 
-enum { SOURCE_TIMEOUT_MS = 30 * 1000 };
-
 static bool warn_if_fenced(struct etcd_follower *follower)
 {
     bool is_fenced;
@@ -75,9 +73,8 @@ bool etcd_run(struct migration *migration, bool (*step)(struct etcd_follower *fo
     const struct source_url *url = &migration->url;
     struct etcd_follower follower = {
         .migration = migration,
-        .source = {.peer = {.io = migration->io,
-                            .tls = migration->source_tls,
-                            .timeout_ms = SOURCE_TIMEOUT_MS},
+        .source = {.io = migration->io,
+                   .tls = migration->source_tls,
                    .members = &url->servers,
                    .user = url->user[0] != '\0' ? url->user : NULL,
                    .password = url->password},

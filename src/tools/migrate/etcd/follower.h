@@ -37,6 +37,7 @@ struct etcd_follower {
     int64_t compacted;   /* etcd has no history before this revision. */
     uint64_t copy_count; /* transactions of all copies, for their positions */
     struct buf events;   /* of the revision after it, so far */
+    struct buf leases;   /* the last LEASES message; etcd_cut_over frees it */
     uint64_t probed_us;  /* when etcd's revision was last read for the lag */
     uint64_t moved_us;   /* when the watch last had an event, or had no reason to have one */
     uint64_t shown_us;

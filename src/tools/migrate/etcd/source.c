@@ -18,6 +18,7 @@ enum {
     PAGE_KEYS_MAX = 100,    /* etcd limits a page only by its keys, whose values may be large. */
     RANGE_KEYS_MAX = 10000, /* etcd counts all keys of the range for each page. */
     KNOWN_TTLS = 256 * 1024,
+    TIMEOUT_MS = 30 * 1000,
 };
 
 /* The fields of etcd's messages. */
@@ -81,12 +82,12 @@ static bool check(struct etcd_source *source, struct grpc_channel *grpc, enum gr
 
 static bool connect_peer(struct etcd_source *source, struct grpc_channel *grpc)
 {
-    const struct etcd_peer *peer = &source->peer;
+    const char *address = source->members->at[source->member].address;
     channel_close(&grpc->channel);
     grpc->channel =
-        (struct channel){.io = peer->io, .tls = peer->tls, .timeout_ms = peer->timeout_ms};
-    grpc_reset(grpc, peer->address);
-    return channel_connect(&grpc->channel, peer->address) || check(source, grpc, GRPC_CALL_LOST);
+        (struct channel){.io = source->io, .tls = source->tls, .timeout_ms = TIMEOUT_MS};
+    grpc_reset(grpc, address);
+    return channel_connect(&grpc->channel, address) || check(source, grpc, GRPC_CALL_LOST);
 }
 
 static bool call_once(struct etcd_source *source, const char *method, struct slice message)
@@ -119,7 +120,6 @@ static bool call(struct etcd_source *source, const char *method, struct buf *req
 
 static bool connect_member(struct etcd_source *source)
 {
-    source->peer.address = source->members->at[source->member].address;
     return connect_peer(source, &source->calls) && (source->user == NULL || log_in(source)) &&
            etcd_source_probe(source, 0);
 }

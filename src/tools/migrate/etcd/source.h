@@ -8,22 +8,16 @@
 #include "base/address_list.h"
 #include "tools/connection/grpc_channel.h"
 
-struct etcd_peer {
-    struct io *io;
-    const struct io_tls *tls; /* NULL: plain TCP */
-    const char *address;
-    uint32_t timeout_ms;
-};
-
 struct etcd_failure {
     char text[640];
     bool is_temporary; /* A new connection may succeed. */
 };
 
 struct etcd_source {
-    struct etcd_peer peer;
-    const struct address_list *members; /* `peer` has the address of one */
-    size_t member;
+    struct io *io;
+    const struct io_tls *tls; /* NULL: plain TCP */
+    const struct address_list *members;
+    size_t member;    /* the one that both channels connect to */
     const char *user; /* NULL: no login */
     const char *password;
     struct etcd_failure failure;

@@ -4,8 +4,6 @@
 #include "tools/migrate/hand_over.h"
 #include "tools/migrate/redis/mirror.h"
 
-#include <inttypes.h>
-
 #define FENCING_LINK "cut-over"
 #define SETTING "min-replicas-to-write"
 #define PAUSE_WORDS WORDS("CLIENT", "PAUSE", "31536000000", "WRITE")
@@ -17,17 +15,22 @@
  * later command can restore the old value, even while the cluster is down. */
 enum { MANY_REPLICAS = 1000 * 1000 };
 
-/* The setting is unusable if CONFIG is forbidden, or if there is no maximum lag. */
-static bool read_setting(struct channel *server, bool *ret_is_usable, uint64_t *ret_replicas)
+struct replica_setting {
+    bool is_read;
+    bool is_usable; /* false if CONFIG is forbidden, or if there is no maximum lag */
+    uint64_t replicas;
+};
+
+static struct replica_setting read_setting(struct channel *server)
 {
     struct response reply;
-    if (!channel_call(server, WORDS("CONFIG", "GET", "min-replicas-*"), &reply)) {
-        return false;
-    }
-    *ret_replicas = 0;
-    *ret_is_usable = number_parse_digits(response_field(reply, SETTING).text, ret_replicas) &&
-                     !slice_is_word(response_field(reply, "min-replicas-max-lag").text, "0");
-    return true;
+    struct replica_setting setting = {0};
+    setting.is_read = channel_call(server, WORDS("CONFIG", "GET", "min-replicas-*"), &reply);
+    setting.is_usable =
+        setting.is_read &&
+        number_parse_digits(response_field(reply, SETTING).text, &setting.replicas) &&
+        !slice_is_word(response_field(reply, "min-replicas-max-lag").text, "0");
+    return setting;
 }
 
 static bool write_setting(struct channel *server, uint64_t replicas)
@@ -39,10 +42,9 @@ static bool write_setting(struct channel *server, uint64_t replicas)
 
 static bool raise_setting(struct channel *server)
 {
-    bool is_usable = false;
-    uint64_t replicas = 0;
-    return read_setting(server, &is_usable, &replicas) && is_usable &&
-           write_setting(server, MANY_REPLICAS + replicas % MANY_REPLICAS);
+    const struct replica_setting setting = read_setting(server);
+    return setting.is_usable &&
+           write_setting(server, MANY_REPLICAS + setting.replicas % MANY_REPLICAS);
 }
 
 static bool raise_at_replica(struct channel *server)
@@ -56,12 +58,12 @@ static bool raise_at_replica(struct channel *server)
 
 static bool lift_setting(struct channel *server)
 {
-    bool is_usable = false;
-    uint64_t replicas = 0;
-    if (!read_setting(server, &is_usable, &replicas)) {
+    const struct replica_setting setting = read_setting(server);
+    if (!setting.is_read) {
         return false;
     }
-    if (replicas >= MANY_REPLICAS && !write_setting(server, replicas % MANY_REPLICAS)) {
+    if (setting.replicas >= MANY_REPLICAS &&
+        !write_setting(server, setting.replicas % MANY_REPLICAS)) {
         return channel_fail(server, "CONFIG SET " SETTING " failed");
     }
     (void)fence_persist(server); /* A killed attempt may have left a fence in redis.conf. */
@@ -171,15 +173,15 @@ bool fence_skip_revisions(struct shard *shard, uint64_t revision)
 {
     struct response reply = {0};
     unsigned fenced = 0;
-    char text[24];
-    (void)snprintf(text, sizeof text, "%" PRIu64, revision);
     if (!fence_find_keyspaces(shard, &fenced) ||
         ((fenced & FOLLOWED_ETCD) != 0 &&
          !shard_call(shard, WORDS("KV.FOLLOW", "RECORD", ETCD_LINK, LINK_RECORD_SITE, "0"),
                      &reply)) ||
         ((fenced & FOLLOWED_REDIS) != 0 &&
-         !shard_call(shard, WORDS("KV.FOLLOW", "RECORD", FENCING_LINK, LINK_RECORD_SITE, text),
-                     &reply))) {
+         !shard_call(
+             shard,
+             WORDS("KV.FOLLOW", "RECORD", FENCING_LINK, LINK_RECORD_SITE, decimal(revision).text),
+             &reply))) {
         return false;
     }
     if (reply.type != '+') {
@@ -224,24 +226,21 @@ bool fence_raise(struct source *source, struct shard *shard)
 bool fence_raise_for_restart(struct source *source, struct shard *shard)
 {
     struct response reply;
-    bool is_usable = false;
-    uint64_t replicas = 0;
-    char raised[24];
-    char usual[24];
-    if (!fence_replicas(source, shard) ||
-        !(read_setting(&shard->channel, &is_usable, &replicas) || shard_fail(shard))) {
+    if (!fence_replicas(source, shard)) {
         return false;
     }
-    (void)snprintf(raised, sizeof raised, "%" PRIu64, MANY_REPLICAS + replicas % MANY_REPLICAS);
-    (void)snprintf(usual, sizeof usual, "%" PRIu64, replicas % MANY_REPLICAS);
-    const bool is_open =
-        is_usable && shard_call(shard, WORDS("MULTI"), &reply) && reply.type == '+';
-    if (!is_open) {
+    const struct replica_setting setting = read_setting(&shard->channel);
+    if (!setting.is_read) {
+        return shard_fail(shard);
+    }
+    const uint64_t usual = setting.replicas % MANY_REPLICAS;
+    if (!setting.is_usable || !shard_call(shard, WORDS("MULTI"), &reply) || reply.type != '+') {
         return true;
     }
-    if (!shard_call(shard, WORDS("CONFIG", "SET", SETTING, raised), &reply) ||
+    if (!shard_call(shard, WORDS("CONFIG", "SET", SETTING, decimal(MANY_REPLICAS + usual).text),
+                    &reply) ||
         !shard_call(shard, WORDS("CONFIG", "REWRITE"), &reply) ||
-        !shard_call(shard, WORDS("CONFIG", "SET", SETTING, usual), &reply) ||
+        !shard_call(shard, WORDS("CONFIG", "SET", SETTING, decimal(usual).text), &reply) ||
         !shard_call(shard, WORDS("EXEC"), &reply)) {
         return false;
     }
@@ -255,8 +254,6 @@ bool fence_prove(struct shard *shard)
     struct response info;
     char run_id[RUN_ID_SIZE];
     unsigned fenced = 0;
-    bool is_usable = false;
-    uint64_t replicas = 0;
     if (shard->fence == FENCE_BY_LINK) {
         return fence_find_keyspaces(shard, &fenced) &&
                (fenced != 0 || migrate_fail("the source's fence was removed meanwhile"));
@@ -268,9 +265,11 @@ bool fence_prove(struct shard *shard)
         !slice_is_word(info_field(info.text, "role"), "master")) {
         return migrate_fail("%s has restarted or failed over meanwhile", shard->address);
     }
-    return shard->fence == FENCE_BY_PAUSE ||
-           (read_setting(&shard->channel, &is_usable, &replicas) && is_usable &&
-            replicas >= MANY_REPLICAS) ||
+    if (shard->fence == FENCE_BY_PAUSE) {
+        return true;
+    }
+    const struct replica_setting setting = read_setting(&shard->channel);
+    return (setting.is_usable && setting.replicas >= MANY_REPLICAS) ||
            migrate_fail("%s has not kept its " SETTING, shard->address);
 }
 

@@ -115,11 +115,7 @@ static bool on_function(struct rdb_visitor *visitor, struct slice text)
     if (!follow_is_first(&follower->base)) {
         return true;
     }
-    struct buf *out = applier_add(&follower->base.applier);
-    request_begin(out, 3);
-    request_add(out, slice_of_string("FUNCTION"));
-    request_add(out, slice_of_string("LOAD"));
-    request_add(out, text);
+    request_put_key(applier_add(&follower->base.applier), WORDS("FUNCTION", "LOAD"), text);
     return submit(follower);
 }
 

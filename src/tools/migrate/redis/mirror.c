@@ -98,18 +98,17 @@ static bool read_success(struct mirror *mirror, struct response *ret_reply)
 static void add_key(struct mirror *mirror, const struct changed_key *key, int64_t expires_ms)
 {
     struct buf *out = applier_add_in(&mirror->base.applier, key->database);
-    const bool exists = mirror->value.size > 0 && expires_ms >= -1;
-    request_begin(out, exists ? 6 : 2);
-    request_add(out, slice_of_string(exists ? "RESTORE" : "DEL"));
-    request_add(out, key->name);
-    if (exists) {
-        char expiry[24];
-        (void)snprintf(expiry, sizeof expiry, "%" PRId64, expires_ms < 0 ? 0 : expires_ms);
-        request_add(out, slice_of_string(expiry));
-        request_add(out, buf_slice(&mirror->value));
-        request_add(out, slice_of_string("REPLACE"));
-        request_add(out, slice_of_string("ABSTTL"));
+    if (mirror->value.size == 0 || expires_ms < -1) {
+        request_put_key(out, WORDS("DEL"), key->name);
+        return;
     }
+    request_begin(out, 6);
+    request_add(out, slice_of_string("RESTORE"));
+    request_add(out, key->name);
+    request_add(out, slice_of_string(decimal(expires_ms < 0 ? 0 : (uint64_t)expires_ms).text));
+    request_add(out, buf_slice(&mirror->value));
+    request_add(out, slice_of_string("REPLACE"));
+    request_add(out, slice_of_string("ABSTTL"));
 }
 
 /* A write between these replies causes another event. Redis before 7.0 has no PEXPIRETIME. */
@@ -180,11 +179,7 @@ static bool copy_functions(struct mirror *mirror)
     }
     while (libraries.type == '*' && libraries.text.size > 0) {
         const struct response code = response_field(response_next(&libraries), "library_code");
-        struct buf *out = applier_add(applier);
-        request_begin(out, 3);
-        request_add(out, slice_of_string("FUNCTION"));
-        request_add(out, slice_of_string("LOAD"));
-        request_add(out, code.text);
+        request_put_key(applier_add(applier), WORDS("FUNCTION", "LOAD"), code.text);
     }
     return submit(mirror);
 }
