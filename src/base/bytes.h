@@ -20,6 +20,9 @@ struct slice {
     size_t size;
 };
 
+/* The two arguments that "%.*s" takes. Evaluates the slice twice. */
+#define SLICE_ARGS(slice) (int)(slice).size, (const char *)(slice).data
+
 static inline struct slice slice_of(const void *data, size_t size)
 {
     return (struct slice){.data = data, .size = size};

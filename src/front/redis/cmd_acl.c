@@ -23,15 +23,6 @@ static void put_text(const struct resp_writer *writer, struct buf *text)
     buf_clear(text);
 }
 
-/* For the subcommands that take a few arguments or none, when there are more. */
-static void put_wrong_arguments(const struct resp_request *request,
-                                const struct resp_writer *writer)
-{
-    resp_error(writer,
-               "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try ACL HELP.",
-               (int)request->arguments[1].size, (const char *)request->arguments[1].data);
-}
-
 /* ---- users ---- */
 
 static void cmd_acl_list(struct client_connection *connection, const struct resp_request *request,
@@ -136,8 +127,7 @@ static const struct command_row *find_tried(const struct client_connection *conn
 {
     const struct command_row *row = redis_find(redis_index_of(connection->front), tried);
     if (row == NULL) {
-        resp_error(writer, "ERR Command '%.*s' not found", (int)tried->arguments[0].size,
-                   (const char *)tried->arguments[0].data);
+        resp_error(writer, "ERR Command '%.*s' not found", SLICE_ARGS(tried->arguments[0]));
         return NULL;
     }
     if (!command_row_fits_arity(row, tried->count)) {
@@ -154,7 +144,7 @@ static void cmd_acl_dryrun(struct client_connection *connection, const struct re
     const struct slice name = request->arguments[2];
     const struct account *account = accounts_find(accounts, name);
     if (account == NULL) {
-        resp_error(writer, "ERR User '%.*s' not found", (int)name.size, (const char *)name.data);
+        resp_error(writer, "ERR User '%.*s' not found", SLICE_ARGS(name));
         return;
     }
     const struct resp_request tried = {.arguments = request->arguments + 3,
@@ -210,7 +200,7 @@ static void cmd_acl_cat(struct client_connection *connection, const struct resp_
         return;
     }
     if (request->count > 3) {
-        put_wrong_arguments(request, writer);
+        refuse_subcommand(request, "ACL", writer);
         return;
     }
     const struct slice name = request->arguments[2];
@@ -237,7 +227,7 @@ static void cmd_acl_genpass(struct client_connection *connection,
 {
     int64_t bits = PASSWORD_BITS_DEFAULT;
     if (request->count > 3) {
-        put_wrong_arguments(request, writer);
+        refuse_subcommand(request, "ACL", writer);
     } else if (request->count == 3 && !number_parse(request->arguments[2], &bits)) {
         resp_error(writer, "ERR value is not an integer or out of range");
     } else if (bits <= 0 || bits > PASSWORD_BITS_MAX) {
@@ -262,7 +252,7 @@ static void cmd_acl_log(struct client_connection *connection, const struct resp_
     struct acl_log *log = &connection->front->users->acl_log;
     int64_t count = LOG_COUNT_DEFAULT;
     if (request->count > 3) {
-        put_wrong_arguments(request, writer);
+        refuse_subcommand(request, "ACL", writer);
     } else if (argument_is(request, 2, "reset")) {
         acl_log_clear(log);
         resp_status(writer, "OK");
@@ -317,7 +307,7 @@ bool acl_prepare(struct client_connection *connection, struct resp_request *requ
     if (!user_prepare_rules(request->arguments + 3, request->count - 3, &server->prepared, &open)) {
         const struct slice rule = request->arguments[3 + open];
         resp_error(writer, "ERR Unmatched parenthesis in acl selector starting at '%.*s'.",
-                   (int)rule.size, (const char *)rule.data);
+                   SLICE_ARGS(rule));
         return false;
     }
     const struct slice rules = buf_slice(&server->prepared);

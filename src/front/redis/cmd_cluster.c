@@ -146,21 +146,16 @@ static void cmd_cluster_shards(struct client_connection *connection,
         char id[MEMBER_ID_SIZE];
         members_redis_id(front, members[i].id, id);
         resp_map(writer, 7);
-        resp_bulk_string(writer, "id");
-        resp_bulk_string(writer, id);
-        resp_bulk_string(writer, "port");
-        resp_integer(writer, members[i].port);
-        resp_bulk_string(writer, "ip");
-        resp_bulk_string(writer, members[i].host);
-        resp_bulk_string(writer, "endpoint");
-        resp_bulk_string(writer, members[i].host);
-        resp_bulk_string(writer, "role");
-        resp_bulk_string(writer, i == 0 ? "master" : "replica");
-        resp_bulk_string(writer, "replication-offset");
-        resp_integer(writer, (int64_t)view_of(front->node).commit_index);
-        resp_bulk_string(writer, "health");
-        resp_bulk_string(writer, view_of_member(front->node, members[i].id).is_reachable ? "online"
-                                                                                         : "fail");
+        resp_field_string(writer, "id", id);
+        resp_field_integer(writer, "port", members[i].port);
+        resp_field_string(writer, "ip", members[i].host);
+        resp_field_string(writer, "endpoint", members[i].host);
+        resp_field_string(writer, "role", i == 0 ? "master" : "replica");
+        resp_field_integer(writer, "replication-offset",
+                           (int64_t)view_of(front->node).commit_index);
+        resp_field_string(writer, "health",
+                          view_of_member(front->node, members[i].id).is_reachable ? "online"
+                                                                                  : "fail");
     }
 }
 

@@ -61,7 +61,7 @@ static bool read_hello(struct client_connection *connection, const struct resp_r
             i += 1;
         } else {
             resp_error(writer, "ERR Syntax error in HELLO option '%.*s'",
-                       (int)request->arguments[i].size, (const char *)request->arguments[i].data);
+                       SLICE_ARGS(request->arguments[i]));
             return false;
         }
     }
@@ -87,18 +87,12 @@ static void cmd_hello(struct client_connection *connection, const struct resp_re
     /* The reply already uses the new version. */
     const struct resp_writer reply = {.out = writer->out, .version = redis->version};
     resp_map(&reply, 7);
-    resp_bulk_string(&reply, "server");
-    resp_bulk_string(&reply, "redis");
-    resp_bulk_string(&reply, "version");
-    resp_bulk_string(&reply, connection->front->config->redis_version);
-    resp_bulk_string(&reply, "proto");
-    resp_integer(&reply, (int64_t)redis->version);
-    resp_bulk_string(&reply, "id");
-    resp_integer(&reply, (int64_t)redis->id);
-    resp_bulk_string(&reply, "mode");
-    resp_bulk_string(&reply, members_redis_mode(connection->front));
-    resp_bulk_string(&reply, "role");
-    resp_bulk_string(&reply, members_is_master(connection->front) ? "master" : "replica");
+    resp_field_string(&reply, "server", "redis");
+    resp_field_string(&reply, "version", connection->front->config->redis_version);
+    resp_field_integer(&reply, "proto", (int64_t)redis->version);
+    resp_field_integer(&reply, "id", (int64_t)redis->id);
+    resp_field_string(&reply, "mode", members_redis_mode(connection->front));
+    resp_field_string(&reply, "role", members_is_master(connection->front) ? "master" : "replica");
     resp_bulk_string(&reply, "modules");
     resp_array(&reply, 0);
 }

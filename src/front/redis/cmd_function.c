@@ -45,8 +45,7 @@ static bool prepare_load(struct client_connection *connection, struct resp_reque
     for (size_t i = 2; i < last; i++) {
         const struct slice word = request->arguments[i];
         if (!argument_is(request, i, "replace")) {
-            resp_error(writer, "ERR Unknown option given: %.*s", (int)word.size,
-                       (const char *)word.data);
+            resp_error(writer, "ERR Unknown option given: %.*s", SLICE_ARGS(word));
             return false;
         }
     }
@@ -60,11 +59,7 @@ static bool prepare_restore(struct client_connection *connection, struct resp_re
 {
     const bool has_policy = request->count > 3;
     if (request->count > 4) {
-        const struct slice word = request->arguments[1];
-        resp_error(writer,
-                   "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try FUNCTION "
-                   "HELP.",
-                   (int)word.size, (const char *)word.data);
+        refuse_subcommand(request, "FUNCTION", writer);
         return false;
     }
     if (has_policy && !argument_is(request, 3, "flush") && !argument_is(request, 3, "append") &&
@@ -96,10 +91,10 @@ static void cmd_function_stats(struct client_connection *connection,
     resp_map(writer, 1);
     resp_bulk_string(writer, "LUA");
     resp_map(writer, 2);
-    resp_bulk_string(writer, "libraries_count");
-    resp_integer(writer, (int64_t)kv_database_counts(kv, LIBRARIES_DATABASE).stored);
-    resp_bulk_string(writer, "functions_count");
-    resp_integer(writer, (int64_t)kv_database_counts(kv, FUNCTIONS_DATABASE).stored);
+    resp_field_integer(writer, "libraries_count",
+                       (int64_t)kv_database_counts(kv, LIBRARIES_DATABASE).stored);
+    resp_field_integer(writer, "functions_count",
+                       (int64_t)kv_database_counts(kv, FUNCTIONS_DATABASE).stored);
 }
 
 /* ---- rows ---- */

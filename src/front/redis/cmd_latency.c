@@ -186,8 +186,7 @@ static void cmd_latency_graph(struct client_connection *connection,
     struct latency_sample samples[LATENCY_SAMPLES_MAX];
     const size_t count = list_samples(series, samples);
     if (count == 0) {
-        resp_error(writer, "ERR No samples available for event '%.*s'", (int)name.size,
-                   (const char *)name.data);
+        resp_error(writer, "ERR No samples available for event '%.*s'", SLICE_ARGS(name));
         return;
     }
     uint64_t min = UINT64_MAX;
@@ -199,7 +198,7 @@ static void cmd_latency_graph(struct client_connection *connection,
     struct buf text = {0};
     buf_print(&text,
               "%.*s - high %" PRIu64 " ms, low %" PRIu64 " ms (all time high %" PRIu64 " ms)\n",
-              (int)name.size, (const char *)name.data, max, min, series->max_ms);
+              SLICE_ARGS(name), max, min, series->max_ms);
     for (size_t i = 0; i < GRAPH_COLUMNS; i++) {
         buf_put_u8(&text, '-');
     }
@@ -298,8 +297,7 @@ static void put_histogram(const char *name, const struct histogram *histogram,
     }
     resp_bulk_string(writer, name);
     resp_map(writer, 2);
-    resp_bulk_string(writer, "calls");
-    resp_integer(writer, (int64_t)histogram->count);
+    resp_field_integer(writer, "calls", (int64_t)histogram->count);
     resp_bulk_string(writer, "histogram_usec");
     resp_map(writer, count);
     buf_append_slice(writer->out, buf_slice(&pairs));

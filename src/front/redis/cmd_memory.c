@@ -30,12 +30,6 @@ void memory_use(const struct front *front, struct memory_use *ret_use)
     }
 }
 
-static void put_number(const struct resp_writer *writer, const char *name, uint64_t value)
-{
-    resp_bulk_string(writer, name);
-    resp_integer(writer, (int64_t)value);
-}
-
 static void cmd_memory_stats(struct client_connection *connection,
                              const struct resp_request *request, const struct resp_writer *writer)
 {
@@ -45,12 +39,12 @@ static void cmd_memory_stats(struct client_connection *connection,
     struct memory_use use;
     memory_use(front, &use);
     resp_map(writer, 6);
-    put_number(writer, "peak.allocated", use.peak);
-    put_number(writer, "total.allocated", use.used);
-    put_number(writer, "overhead.total", use.used - use.dataset);
-    put_number(writer, "keys.count", keys);
-    put_number(writer, "keys.bytes-per-key", keys == 0 ? 0 : use.dataset / keys);
-    put_number(writer, "dataset.bytes", use.dataset);
+    resp_field_integer(writer, "peak.allocated", (int64_t)use.peak);
+    resp_field_integer(writer, "total.allocated", (int64_t)use.used);
+    resp_field_integer(writer, "overhead.total", (int64_t)(use.used - use.dataset));
+    resp_field_integer(writer, "keys.count", (int64_t)keys);
+    resp_field_integer(writer, "keys.bytes-per-key", (int64_t)(keys == 0 ? 0 : use.dataset / keys));
+    resp_field_integer(writer, "dataset.bytes", (int64_t)use.dataset);
 }
 
 static void cmd_memory_doctor(struct client_connection *connection,

@@ -38,10 +38,7 @@ static void cmd_slowlog_get(struct client_connection *connection,
                             const struct resp_request *request, const struct resp_writer *writer)
 {
     if (request->count > 3) {
-        resp_error(writer,
-                   "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
-                   "SLOWLOG HELP.",
-                   (int)request->arguments[1].size, (const char *)request->arguments[1].data);
+        refuse_subcommand(request, "SLOWLOG", writer);
         return;
     }
     put_entries(connection, request, 2, false, writer);

@@ -73,6 +73,15 @@ bool redis_redirect_write(const struct client_connection *connection, const stru
     return true;
 }
 
+void refuse_subcommand(const struct resp_request *request, const char *command,
+                       const struct resp_writer *writer)
+{
+    const struct slice name = request->arguments[1];
+    resp_error(writer,
+               "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try %s HELP.",
+               name.size < 128 ? (int)name.size : 128, (const char *)name.data, command);
+}
+
 void put_number_string(const struct resp_writer *writer, uint64_t number)
 {
     char text[24];

@@ -40,6 +40,11 @@ static inline bool argument_is(const struct resp_request *request, size_t place,
     return place < request->count && redis_argument_is(request->arguments[place], text);
 }
 
+/* Appends redis-server's error about a subcommand that is unknown or has too many arguments.
+ * `command` is in upper case. */
+void refuse_subcommand(const struct resp_request *request, const char *command,
+                       const struct resp_writer *writer);
+
 /* Appends a number as a string, as Redis does in some replies. */
 void put_number_string(const struct resp_writer *writer, uint64_t number);
 
@@ -65,9 +70,6 @@ void login_redis_renew(struct client_connection *connection, bool has_new_rules,
 void client_describe(const struct client_connection *connection, struct buf *out);
 
 extern const char client_unblocked_text[]; /* the error of CLIENT UNBLOCK with ERROR */
-
-/* Appends redis-server's error about an argument too many. */
-void client_refuse_arguments(const struct resp_request *request, const struct resp_writer *writer);
 
 /* False: appended an error, since the name has blanks or is too long. */
 bool client_set_name(struct redis_connection *redis, struct slice name,

@@ -197,3 +197,20 @@ const char *resp_error_sentence(const char *sentence, bool is_out_of_memory,
                    "command not allowed when used memory > 'maxmemory'. %s", sentence);
     return ret_text;
 }
+
+void resp_field(const struct resp_writer *writer, const char *name, struct slice bytes)
+{
+    resp_bulk_string(writer, name);
+    resp_bulk(writer, bytes);
+}
+
+void resp_field_string(const struct resp_writer *writer, const char *name, const char *string)
+{
+    resp_field(writer, name, slice_of_string(string));
+}
+
+void resp_field_integer(const struct resp_writer *writer, const char *name, int64_t value)
+{
+    resp_bulk_string(writer, name);
+    resp_integer(writer, value);
+}

@@ -49,4 +49,9 @@ enum { OUT_OF_MEMORY_SIZE = 256 };
 const char *resp_error_sentence(const char *sentence, bool is_out_of_memory,
                                 char ret_text[OUT_OF_MEMORY_SIZE]);
 
+/* These append one pair of a map. */
+void resp_field(const struct resp_writer *writer, const char *name, struct slice bytes);
+void resp_field_string(const struct resp_writer *writer, const char *name, const char *string);
+void resp_field_integer(const struct resp_writer *writer, const char *name, int64_t value);
+
 #endif

@@ -29,9 +29,6 @@ void put_error(struct store *store, const char *format, ...) __attribute__((form
 /* Does so and returns false. */
 #define fail_with(...) (put_error(__VA_ARGS__), false)
 
-/* The size and the bytes of an argument, for "%.*s" of fail_with. */
-#define TEXT(slice) (int)(slice).size, (const char *)(slice).data
-
 static inline bool fail_syntax(struct store *store)
 {
     return fail(store, "ERR syntax error");

@@ -69,8 +69,7 @@ static bool read_conditions(struct translation *translation, uint32_t *ret_optio
         } else if (slice_is_word(option, "lt")) {
             options |= OPTION_EARLIER;
         } else {
-            return translation_fail(translation, "ERR Unsupported option %.*s", (int)option.size,
-                                    (const char *)option.data);
+            return translation_fail(translation, "ERR Unsupported option %.*s", SLICE_ARGS(option));
         }
     }
     uint32_t others = OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER;

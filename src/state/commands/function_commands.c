@@ -88,7 +88,7 @@ static bool add_function(struct store *store, struct slice library,
         (void)reader_u8(&reader);
         (void)reader_sized(&reader);
         if (!slice_equal(reader_bytes(&reader, reader.left), library)) {
-            return fail_with(store, "ERR Function %.*s already exists", TEXT(function->name));
+            return fail_with(store, "ERR Function %.*s already exists", SLICE_ARGS(function->name));
         }
     }
     buf_clear(&store->value);
@@ -117,7 +117,7 @@ static bool add_library(struct store *store, struct slice bytes, bool replaces)
     if (replaces) {
         (void)delete_library(store, name);
     } else if (library_exists(&store->map, name)) {
-        return fail_with(store, "ERR Library '%.*s' already exists", TEXT(name));
+        return fail_with(store, "ERR Library '%.*s' already exists", SLICE_ARGS(name));
     }
     struct library_function function;
     map_select(&store->map, FUNCTIONS_DATABASE);
@@ -191,7 +191,7 @@ static bool give_way(struct store *store, enum restore_policy policy, struct sli
         (void)delete_library(store, name);
     }
     return !library_exists(&store->map, name) ||
-           fail_with(store, "ERR Library %.*s already exists", TEXT(name));
+           fail_with(store, "ERR Library %.*s already exists", SLICE_ARGS(name));
 }
 
 /* Adds libraries as FUNCTION LOAD does, or none. */
@@ -258,7 +258,7 @@ static void execute_flush(struct store *store, struct reader *arguments, struct 
         (void)fail_with(store,
                         "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
                         "FUNCTION HELP.",
-                        TEXT(word));
+                        SLICE_ARGS(word));
     } else if (!slice_is_word(mode, "sync") && !slice_is_word(mode, "async")) {
         (void)fail(store, "ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     } else {
@@ -359,7 +359,7 @@ static bool parse_list(struct store *store, struct reader *arguments, struct lis
             request->has_pattern = true;
             request->pattern = reader_sized(arguments);
         } else {
-            return fail_with(store, "ERR Unknown argument %.*s", TEXT(word));
+            return fail_with(store, "ERR Unknown argument %.*s", SLICE_ARGS(word));
         }
     }
     return request->pattern.size <= PATTERN_SIZE_MAX || fail(store, "ERR the pattern is too long");

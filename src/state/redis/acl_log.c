@@ -91,20 +91,14 @@ void acl_log_put(const struct acl_log *log, size_t count, uint64_t now_ms,
     const struct acl_entry *entry = log->newest;
     for (size_t i = 0; i < count; i++, entry = entry->older) {
         resp_map(writer, 7);
-        resp_bulk_string(writer, "count");
-        resp_integer(writer, (int64_t)entry->count);
-        resp_bulk_string(writer, "reason");
-        resp_bulk_string(writer, entry->reason);
-        resp_bulk_string(writer, "context");
-        resp_bulk_string(writer, entry->context);
-        resp_bulk_string(writer, "object");
-        resp_bulk(writer, buf_slice(&entry->object));
-        resp_bulk_string(writer, "username");
-        resp_bulk(writer, buf_slice(&entry->username));
+        resp_field_integer(writer, "count", (int64_t)entry->count);
+        resp_field_string(writer, "reason", entry->reason);
+        resp_field_string(writer, "context", entry->context);
+        resp_field(writer, "object", buf_slice(&entry->object));
+        resp_field(writer, "username", buf_slice(&entry->username));
         resp_bulk_string(writer, "age-seconds");
         resp_double(writer, (double)(now_ms - entry->time_ms) / 1000);
-        resp_bulk_string(writer, "client-info");
-        resp_bulk(writer, buf_slice(&entry->client));
+        resp_field(writer, "client-info", buf_slice(&entry->client));
     }
 }
 

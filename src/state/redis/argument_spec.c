@@ -48,15 +48,12 @@ static void put_argument(const struct syntax_argument *argument, const struct re
     resp_map(writer, fields);
     resp_bulk_string(writer, "name");
     put_name(argument, writer);
-    resp_bulk_string(writer, "type");
-    resp_bulk(writer, is_pattern ? slice_of_string("pattern") : type);
+    resp_field(writer, "type", is_pattern ? slice_of_string("pattern") : type);
     if (is_key) { /* The table has one key specification for all keys of a command. */
-        resp_bulk_string(writer, "key_spec_index");
-        resp_integer(writer, 0);
+        resp_field_integer(writer, "key_spec_index", 0);
     }
     if (has_token) {
-        resp_bulk_string(writer, "token");
-        resp_bulk(writer, argument->token);
+        resp_field(writer, "token", argument->token);
     }
     if (flags > 0) {
         resp_bulk_string(writer, "flags");

@@ -125,15 +125,8 @@ static void begin_search(const struct resp_writer *writer, const char *step, con
 {
     resp_bulk_string(writer, step);
     resp_map(writer, 2);
-    resp_bulk_string(writer, "type");
-    resp_bulk_string(writer, type);
+    resp_field_string(writer, "type", type);
     resp_bulk_string(writer, "spec");
-}
-
-static void put_field(const struct resp_writer *writer, const char *name, int64_t value)
-{
-    resp_bulk_string(writer, name);
-    resp_integer(writer, value);
 }
 
 /* Appends what a command does with a key: as "RW access update" says, three flags. */
@@ -164,14 +157,14 @@ static void put_key_specifications(const struct command_row *row, const struct r
     put_key_flags(access_key_use(row, NULL, 0, 0), writer);
     begin_search(writer, "begin_search", "index");
     resp_map(writer, 1);
-    put_field(writer, "index", keys.first);
+    resp_field_integer(writer, "index", keys.first);
     begin_search(writer, "find_keys", "range");
     resp_map(writer, 3);
     /* The place of the last key, counted from the first key; a negative one is counted from the
      * end. */
-    put_field(writer, "lastkey", keys.last < 0 ? keys.last : keys.last - keys.first);
-    put_field(writer, "keystep", keys.step);
-    put_field(writer, "limit", 0);
+    resp_field_integer(writer, "lastkey", keys.last < 0 ? keys.last : keys.last - keys.first);
+    resp_field_integer(writer, "keystep", keys.step);
+    resp_field_integer(writer, "limit", 0);
 }
 
 /* Appends a command's description for COMMAND INFO without its last element, the subcommands. */
@@ -249,8 +242,8 @@ static void put_docs(const struct redis_index *index, const struct command_row *
 static void put_help_line(const char *name, struct slice text, const struct resp_writer *writer)
 {
     char line[HELP_LINE_SIZE_MAX];
-    int size = snprintf(line, sizeof line, "%s%s%.*s", name, text.size > 0 ? " " : "",
-                        (int)text.size, (const char *)text.data);
+    int size =
+        snprintf(line, sizeof line, "%s%s%.*s", name, text.size > 0 ? " " : "", SLICE_ARGS(text));
     CHECK(size > 0 && (size_t)size < sizeof line);
     for (size_t i = 0; i < strlen(name); i++) {
         line[i] = (char)toupper((unsigned char)line[i]);

@@ -110,8 +110,7 @@ static struct slice type_of_value(const struct syntax_argument *value)
         {" pattern ", "pattern"},
     };
     char name[SYNTAX_NAME_SIZE_MAX];
-    int size = snprintf(name, sizeof name, " %.*s ", (int)value->name.size,
-                        (const char *)value->name.data);
+    int size = snprintf(name, sizeof name, " %.*s ", SLICE_ARGS(value->name));
     CHECK(size > 0 && (size_t)size < sizeof name);
     for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
         if (strstr(types[i].names, name) != NULL) {

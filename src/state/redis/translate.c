@@ -27,8 +27,7 @@ bool redis_translate(const struct command_row *row, const struct resp_request *r
         *ret_form = translation.form;
     } else {
         ret_form->flags = translation.form.flags & FORM_EXCEEDS_LIMIT;
-        resp_error(writer, "%.*s", (int)translation.error.size,
-                   (const char *)translation.error.data);
+        resp_error(writer, "%.*s", SLICE_ARGS(translation.error));
         buf_done(&translation.error);
     }
     return is_translated;
@@ -75,7 +74,7 @@ static void put_value(const struct value_sink *sink, const struct reply_value *v
         resp_status_of(writer, value->bytes);
         break;
     case VALUE_ERROR:
-        resp_error(writer, "%.*s", (int)value->bytes.size, (const char *)value->bytes.data);
+        resp_error(writer, "%.*s", SLICE_ARGS(value->bytes));
         break;
     case VALUE_DOUBLE:
         resp_double(writer, value->number);

@@ -34,8 +34,7 @@ static bool read_words(const struct resp_request *line, const struct resp_writer
         const struct slice word = line->arguments[i];
         struct slice name;
         if (!read_name(word, &name)) {
-            resp_error(writer, "ERR Invalid metadata value given: %.*s", (int)word.size,
-                       (const char *)word.data);
+            resp_error(writer, "ERR Invalid metadata value given: %.*s", SLICE_ARGS(word));
             return false;
         }
         if (has_name) {
@@ -57,8 +56,7 @@ static bool read_words(const struct resp_request *line, const struct resp_writer
     const struct slice engine =
         slice_of(line->arguments[0].data + 2, line->arguments[0].size - 2); /* behind "#!" */
     if (!slice_is_word(engine, "lua")) {
-        resp_error(writer, "ERR Engine '%.*s' not found", (int)engine.size,
-                   (const char *)engine.data);
+        resp_error(writer, "ERR Engine '%.*s' not found", SLICE_ARGS(engine));
         return false;
     }
     return true;

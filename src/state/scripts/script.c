@@ -362,8 +362,7 @@ void script_put_running(const struct script_state *state, const struct resp_writ
     char key_count[INTEGER_TEXT_SIZE_MAX];
     (void)snprintf(key_count, sizeof key_count, "%u", request.key_count);
     resp_map(writer, 3);
-    resp_bulk_string(writer, "name");
-    resp_bulk(writer, request.text);
+    resp_field(writer, "name", request.text);
     resp_bulk_string(writer, "command");
     resp_array(writer, 3 + reader_count_sized(strings));
     resp_bulk_string(writer, request.caller.read_only ? "fcall_ro" : "fcall");
@@ -372,8 +371,8 @@ void script_put_running(const struct script_state *state, const struct resp_writ
     while (strings.left > 0) {
         resp_bulk(writer, reader_sized(&strings));
     }
-    resp_bulk_string(writer, "duration_ms");
-    resp_integer(writer, (int64_t)(state->clock_us(state) - state->begun_us) / 1000);
+    resp_field_integer(writer, "duration_ms",
+                       (int64_t)(state->clock_us(state) - state->begun_us) / 1000);
 }
 
 bool script_run(struct lua_interpreter *interpreter, struct script_state *state,

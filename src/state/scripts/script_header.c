@@ -16,7 +16,7 @@ static struct slice cut(struct slice *text, uint8_t separator)
 static bool fail(const struct resp_writer *writer, const char *what, struct slice part)
 {
     if (writer != NULL) {
-        resp_error(writer, "ERR %s: %.*s", what, (int)part.size, (const char *)part.data);
+        resp_error(writer, "ERR %s: %.*s", what, SLICE_ARGS(part));
     }
     return false;
 }

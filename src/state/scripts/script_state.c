@@ -88,8 +88,7 @@ void script_state_put_stop(const struct script_state *state, size_t memory_max,
             "ERR %s: it took more than %u ms. Do less in one script, or raise --script-time-limit",
             stopped, state->time.limit_ms);
     } else if (state->stop == STOP_LIMIT) {
-        resp_error(writer, "ERR %s: %.*s", stopped, (int)state->limit_text.size,
-                   (const char *)state->limit_text.data);
+        resp_error(writer, "ERR %s: %.*s", stopped, SLICE_ARGS(state->limit_text));
     } else {
         resp_error(writer,
                    "OOM %s: it needs more than the %zu MiB of memory that the leader has free. Use "
@@ -311,8 +310,7 @@ static void execute(struct script_state *state, const struct command_row *row,
         execute_translated(state, &translation, writer);
     } else {
         const size_t begin = writer->out->size;
-        resp_error(writer, "%.*s", (int)translation.error.size,
-                   (const char *)translation.error.data);
+        resp_error(writer, "%.*s", SLICE_ARGS(translation.error));
         if ((translation.form.flags & FORM_EXCEEDS_LIMIT) != 0) {
             stop_with_error(state, writer, begin);
         }

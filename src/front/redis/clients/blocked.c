@@ -38,7 +38,7 @@ static void cmd_client_unblock(struct client_connection *connection,
     const bool is_error = argument_is(request, 3, "error");
     int64_t id = 0;
     if (request->count > 4) {
-        client_refuse_arguments(request, writer);
+        refuse_subcommand(request, "CLIENT", writer);
     } else if (request->count == 4 && !is_error && !argument_is(request, 3, "timeout")) {
         resp_error(writer, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     } else if (!number_parse(request->arguments[2], &id)) {

@@ -42,7 +42,7 @@ static bool read_user(const struct client_connection *connection, const struct s
 {
     filter->user = name;
     if (accounts_find(&connection->front->users->accounts, *name) == NULL) {
-        resp_error(writer, "ERR No such user '%.*s'", (int)name->size, (const char *)name->data);
+        resp_error(writer, "ERR No such user '%.*s'", SLICE_ARGS(*name));
         return false;
     }
     return true;

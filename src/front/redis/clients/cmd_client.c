@@ -161,7 +161,7 @@ bool client_read_type(struct slice name, const struct resp_writer *writer,
             return true;
         }
     }
-    resp_error(writer, "ERR Unknown client type '%.*s'", (int)name.size, (const char *)name.data);
+    resp_error(writer, "ERR Unknown client type '%.*s'", SLICE_ARGS(name));
     return false;
 }
 
@@ -282,13 +282,6 @@ static void cmd_client_list(struct client_connection *connection,
 
 /* ---- other CLIENT subcommands ---- */
 
-void client_refuse_arguments(const struct resp_request *request, const struct resp_writer *writer)
-{
-    resp_error(writer,
-               "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try CLIENT HELP.",
-               (int)request->arguments[1].size, (const char *)request->arguments[1].data);
-}
-
 static void cmd_client_id(struct client_connection *connection, const struct resp_request *request,
                           const struct resp_writer *writer)
 {
@@ -322,8 +315,7 @@ static void cmd_client_setinfo(struct client_connection *connection,
     struct redis_connection *redis = redis_of(connection);
     bool sets_name = argument_is(request, 2, "lib-name");
     if (!sets_name && !argument_is(request, 2, "lib-ver")) {
-        resp_error(writer, "ERR Unrecognized option '%.*s'", (int)request->arguments[2].size,
-                   (const char *)request->arguments[2].data);
+        resp_error(writer, "ERR Unrecognized option '%.*s'", SLICE_ARGS(request->arguments[2]));
     } else if (!is_name(request->arguments[3]) || request->arguments[3].size > NAME_SIZE_MAX) {
         resp_error(writer, "ERR %s cannot contain spaces, newlines or special characters.",
                    sets_name ? "lib-name" : "lib-ver");

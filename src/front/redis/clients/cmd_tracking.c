@@ -93,8 +93,7 @@ static void refuse_prefix(const char *which, struct slice one, struct slice othe
     resp_error(writer,
                "ERR Prefix '%.*s' overlaps with %s prefix '%.*s'. Prefixes for a single client "
                "must not overlap.",
-               (int)one.size, (const char *)one.data, which, (int)other.size,
-               (const char *)other.data);
+               SLICE_ARGS(one), which, SLICE_ARGS(other));
 }
 
 /* With overlapping prefixes a client would hear of some keys twice. */

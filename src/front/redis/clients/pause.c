@@ -101,7 +101,7 @@ static void cmd_client_pause(struct client_connection *connection,
     const bool is_for_writes = argument_is(request, 3, "write");
     int64_t duration_ms = 0;
     if (request->count > 4) {
-        client_refuse_arguments(request, writer);
+        refuse_subcommand(request, "CLIENT", writer);
     } else if (request->count == 4 && !is_for_writes && !argument_is(request, 3, "all")) {
         resp_error(writer, "ERR CLIENT PAUSE mode must be WRITE or ALL");
     } else if (!number_parse(request->arguments[2], &duration_ms) ||

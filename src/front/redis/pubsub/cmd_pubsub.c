@@ -362,10 +362,7 @@ static void put_channels(const struct client_connection *connection, enum channe
 {
     const struct list *all = &subscriptions_of(connection)->active[kind];
     if (request->count > 3) {
-        resp_error(writer,
-                   "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try PUBSUB "
-                   "HELP.",
-                   (int)request->arguments[1].size, (const char *)request->arguments[1].data);
+        refuse_subcommand(request, "PUBSUB", writer);
         return;
     }
     if (request->count == 3 && request->arguments[2].size > CHANNEL_NAME_MAX) {

@@ -19,9 +19,9 @@ static void refuse(struct replica *replica, const char *prefix, struct slice sen
 {
     struct buf text = {0};
     resp_error(&(struct resp_writer){.out = &text, .version = 2}, "%s%.*s", prefix,
-               (int)sentence.size, (const char *)sentence.data);
+               SLICE_ARGS(sentence));
     TRACE(replica->connection->front->trace, TRACE_WARN, "refused the replica %s:%u: %.*s",
-          replica->host, replica->port, (int)sentence.size, (const char *)sentence.data);
+          replica->host, replica->port, SLICE_ARGS(sentence));
     replica_send(replica, buf_slice(&text));
     buf_done(&text);
     replica_end(replica);

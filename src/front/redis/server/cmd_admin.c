@@ -29,7 +29,7 @@ static void on_result(struct client_connection *connection, const struct request
     } else if (admin == NULL || admin->text.size == 0) {
         redis_error_of(status, NULL, &writer);
     } else {
-        resp_error(&writer, "ERR %.*s", (int)admin->text.size, (const char *)admin->text.data);
+        resp_error(&writer, "ERR %.*s", SLICE_ARGS(admin->text));
     }
     redis_answer_late(connection);
 }

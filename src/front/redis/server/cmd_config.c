@@ -256,7 +256,7 @@ static const char *change_kept(const struct front *front, size_t place, struct s
 static void put_failure(const struct resp_writer *writer, struct slice name, const char *problem)
 {
     resp_error(writer, "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s",
-               (int)name.size, (const char *)name.data, problem);
+               SLICE_ARGS(name), problem);
 }
 
 /* Returns the name by which two names of the same option are equal, or NULL if it is unknown. */
@@ -290,7 +290,7 @@ static bool check_names(const struct front *front, const struct resp_request *re
         targets[i] = target_of(front, name);
         if (targets[i] == NULL) {
             resp_error(writer, "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
-                       (int)name.size, (const char *)name.data);
+                       SLICE_ARGS(name));
             return false;
         }
     }

@@ -122,8 +122,7 @@ static void debug_error(struct client_connection *connection, const struct resp_
                         const struct resp_writer *writer)
 {
     (void)connection;
-    resp_error(writer, "%.*s", (int)request->arguments[2].size,
-               (const char *)request->arguments[2].data);
+    resp_error(writer, "%.*s", SLICE_ARGS(request->arguments[2]));
 }
 
 static void debug_log(struct client_connection *connection, const struct resp_request *request,
@@ -145,7 +144,7 @@ static void debug_reload(struct client_connection *connection, const struct resp
 {
     if (redis_of(connection)->is_executing_local) {
         resp_error(writer, "ERR DEBUG %.*s cannot stand in a transaction",
-                   (int)request->arguments[1].size, (const char *)request->arguments[1].data);
+                   SLICE_ARGS(request->arguments[1]));
     } else {
         cmd_save(connection, request, writer);
     }
@@ -351,11 +350,7 @@ static void cmd_debug(struct client_connection *connection, const struct resp_re
     } else if (argument_is(request, 1, "help") && request->count == 2) {
         put_help(writer);
     } else if (found == NULL) {
-        resp_error(writer,
-                   "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try DEBUG "
-                   "HELP.",
-                   (int)(request->arguments[1].size < 128 ? request->arguments[1].size : 128),
-                   (const char *)request->arguments[1].data);
+        refuse_subcommand(request, "DEBUG", writer);
     } else {
         found->execute(connection, request, writer);
     }

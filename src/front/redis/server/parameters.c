@@ -144,8 +144,7 @@ static const char *parse_text(struct slice value, char ret_value[PARAMETER_SIZE_
     if (value.size >= PARAMETER_SIZE_MAX) {
         return "argument is too long";
     }
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", (int)value.size,
-                   (const char *)value.data);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", SLICE_ARGS(value));
     return NULL;
 }
 
@@ -163,8 +162,7 @@ static void format_notify(const struct front *front, char ret_value[PARAMETER_SI
 {
     struct buf letters = {0};
     event_classes_format(kv_notify(view_keys(front->node)), &letters);
-    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", (int)letters.size,
-                   (const char *)letters.data);
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%.*s", SLICE_ARGS(letters));
     buf_done(&letters);
 }
 

@@ -83,7 +83,7 @@ void follow_check_result(struct store *store, const struct command *command,
     if (failure.size > 0 && link_find(&store->map, store->following.link, &link) &&
         link.error[0] == '\0') {
         char text[LINK_TEXT_SIZE];
-        (void)snprintf(text, sizeof text, "%s: %.*s", command_name(command), TEXT(failure));
+        (void)snprintf(text, sizeof text, "%s: %.*s", command_name(command), SLICE_ARGS(failure));
         link_set_text(link.error, slice_of_string(text));
         link_store(&store->map, &link);
     }

@@ -88,7 +88,7 @@ static void format_value(const struct map *map, size_t id, char ret_text[SETTING
 static bool fail_setting(struct store *store, struct slice name, const char *problem)
 {
     return fail_with(store, "ERR CONFIG SET failed (possibly related to argument '%.*s') - %s",
-                     TEXT(name), problem);
+                     SLICE_ARGS(name), problem);
 }
 
 static bool parse_notify(struct store *store, struct slice letters, uint32_t *ret_classes)
@@ -185,7 +185,7 @@ static bool read_canonical(struct store *store, size_t id, struct slice value,
     if (!is_hash && !slice_equal(value, slice_of_string("nopass"))) {
         return fail_setting(store, name, "argument must be nopass, or # and a SHA-256");
     }
-    (void)snprintf(ret_text, SETTING_SIZE_MAX, "%.*s", TEXT(value));
+    (void)snprintf(ret_text, SETTING_SIZE_MAX, "%.*s", SLICE_ARGS(value));
     return true;
 }
 

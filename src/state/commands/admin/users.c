@@ -124,8 +124,8 @@ static bool apply_rules(struct store *store, struct user *user, struct reader ru
         const struct slice rule = reader_sized(&rules); /* never contains a password */
         const enum access_error error = user_apply(user, rule, NULL);
         if (error != ACCESS_OK) {
-            return fail_with(store, "ERR Error in ACL SETUSER modifier '%.*s': %s", TEXT(rule),
-                             access_error_text(error));
+            return fail_with(store, "ERR Error in ACL SETUSER modifier '%.*s': %s",
+                             SLICE_ARGS(rule), access_error_text(error));
         }
     }
     buf_clear(&store->value);

@@ -258,8 +258,8 @@ bool require_group(struct store *store, const struct stream *stream, struct slic
                    struct slice name, struct stream_group *ret_group)
 {
     return (stream->exists && group_find(stream, name, ret_group)) ||
-           fail_with(store, "NOGROUP No such key '%.*s' or consumer group '%.*s'", TEXT(key),
-                     TEXT(name));
+           fail_with(store, "NOGROUP No such key '%.*s' or consumer group '%.*s'", SLICE_ARGS(key),
+                     SLICE_ARGS(name));
 }
 
 /* ---- replies ---- */

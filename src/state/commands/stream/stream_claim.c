@@ -177,7 +177,7 @@ static bool parse_claim_option(struct store *store, struct slice word, struct re
     } else if (has_value && slice_is_word(word, "lastid")) {
         return parse_id(store, reader_sized(arguments), &options->last);
     } else {
-        return fail_with(store, "ERR Unrecognized XCLAIM option '%.*s'", TEXT(word));
+        return fail_with(store, "ERR Unrecognized XCLAIM option '%.*s'", SLICE_ARGS(word));
     }
     return true;
 }

@@ -44,7 +44,7 @@ static bool open_group(struct store *store, struct group_target *target)
     return open_target(store, target, false) &&
            (target->has_group ||
             fail_with(store, "NOGROUP No such consumer group '%.*s' for key name '%.*s'",
-                      TEXT(target->name), TEXT(target->key)));
+                      SLICE_ARGS(target->name), SLICE_ARGS(target->key)));
 }
 
 struct group_options {
@@ -57,7 +57,7 @@ static bool fail_subcommand(struct store *store, struct slice subcommand)
     return fail_with(store,
                      "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try XGROUP "
                      "HELP.",
-                     TEXT(subcommand));
+                     SLICE_ARGS(subcommand));
 }
 
 /* Reads what is behind the id. MKSTREAM is only for CREATE. */

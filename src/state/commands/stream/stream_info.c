@@ -136,7 +136,7 @@ static bool parse_full(struct store *store, struct reader *arguments, struct sli
         return fail_with(store,
                          "ERR unknown subcommand or wrong number of arguments for '%.*s'. Try "
                          "XINFO HELP.",
-                         TEXT(subcommand));
+                         SLICE_ARGS(subcommand));
     }
     return count == 1 || parse_integer(store, reader_sized(arguments), ret_count);
 }
@@ -219,7 +219,7 @@ void execute_xinfo_consumers(struct store *store, struct reader *arguments, stru
     }
     if (!group_find(&stream, name, &group)) {
         (void)fail_with(store, "NOGROUP No such consumer group '%.*s' for key name '%.*s'",
-                        TEXT(name), TEXT(key));
+                        SLICE_ARGS(name), SLICE_ARGS(key));
         return;
     }
     struct record_range consumers = consumers_of(&stream, &group);

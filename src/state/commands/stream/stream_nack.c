@@ -44,7 +44,7 @@ static bool parse_option(struct store *store, struct reader *arguments, struct n
                                   "ERR Invalid RETRYCOUNT value, must be >= 0", &nack->deliveries);
     }
     if (!slice_is_word(word, "force")) {
-        return fail_with(store, "ERR Unrecognized XNACK option '%.*s'", TEXT(word));
+        return fail_with(store, "ERR Unrecognized XNACK option '%.*s'", SLICE_ARGS(word));
     }
     nack->is_forced = true;
     return true;

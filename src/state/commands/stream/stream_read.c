@@ -94,7 +94,7 @@ static bool next_wanted(struct store *store, struct read_request *request,
         return fail_with(store,
                          "NOGROUP No such key '%.*s' or consumer group '%.*s' in XREADGROUP with "
                          "GROUP option",
-                         TEXT(wanted.key), TEXT(request->group));
+                         SLICE_ARGS(wanted.key), SLICE_ARGS(request->group));
     }
     if (!parse_after(store, id, request->is_group, &wanted)) {
         return false;
