@@ -25,37 +25,31 @@ static void put_text(const struct resp_writer *writer, struct buf *text)
 
 /* ---- users ---- */
 
-static void cmd_acl_list(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_acl_list(const struct handler_call *call)
 {
-    const struct accounts *accounts = login_present_accounts(connection->front);
+    const struct accounts *accounts = login_present_accounts(call->front);
     struct buf text = {0};
-    (void)request;
-    resp_array(writer, accounts->count);
+    resp_array(call->writer, accounts->count);
     for (size_t i = 0; i < accounts->count; i++) {
         buf_print(&text, "user %s ", accounts->all[i]->name);
         user_put_rules(accounts->all[i]->user, &accounts->commands, &text);
-        put_text(writer, &text);
+        put_text(call->writer, &text);
     }
     buf_done(&text);
 }
 
-static void cmd_acl_users(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
+static void cmd_acl_users(const struct handler_call *call)
 {
-    const struct accounts *accounts = login_present_accounts(connection->front);
-    (void)request;
-    resp_array(writer, accounts->count);
+    const struct accounts *accounts = login_present_accounts(call->front);
+    resp_array(call->writer, accounts->count);
     for (size_t i = 0; i < accounts->count; i++) {
-        resp_bulk_string(writer, accounts->all[i]->name);
+        resp_bulk_string(call->writer, accounts->all[i]->name);
     }
 }
 
-static void cmd_acl_whoami(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void cmd_acl_whoami(const struct handler_call *call)
 {
-    (void)request;
-    resp_bulk_string(writer, connection->account->name);
+    resp_bulk_string(call->writer, call->connection->account->name);
 }
 
 /* Appends three pairs that describe a selector. */
@@ -91,11 +85,11 @@ static void put_flags(const struct user *user, const struct resp_writer *writer)
     }
 }
 
-static void cmd_acl_getuser(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_acl_getuser(const struct handler_call *call)
 {
-    const struct accounts *accounts = login_present_accounts(connection->front);
-    const struct account *account = accounts_find(accounts, request->arguments[2]);
+    const struct resp_writer *writer = call->writer;
+    const struct accounts *accounts = login_present_accounts(call->front);
+    const struct account *account = accounts_find(accounts, call->request->arguments[2]);
     if (account == NULL) {
         resp_null(writer);
         return;
@@ -121,42 +115,40 @@ static void cmd_acl_getuser(struct client_connection *connection,
 /* ---- ACL DRYRUN ---- */
 
 /* Finds the command that the request asks about, or appends an error. */
-static const struct command_row *find_tried(const struct client_connection *connection,
-                                            const struct resp_request *tried,
-                                            const struct resp_writer *writer)
+static const struct command_row *find_tried(const struct handler_call *call,
+                                            const struct resp_request *tried)
 {
-    const struct command_row *row = redis_find(redis_index_of(connection->front), tried);
+    const struct command_row *row = redis_find(redis_index_of(call->front), tried);
     if (row == NULL) {
-        resp_error(writer, "ERR Command '%.*s' not found", SLICE_ARGS(tried->arguments[0]));
+        resp_error(call->writer, "ERR Command '%.*s' not found", SLICE_ARGS(tried->arguments[0]));
         return NULL;
     }
     if (!command_row_fits_arity(row, tried->count)) {
-        resp_error(writer, "ERR wrong number of arguments for '%s' command", row->name);
+        resp_error(call->writer, "ERR wrong number of arguments for '%s' command", row->name);
         return NULL;
     }
     return row;
 }
 
-static void cmd_acl_dryrun(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void cmd_acl_dryrun(const struct handler_call *call)
 {
-    const struct accounts *accounts = login_present_accounts(connection->front);
-    const struct slice name = request->arguments[2];
+    const struct accounts *accounts = login_present_accounts(call->front);
+    const struct slice name = call->request->arguments[2];
     const struct account *account = accounts_find(accounts, name);
     if (account == NULL) {
-        resp_error(writer, "ERR User '%.*s' not found", SLICE_ARGS(name));
+        resp_error(call->writer, "ERR User '%.*s' not found", SLICE_ARGS(name));
         return;
     }
-    const struct resp_request tried = {.arguments = request->arguments + 3,
-                                       .count = request->count - 3};
-    const struct command_row *row = find_tried(connection, &tried, writer);
+    const struct resp_request tried = {.arguments = call->request->arguments + 3,
+                                       .count = call->request->count - 3};
+    const struct command_row *row = find_tried(call, &tried);
     if (row == NULL) {
         return;
     }
     size_t place;
     const enum access_result result = accounts_check(accounts, account, row, &tried, &place);
     if (result == USER_MAY) {
-        resp_status(writer, "OK");
+        resp_status(call->writer, "OK");
         return;
     }
     struct buf text = {0};
@@ -167,11 +159,11 @@ static void cmd_acl_dryrun(struct client_connection *connection, const struct re
         buf_append_slice(&text, tried.arguments[place]);
         buf_print(&text, "' %s", access_missing(result));
     }
-    put_text(writer, &text);
+    put_text(call->writer, &text);
     buf_done(&text);
 }
 
-/* ---- ACL CAT, GENPASS, LOG, LOAD, SAVE ---- */
+/* ---- ACL CAT, GENPASS, LOG ---- */
 
 static void put_categories(const struct resp_writer *writer)
 {
@@ -191,86 +183,72 @@ static bool is_listed(const struct access_commands *commands, size_t command, in
            commands->all[command].is_in_kvapp;
 }
 
-static void cmd_acl_cat(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_acl_cat(const struct handler_call *call)
 {
-    const struct access_commands *commands = &connection->front->users->accounts.commands;
-    if (request->count == 2) {
-        put_categories(writer);
+    const struct access_commands *commands = &call->front->users->accounts.commands;
+    if (call->request->count == 2) {
+        put_categories(call->writer);
         return;
     }
-    if (request->count > 3) {
-        refuse_subcommand(request, "ACL", writer);
+    if (call->request->count > 3) {
+        refuse_subcommand(call->request, "ACL", call->writer);
         return;
     }
-    const struct slice name = request->arguments[2];
+    const struct slice name = call->request->arguments[2];
     const int category = access_category_named(name);
     if (category == ACCESS_NONE) {
-        resp_error(writer, "ERR Unknown category '%.*s'", name.size > 128 ? 128 : (int)name.size,
-                   (const char *)name.data);
+        resp_error(call->writer, "ERR Unknown category '%.*s'",
+                   name.size > 128 ? 128 : (int)name.size, (const char *)name.data);
         return;
     }
     size_t count = 0;
     for (size_t i = 0; i < commands->count; i++) {
         count += is_listed(commands, i, category);
     }
-    resp_array(writer, count);
+    resp_array(call->writer, count);
     for (size_t i = 0; i < commands->count; i++) {
         if (is_listed(commands, i, category)) {
-            resp_bulk_string(writer, commands->all[i].name);
+            resp_bulk_string(call->writer, commands->all[i].name);
         }
     }
 }
 
-static void cmd_acl_genpass(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_acl_genpass(const struct handler_call *call)
 {
     int64_t bits = PASSWORD_BITS_DEFAULT;
-    if (request->count > 3) {
-        refuse_subcommand(request, "ACL", writer);
-    } else if (request->count == 3 && !number_parse(request->arguments[2], &bits)) {
-        resp_error(writer, "ERR value is not an integer or out of range");
+    if (call->request->count > 3) {
+        refuse_subcommand(call->request, "ACL", call->writer);
+    } else if (call->request->count == 3 && !number_parse(call->request->arguments[2], &bits)) {
+        resp_error(call->writer, "ERR value is not an integer or out of range");
     } else if (bits <= 0 || bits > PASSWORD_BITS_MAX) {
-        resp_error(writer,
+        resp_error(call->writer,
                    "ERR ACL GENPASS argument must be the number of bits for the output password, a "
                    "positive number up to %d",
                    PASSWORD_BITS_MAX);
     } else {
         struct buf digits = {0};
         for (int64_t left = (bits + 3) / 4; left > 0; left--) {
-            buf_put_u8(&digits,
-                       (uint8_t) "0123456789abcdef"[io_random(connection->front->io) % 16]);
+            buf_put_u8(&digits, (uint8_t) "0123456789abcdef"[io_random(call->front->io) % 16]);
         }
-        put_text(writer, &digits);
+        put_text(call->writer, &digits);
         buf_done(&digits);
     }
 }
 
-static void cmd_acl_log(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_acl_log(const struct handler_call *call)
 {
-    struct acl_log *log = &connection->front->users->acl_log;
+    struct acl_log *log = &call->front->users->acl_log;
     int64_t count = LOG_COUNT_DEFAULT;
-    if (request->count > 3) {
-        refuse_subcommand(request, "ACL", writer);
-    } else if (argument_is(request, 2, "reset")) {
+    if (call->request->count > 3) {
+        refuse_subcommand(call->request, "ACL", call->writer);
+    } else if (argument_is(call->request, 2, "reset")) {
         acl_log_clear(log);
-        resp_status(writer, "OK");
-    } else if (request->count == 3 && !number_parse(request->arguments[2], &count)) {
-        resp_error(writer, "ERR value is not an integer or out of range");
+        resp_status(call->writer, "OK");
+    } else if (call->request->count == 3 && !number_parse(call->request->arguments[2], &count)) {
+        resp_error(call->writer, "ERR value is not an integer or out of range");
     } else {
-        acl_log_put(log, count < 0 ? 0 : (size_t)count, front_now_ms(connection->front), writer);
+        acl_log_put(log, count < 0 ? 0 : (size_t)count, front_now_ms(call->front), call->writer);
     }
-}
-
-/* ACL LOAD and SAVE: a user is stored on a quorum when ACL SETUSER answers, so there is nothing to
- * load or to save. */
-static void cmd_acl_file(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
-{
-    (void)connection;
-    (void)request;
-    resp_status(writer, "OK");
 }
 
 /* ---- ACL SETUSER ---- */
@@ -371,6 +349,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N users",
      .summary = "Returns all users with their rules",
      .redis = HANDLER(.execute = cmd_acl_list, .id = REDIS_ACL_LIST)},
+    /* A user is stored on a quorum when ACL SETUSER replies: there is nothing to load or save. */
     {.name = "acl|load",
      .arity = 2,
      .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
@@ -378,7 +357,7 @@ static const struct command_row rows[] = {
      .since = "6.0.0",
      .complexity = "O(1)",
      .summary = "Does nothing: changes to users are persisted immediately",
-     .redis = HANDLER(.execute = cmd_acl_file)},
+     .redis = HANDLER(.execute = cmd_ok)},
     {.name = "acl|log",
      .arity = -2,
      .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,
@@ -395,7 +374,7 @@ static const struct command_row rows[] = {
      .since = "6.0.0",
      .complexity = "O(1)",
      .summary = "Does nothing: changes to users are persisted immediately",
-     .redis = HANDLER(.execute = cmd_acl_file)},
+     .redis = HANDLER(.execute = cmd_ok)},
     {.name = "acl|users",
      .arity = 2,
      .flags = ROW_NOSCRIPT | ROW_ANY_TIME | ROW_ADMIN,

@@ -10,14 +10,11 @@
 
 enum { SLOTS = 16384 };
 
-static void cmd_cluster_info(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_cluster_info(const struct handler_call *call)
 {
-    (void)request;
-    const struct front *front = connection->front;
     struct member_address leader;
     struct member_address members[MEMBERS_MAX];
-    bool has_leader = members_find_leader(front, &leader);
+    bool has_leader = members_find_leader(call->front, &leader);
     struct buf text = {0};
     buf_print(&text, "cluster_enabled:1\r\ncluster_state:%s\r\ncluster_slots_assigned:%d\r\n",
               has_leader ? "ok" : "fail", SLOTS);
@@ -25,44 +22,34 @@ static void cmd_cluster_info(struct client_connection *connection,
               "cluster_slots_ok:%d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\n"
               "cluster_known_nodes:%zu\r\ncluster_size:1\r\ncluster_current_epoch:%" PRIu64
               "\r\ncluster_my_epoch:%" PRIu64 "\r\n",
-              has_leader ? SLOTS : 0, has_leader ? 0 : SLOTS, members_list(front, 0, members),
-              view_of(front->node).term, view_of(front->node).term);
-    resp_verbatim(writer, buf_slice(&text));
+              has_leader ? SLOTS : 0, has_leader ? 0 : SLOTS, members_list(call->front, 0, members),
+              view_of(call->front->node).term, view_of(call->front->node).term);
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
 }
 
-static void cmd_cluster_keyslot(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_cluster_keyslot(const struct handler_call *call)
 {
-    (void)connection;
-    resp_integer(writer, redis_slot(request->arguments[2]));
+    resp_integer(call->writer, redis_slot(call->request->arguments[2]));
 }
 
-static void cmd_cluster_myid(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_cluster_myid(const struct handler_call *call)
 {
-    (void)request;
     char id[MEMBER_ID_SIZE];
-    members_redis_id(connection->front, connection->front->config->id, id);
-    resp_bulk_string(writer, id);
+    members_redis_id(call->front, call->front->config->id, id);
+    resp_bulk_string(call->writer, id);
 }
 
-static void cmd_cluster_myshardid(struct client_connection *connection,
-                                  const struct resp_request *request,
-                                  const struct resp_writer *writer)
+static void cmd_cluster_myshardid(const struct handler_call *call)
 {
-    (void)request;
     char id[MEMBER_ID_SIZE];
-    members_redis_id(connection->front, 0, id); /* No member has the id 0. */
-    resp_bulk_string(writer, id);
+    members_redis_id(call->front, 0, id); /* No member has the id 0. */
+    resp_bulk_string(call->writer, id);
 }
 
-static void cmd_cluster_nodes(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_cluster_nodes(const struct handler_call *call)
 {
-    (void)request;
-    struct front *front = connection->front;
+    struct front *front = call->front;
     struct member_address members[MEMBERS_MAX];
     size_t count = members_list(front, 0, members);
     uint64_t leader = view_leader(front->node);
@@ -82,7 +69,7 @@ static void cmd_cluster_nodes(struct client_connection *connection,
                   view_of(front->node).term, is_reachable ? "connected" : "disconnected",
                   leads ? " 0-16383" : "");
     }
-    resp_verbatim(writer, buf_slice(&text));
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
 }
 
@@ -98,24 +85,22 @@ static size_t list_leader_first(struct front *front, struct member_address membe
     return 1 + members_list(front, members[0].id, members + 1);
 }
 
-static void cmd_cluster_slots(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_cluster_slots(const struct handler_call *call)
 {
-    (void)request;
-    struct front *front = connection->front;
+    const struct resp_writer *writer = call->writer;
     struct member_address members[MEMBERS_MAX + 1];
-    size_t count = list_leader_first(front, members, writer);
+    size_t count = list_leader_first(call->front, members, writer);
     if (count == 0) {
         return;
     }
     resp_array(writer, 1);
-    count = members_remove_unreachable(front, members, 1, count);
+    count = members_remove_unreachable(call->front, members, 1, count);
     resp_array(writer, 2 + count);
     resp_integer(writer, 0);
     resp_integer(writer, SLOTS - 1);
     for (size_t i = 0; i < count; i++) {
         char id[MEMBER_ID_SIZE];
-        members_redis_id(front, members[i].id, id);
+        members_redis_id(call->front, members[i].id, id);
         resp_array(writer, 4);
         resp_bulk_string(writer, members[i].host);
         resp_integer(writer, members[i].port);
@@ -124,13 +109,11 @@ static void cmd_cluster_slots(struct client_connection *connection,
     }
 }
 
-static void cmd_cluster_shards(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_cluster_shards(const struct handler_call *call)
 {
-    (void)request;
-    struct front *front = connection->front;
+    const struct resp_writer *writer = call->writer;
     struct member_address members[MEMBERS_MAX + 1];
-    size_t count = list_leader_first(front, members, writer);
+    size_t count = list_leader_first(call->front, members, writer);
     if (count == 0) {
         return;
     }
@@ -144,7 +127,7 @@ static void cmd_cluster_shards(struct client_connection *connection,
     resp_array(writer, count);
     for (size_t i = 0; i < count; i++) {
         char id[MEMBER_ID_SIZE];
-        members_redis_id(front, members[i].id, id);
+        members_redis_id(call->front, members[i].id, id);
         resp_map(writer, 7);
         resp_field_string(writer, "id", id);
         resp_field_integer(writer, "port", members[i].port);
@@ -152,26 +135,11 @@ static void cmd_cluster_shards(struct client_connection *connection,
         resp_field_string(writer, "endpoint", members[i].host);
         resp_field_string(writer, "role", i == 0 ? "master" : "replica");
         resp_field_integer(writer, "replication-offset",
-                           (int64_t)view_of(front->node).commit_index);
+                           (int64_t)view_of(call->front->node).commit_index);
         resp_field_string(writer, "health",
-                          view_of_member(front->node, members[i].id).is_reachable ? "online"
-                                                                                  : "fail");
+                          view_of_member(call->front->node, members[i].id).is_reachable ? "online"
+                                                                                        : "fail");
     }
-}
-
-/* Every server answers reads with the latest state, so there is no mode to change. */
-static void cmd_readonly(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
-{
-    (void)connection;
-    (void)request;
-    resp_status(writer, "OK");
-}
-
-static void cmd_readwrite(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
-{
-    cmd_readonly(connection, request, writer);
 }
 
 /* ---- rows ---- */
@@ -234,6 +202,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N servers",
      .summary = "Returns the slots and their servers",
      .redis = HANDLER(.execute = cmd_cluster_slots)},
+    /* Every server answers reads with the latest state, so there is no mode to change. */
     {.name = "readonly",
      .arity = 1,
      .flags = ROW_ANY_TIME | ROW_FAST,
@@ -242,7 +211,7 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Allows reads from a follower on this connection",
      .categories = "connection",
-     .redis = HANDLER(.execute = cmd_readonly)},
+     .redis = HANDLER(.execute = cmd_ok)},
     {.name = "readwrite",
      .arity = 1,
      .flags = ROW_ANY_TIME | ROW_FAST,
@@ -251,7 +220,7 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Turns READONLY off",
      .categories = "connection",
-     .redis = HANDLER(.execute = cmd_readwrite)},
+     .redis = HANDLER(.execute = cmd_ok)},
     {.name = "sentinel|myid",
      .arity = 2,
      .group = "sentinel",

@@ -13,29 +13,30 @@
 
 /* ---- HELLO, AUTH ---- */
 
-static void cmd_auth(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_auth(const struct handler_call *call)
 {
-    const struct account *account = accounts_default(&connection->front->users->accounts);
+    const struct resp_request *request = call->request;
+    const struct account *account = accounts_default(&call->front->users->accounts);
     if (request->count > 3) {
-        resp_error(writer, "ERR syntax error");
+        resp_error(call->writer, "ERR syntax error");
     } else if (request->count == 2 && (account->user->flags & USER_NO_PASSWORD) != 0) {
-        resp_error(writer, "ERR AUTH <password> called without any password configured for the "
-                           "default user. Are you sure your configuration is correct?");
-    } else if (login_with(connection, request,
+        resp_error(call->writer,
+                   "ERR AUTH <password> called without any password configured for the "
+                   "default user. Are you sure your configuration is correct?");
+    } else if (login_with(call->connection, request,
                           request->count == 2 ? slice_of_string(user_default_name)
                                               : request->arguments[1],
-                          request->arguments[request->count - 1], writer)) {
-        resp_status(writer, "OK");
+                          request->arguments[request->count - 1], call->writer)) {
+        resp_status(call->writer, "OK");
     }
 }
 
 /* Reads the version and options of HELLO. False: an error was appended. */
-static bool read_hello(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static bool read_hello(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    int64_t version = redis->version;
+    const struct resp_request *request = call->request;
+    const struct resp_writer *writer = call->writer;
+    int64_t version = call->redis->version;
     if (request->count > 1) {
         if (!number_parse(request->arguments[1], &version)) {
             resp_error(writer, "ERR Protocol version is not an integer or out of range");
@@ -49,13 +50,13 @@ static bool read_hello(struct client_connection *connection, const struct resp_r
     for (size_t i = 2; i < request->count; i++) {
         size_t left = request->count - 1 - i;
         if (argument_is(request, i, "auth") && left >= 2) {
-            if (!login_with(connection, request, request->arguments[i + 1],
+            if (!login_with(call->connection, request, request->arguments[i + 1],
                             request->arguments[i + 2], writer)) {
                 return false;
             }
             i += 2;
         } else if (argument_is(request, i, "setname") && left >= 1) {
-            if (!client_set_name(redis, request->arguments[i + 1], writer)) {
+            if (!client_set_name(call->redis, request->arguments[i + 1], writer)) {
                 return false;
             }
             i += 1;
@@ -65,91 +66,82 @@ static bool read_hello(struct client_connection *connection, const struct resp_r
             return false;
         }
     }
-    if (login_is_missing(connection)) {
+    if (login_is_missing(call->connection)) {
         resp_error(writer, "NOAUTH HELLO must be called with the client already authenticated, "
                            "otherwise the HELLO AUTH <user> <pass> option can be used to "
                            "authenticate the client and select the RESP protocol version at the "
                            "same time");
         return false;
     }
-    redis->version = (unsigned)version;
-    pubsub_update_mode(redis);
+    call->redis->version = (unsigned)version;
+    pubsub_update_mode(call->redis);
     return true;
 }
 
-static void cmd_hello(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_hello(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    if (!read_hello(connection, request, writer)) {
+    if (!read_hello(call)) {
         return;
     }
     /* The reply already uses the new version. */
-    const struct resp_writer reply = {.out = writer->out, .version = redis->version};
+    const struct resp_writer reply = {.out = call->writer->out, .version = call->redis->version};
     resp_map(&reply, 7);
     resp_field_string(&reply, "server", "redis");
-    resp_field_string(&reply, "version", connection->front->config->redis_version);
-    resp_field_integer(&reply, "proto", (int64_t)redis->version);
-    resp_field_integer(&reply, "id", (int64_t)redis->id);
-    resp_field_string(&reply, "mode", members_redis_mode(connection->front));
-    resp_field_string(&reply, "role", members_is_master(connection->front) ? "master" : "replica");
+    resp_field_string(&reply, "version", call->front->config->redis_version);
+    resp_field_integer(&reply, "proto", (int64_t)call->redis->version);
+    resp_field_integer(&reply, "id", (int64_t)call->redis->id);
+    resp_field_string(&reply, "mode", members_redis_mode(call->front));
+    resp_field_string(&reply, "role", members_is_master(call->front) ? "master" : "replica");
     resp_bulk_string(&reply, "modules");
     resp_array(&reply, 0);
 }
 
 /* ---- SELECT ---- */
 
-static void cmd_select(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_select(const struct handler_call *call)
 {
-    if (redis_parse_database(request->arguments[1], writer, &redis_of(connection)->database)) {
-        resp_status(writer, "OK");
+    if (redis_parse_database(call->request->arguments[1], call->writer, &call->redis->database)) {
+        resp_status(call->writer, "OK");
     }
 }
 
 /* ---- PING, ECHO, QUIT, RESET ---- */
 
-static void cmd_ping(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_ping(const struct handler_call *call)
 {
-    if (request->count <= 2 && redis_of(connection)->mode == REDIS_MODE_SUBSCRIBED) {
+    if (call->request->count <= 2 && call->redis->mode == REDIS_MODE_SUBSCRIBED) {
         /* In RESP2 the reply has the form of a message, so that clients can tell them apart. */
-        resp_array(writer, 2);
-        resp_bulk_string(writer, "pong");
-        resp_bulk(writer, request->count == 2 ? request->arguments[1] : slice_of(NULL, 0));
+        resp_array(call->writer, 2);
+        resp_bulk_string(call->writer, "pong");
+        resp_bulk(call->writer,
+                  call->request->count == 2 ? call->request->arguments[1] : slice_of(NULL, 0));
     } else {
-        redis_render_ping(request, writer);
+        redis_render_ping(call->request, call->writer);
     }
 }
 
-static void cmd_echo(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_echo(const struct handler_call *call)
 {
-    (void)connection;
-    resp_bulk(writer, request->arguments[1]);
+    resp_bulk(call->writer, call->request->arguments[1]);
 }
 
-static void cmd_quit(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_quit(const struct handler_call *call)
 {
-    (void)request;
-    redis_of(connection)->is_ending = true;
-    resp_status(writer, "OK");
+    call->redis->is_ending = true;
+    resp_status(call->writer, "OK");
 }
 
-static void cmd_reset(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_reset(const struct handler_call *call)
 {
-    (void)request;
-    struct redis_connection *redis = redis_of(connection);
+    struct redis_connection *redis = call->redis;
     buf_clear(&redis->name);
     redis->version = 2;
     redis->reply_off = false;
     redis->is_never_evicted = false;
     redis->is_no_touch = false;
     redis->database = 0;
-    FEATURES_CALL(reset, connection)
-    resp_status(writer, "RESET");
+    FEATURES_CALL(reset, call->connection)
+    resp_status(call->writer, "RESET");
 }
 
 /* ---- rows ---- */

@@ -79,14 +79,13 @@ bool function_prepare(struct client_connection *connection, struct resp_request 
                                            : prepare_restore(connection, request, writer);
 }
 
-static void cmd_function_stats(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_function_stats(const struct handler_call *call)
 {
-    const struct kv *kv = view_keys(connection->front->node);
-    (void)request;
+    const struct resp_writer *writer = call->writer;
+    const struct kv *kv = view_keys(call->front->node);
     resp_map(writer, 2);
     resp_bulk_string(writer, "running_script");
-    script_runner_describe(connection->front->node, writer);
+    script_runner_describe(call->front->node, writer);
     resp_bulk_string(writer, "engines");
     resp_map(writer, 1);
     resp_bulk_string(writer, "LUA");

@@ -20,10 +20,9 @@ static bool is_requested(const struct statistics_section *section,
     return request->count == 1 && !section->is_extra;
 }
 
-static void cmd_info(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_info(const struct handler_call *call)
 {
-    info_write(connection->front, request, writer);
+    info_write(call->front, call->request, call->writer);
 }
 
 void info_write(struct front *front, const struct resp_request *request,

@@ -67,11 +67,10 @@ static const struct latency_series *find_series(const struct front *front, struc
     return NULL;
 }
 
-static void cmd_latency_latest(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_latency_latest(const struct handler_call *call)
 {
-    (void)request;
-    struct latency_series *const *all = connection->front->latency->series;
+    const struct resp_writer *writer = call->writer;
+    struct latency_series *const *all = call->front->latency->series;
     size_t count = 0;
     for (size_t i = 0; i < LATENCY_EVENT_COUNT; i++) {
         count += all[i] != NULL;
@@ -90,30 +89,27 @@ static void cmd_latency_latest(struct client_connection *connection,
     }
 }
 
-static void cmd_latency_history(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_latency_history(const struct handler_call *call)
 {
     struct latency_sample samples[LATENCY_SAMPLES_MAX];
     const size_t count =
-        list_samples(find_series(connection->front, request->arguments[2]), samples);
-    resp_array(writer, count);
+        list_samples(find_series(call->front, call->request->arguments[2]), samples);
+    resp_array(call->writer, count);
     for (size_t i = 0; i < count; i++) {
-        resp_array(writer, 2);
-        resp_integer(writer, (int64_t)samples[i].time_s);
-        resp_integer(writer, (int64_t)samples[i].ms);
+        resp_array(call->writer, 2);
+        resp_integer(call->writer, (int64_t)samples[i].time_s);
+        resp_integer(call->writer, (int64_t)samples[i].ms);
     }
 }
 
-static void cmd_latency_reset(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_latency_reset(const struct handler_call *call)
 {
-    struct latency_series **all = connection->front->latency->series;
+    struct latency_series **all = call->front->latency->series;
     int64_t count = 0;
     for (size_t i = 0; i < LATENCY_EVENT_COUNT; i++) {
-        bool is_named = request->count == 2;
-        for (size_t n = 2; n < request->count; n++) {
-            is_named = is_named || argument_is(request, n, kinds[i].name);
+        bool is_named = call->request->count == 2;
+        for (size_t n = 2; n < call->request->count; n++) {
+            is_named = is_named || argument_is(call->request, n, kinds[i].name);
         }
         if (is_named && all[i] != NULL) {
             free(all[i]);
@@ -121,7 +117,7 @@ static void cmd_latency_reset(struct client_connection *connection,
             count++;
         }
     }
-    resp_integer(writer, count);
+    resp_integer(call->writer, count);
 }
 
 /* ---- LATENCY GRAPH ---- */
@@ -178,15 +174,14 @@ static void put_labels(const struct latency_sample *samples, size_t count, uint6
     }
 }
 
-static void cmd_latency_graph(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_latency_graph(const struct handler_call *call)
 {
-    const struct slice name = request->arguments[2];
-    const struct latency_series *series = find_series(connection->front, name);
+    const struct slice name = call->request->arguments[2];
+    const struct latency_series *series = find_series(call->front, name);
     struct latency_sample samples[LATENCY_SAMPLES_MAX];
     const size_t count = list_samples(series, samples);
     if (count == 0) {
-        resp_error(writer, "ERR No samples available for event '%.*s'", SLICE_ARGS(name));
+        resp_error(call->writer, "ERR No samples available for event '%.*s'", SLICE_ARGS(name));
         return;
     }
     uint64_t min = UINT64_MAX;
@@ -209,9 +204,9 @@ static void cmd_latency_graph(struct client_connection *connection,
             buf_put_u8(&text, '\n');
         }
         put_bars(samples + at, columns, min, max, &text);
-        put_labels(samples + at, columns, io_wall_ms(connection->front->io) / 1000, &text);
+        put_labels(samples + at, columns, io_wall_ms(call->front->io) / 1000, &text);
     }
-    resp_verbatim(writer, buf_slice(&text));
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
 }
 
@@ -240,11 +235,9 @@ static void describe_event(const struct latency_series *series, const char *name
               series->max_ms);
 }
 
-static void cmd_latency_doctor(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_latency_doctor(const struct handler_call *call)
 {
-    (void)request;
-    const struct front *front = connection->front;
+    const struct front *front = call->front;
     struct buf events = {0};
     struct buf advice = {0};
     size_t number = 0;
@@ -269,7 +262,7 @@ static void cmd_latency_doctor(struct client_connection *connection,
         buf_print(&text, "No event of this server took %" PRIu32 " ms or longer.\n",
                   front->options->latency_monitor_ms);
     }
-    resp_verbatim(writer, buf_slice(&text));
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
     buf_done(&events);
     buf_done(&advice);
@@ -318,27 +311,25 @@ static bool is_wanted(const struct command_row *row, const struct resp_request *
     return request->count == 2;
 }
 
-static void cmd_latency_histogram(struct client_connection *connection,
-                                  const struct resp_request *request,
-                                  const struct resp_writer *writer)
+static void cmd_latency_histogram(const struct handler_call *call)
 {
     struct buf commands = {0};
-    const struct resp_writer commands_keysr = {.out = &commands, .version = writer->version};
+    const struct resp_writer commands_writer = {.out = &commands, .version = call->writer->version};
     size_t count = 0;
     const struct command_row *row;
-    for (size_t i = 0; (row = redis_row(redis_index_of(connection->front), i)) != NULL; i++) {
+    for (size_t i = 0; (row = redis_row(redis_index_of(call->front), i)) != NULL; i++) {
         struct command_stats stats = {0};
-        if (is_wanted(row, request)) {
-            stats = server_stats_command(connection->front, row);
+        if (is_wanted(row, call->request)) {
+            stats = server_stats_command(call->front, row);
         }
-        if (stats.executed != NULL && connection->front->redis->kept.tracks_latency) {
-            put_histogram(row->name, stats.executed, &commands_keysr);
+        if (stats.executed != NULL && call->front->redis->kept.tracks_latency) {
+            put_histogram(row->name, stats.executed, &commands_writer);
             count++;
         }
         command_stats_free(&stats);
     }
-    resp_map(writer, count);
-    buf_append_slice(writer->out, buf_slice(&commands));
+    resp_map(call->writer, count);
+    buf_append_slice(call->writer->out, buf_slice(&commands));
     buf_done(&commands);
 }
 

@@ -30,14 +30,12 @@ void memory_use(const struct front *front, struct memory_use *ret_use)
     }
 }
 
-static void cmd_memory_stats(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_memory_stats(const struct handler_call *call)
 {
-    (void)request;
-    const struct front *front = connection->front;
-    const uint64_t keys = kv_key_count(view_keys(front->node));
+    const struct resp_writer *writer = call->writer;
+    const uint64_t keys = kv_key_count(view_keys(call->front->node));
     struct memory_use use;
-    memory_use(front, &use);
+    memory_use(call->front, &use);
     resp_map(writer, 6);
     resp_field_integer(writer, "peak.allocated", (int64_t)use.peak);
     resp_field_integer(writer, "total.allocated", (int64_t)use.used);
@@ -47,13 +45,11 @@ static void cmd_memory_stats(struct client_connection *connection,
     resp_field_integer(writer, "dataset.bytes", (int64_t)use.dataset);
 }
 
-static void cmd_memory_doctor(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_memory_doctor(const struct handler_call *call)
 {
-    (void)request;
     struct health health;
     struct buf text = {0};
-    view_health(connection->front->node, HEALTH_WITH_KEYS, &health);
+    view_health(call->front->node, HEALTH_WITH_KEYS, &health);
     for (size_t i = 0; i < health.count; i++) {
         const enum health_problem problem = health.findings[i].problem;
         if (problem == HEALTH_MEMORY_FULL || problem == HEALTH_MEMORY_LOW) {
@@ -63,25 +59,18 @@ static void cmd_memory_doctor(struct client_connection *connection,
     if (text.size == 0) {
         buf_print(&text, "All members have enough memory.\n");
     }
-    resp_verbatim(writer, buf_slice(&text));
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
 }
 
-static void cmd_memory_purge(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_memory_purge(const struct handler_call *call)
 {
-    (void)connection;
-    (void)request;
     memory_trim();
-    resp_status(writer, "OK");
+    resp_status(call->writer, "OK");
 }
 
-static void cmd_memory_malloc_stats(struct client_connection *connection,
-                                    const struct resp_request *request,
-                                    const struct resp_writer *writer)
+static void cmd_memory_malloc_stats(const struct handler_call *call)
 {
-    (void)connection;
-    (void)request;
     struct buf text = {0};
 #ifdef __GLIBC__
     const struct mallinfo2 info = mallinfo2();
@@ -92,7 +81,7 @@ static void cmd_memory_malloc_stats(struct client_connection *connection,
 #else
     buf_print(&text, "Stats not supported for the current allocator");
 #endif
-    resp_verbatim(writer, buf_slice(&text));
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
 }
 

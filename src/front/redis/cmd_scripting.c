@@ -213,35 +213,32 @@ bool script_load_prepare(struct client_connection *connection, const struct resp
     return cache_script(connection, request->arguments[2], digest, writer);
 }
 
-static void cmd_script_load(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_script_load(const struct handler_call *call)
 {
     char digest[SCRIPT_DIGEST_SIZE + 1];
-    if (cache_script(connection, request->arguments[2], digest, writer)) {
-        resp_bulk_string(writer, digest);
+    if (cache_script(call->connection, call->request->arguments[2], digest, call->writer)) {
+        resp_bulk_string(call->writer, digest);
     }
 }
 
-static void cmd_script_exists(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_script_exists(const struct handler_call *call)
 {
-    struct script_cache *cache = &connection->front->redis->script_cache;
+    struct script_cache *cache = &call->front->redis->script_cache;
     struct slice text;
-    resp_array(writer, request->count - 2);
-    for (size_t i = 2; i < request->count; i++) {
-        resp_integer(writer, script_cache_find(cache, request->arguments[i], &text));
+    resp_array(call->writer, call->request->count - 2);
+    for (size_t i = 2; i < call->request->count; i++) {
+        resp_integer(call->writer, script_cache_find(cache, call->request->arguments[i], &text));
     }
 }
 
-static void cmd_script_flush(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_script_flush(const struct handler_call *call)
 {
-    bool has_mode = argument_is(request, 2, "sync") || argument_is(request, 2, "async");
-    if (request->count > 3 || (request->count == 3 && !has_mode)) {
-        resp_error(writer, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
+    bool has_mode = argument_is(call->request, 2, "sync") || argument_is(call->request, 2, "async");
+    if (call->request->count > 3 || (call->request->count == 3 && !has_mode)) {
+        resp_error(call->writer, "ERR SCRIPT FLUSH only support SYNC|ASYNC option");
     } else {
-        script_cache_clear(&connection->front->redis->script_cache);
-        resp_status(writer, "OK");
+        script_cache_clear(&call->front->redis->script_cache);
+        resp_status(call->writer, "OK");
     }
 }
 
@@ -266,12 +263,9 @@ static enum redis_taken take_kill(struct client_connection *connection,
 }
 
 /* SCRIPT KILL and FUNCTION KILL in a transaction, which itself waits for running scripts. */
-static void cmd_script_kill(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_script_kill(const struct handler_call *call)
 {
-    (void)connection;
-    (void)request;
-    resp_error(writer, "NOTBUSY No scripts in execution right now.");
+    resp_error(call->writer, "NOTBUSY No scripts in execution right now.");
 }
 
 static void done(struct front *front)
@@ -286,11 +280,15 @@ const struct redis_feature scripts_feature = {.done = done, .before = take_kill}
 
 /* ---- rows ---- */
 
+enum {
+    EVAL_FLAGS =
+        ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR | ROW_NO_MANDATORY_KEYS,
+};
+
 static const struct command_row rows[] = {
     {.name = "eval",
      .arity = -3,
-     .flags =
-         ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR | ROW_NO_MANDATORY_KEYS,
+     .flags = EVAL_FLAGS,
      .key_count_at = 2,
      .group = "scripting",
      .since = "2.6.0",
@@ -300,8 +298,7 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.id = REDIS_EVAL)},
     {.name = "eval_ro",
      .arity = -3,
-     .flags = ROW_READS | ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR |
-              ROW_NO_MANDATORY_KEYS,
+     .flags = ROW_READS | EVAL_FLAGS,
      .key_count_at = 2,
      .group = "scripting",
      .since = "7.0.0",
@@ -311,8 +308,7 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.id = REDIS_EVAL_RO)},
     {.name = "evalsha",
      .arity = -3,
-     .flags =
-         ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR | ROW_NO_MANDATORY_KEYS,
+     .flags = EVAL_FLAGS,
      .key_count_at = 2,
      .group = "scripting",
      .since = "2.6.0",
@@ -322,8 +318,7 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.id = REDIS_EVALSHA)},
     {.name = "evalsha_ro",
      .arity = -3,
-     .flags = ROW_READS | ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR |
-              ROW_NO_MANDATORY_KEYS,
+     .flags = ROW_READS | EVAL_FLAGS,
      .key_count_at = 2,
      .group = "scripting",
      .since = "7.0.0",
@@ -333,8 +328,7 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.id = REDIS_EVALSHA_RO)},
     {.name = "fcall",
      .arity = -3,
-     .flags =
-         ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR | ROW_NO_MANDATORY_KEYS,
+     .flags = EVAL_FLAGS,
      .key_count_at = 2,
      .group = "scripting",
      .since = "7.0.0",
@@ -344,8 +338,7 @@ static const struct command_row rows[] = {
      .redis = HANDLER(.id = REDIS_FCALL)},
     {.name = "fcall_ro",
      .arity = -3,
-     .flags = ROW_READS | ROW_NOSCRIPT | ROW_STALE | ROW_MOVABLE_KEYS | ROW_SKIP_MONITOR |
-              ROW_NO_MANDATORY_KEYS,
+     .flags = ROW_READS | EVAL_FLAGS,
      .key_count_at = 2,
      .group = "scripting",
      .since = "7.0.0",

@@ -43,18 +43,16 @@ static void put_instance(struct front *front, const struct member_address *membe
 }
 
 /* The client will hear of a new leader by this name. */
-static void note_name(const struct client_connection *connection,
-                      const struct resp_request *request)
+static void note_name(const struct handler_call *call)
 {
-    sentinel_note_name(&connection->front->redis->sentinel, request->arguments[2]);
+    sentinel_note_name(&call->front->redis->sentinel, call->request->arguments[2]);
 }
 
-static void put_master(struct front *front, const struct member_address *leader,
-                       const struct resp_request *request, const struct resp_writer *writer)
+static void put_master(const struct handler_call *call, const struct member_address *leader)
 {
     char name[MASTER_NAME_SIZE];
-    read_master_name(request, name);
-    put_instance(front, leader, name, "master", writer);
+    read_master_name(call->request, name);
+    put_instance(call->front, leader, name, "master", call->writer);
 }
 
 static void put_members(struct front *front, const struct member_address *members, size_t count,
@@ -82,71 +80,60 @@ static bool lists_itself(struct client_connection *connection, enum told_role ro
 }
 
 /* SENTINEL GET-MASTER-ADDR-BY-NAME */
-static void cmd_sentinel_address(struct client_connection *connection,
-                                 const struct resp_request *request,
-                                 const struct resp_writer *writer)
+static void cmd_sentinel_address(const struct handler_call *call)
 {
     struct member_address leader;
-    note_name(connection, request);
-    if (!members_find_leader(connection->front, &leader)) {
-        resp_null_array(writer);
+    note_name(call);
+    if (!members_find_leader(call->front, &leader)) {
+        resp_null_array(call->writer);
         return;
     }
-    resp_array(writer, 2);
-    resp_bulk_string(writer, leader.host);
-    put_number_string(writer, leader.port);
+    resp_array(call->writer, 2);
+    resp_bulk_string(call->writer, leader.host);
+    put_number_string(call->writer, leader.port);
 }
 
-static void cmd_sentinel_master(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_sentinel_master(const struct handler_call *call)
 {
     struct member_address leader;
-    note_name(connection, request);
-    if (members_find_leader(connection->front, &leader)) {
-        put_master(connection->front, &leader, request, writer);
+    note_name(call);
+    if (members_find_leader(call->front, &leader)) {
+        put_master(call, &leader);
     } else {
-        resp_error(writer, "ERR No such master with that name");
+        resp_error(call->writer, "ERR No such master with that name");
     }
 }
 
-static void cmd_sentinel_masters(struct client_connection *connection,
-                                 const struct resp_request *request,
-                                 const struct resp_writer *writer)
+static void cmd_sentinel_masters(const struct handler_call *call)
 {
     struct member_address master;
-    if (!members_find_leader(connection->front, &master)) {
-        resp_array(writer, 0);
+    if (!members_find_leader(call->front, &master)) {
+        resp_array(call->writer, 0);
         return;
     }
-    (void)lists_itself(connection, TOLD_MASTER, &master);
-    resp_array(writer, 1);
-    put_master(connection->front, &master, request, writer);
+    (void)lists_itself(call->connection, TOLD_MASTER, &master);
+    resp_array(call->writer, 1);
+    put_master(call, &master);
 }
 
-static void cmd_sentinel_replicas(struct client_connection *connection,
-                                  const struct resp_request *request,
-                                  const struct resp_writer *writer)
+static void cmd_sentinel_replicas(const struct handler_call *call)
 {
     struct member_address leader;
-    note_name(connection, request);
-    bool has_leader = members_find_leader(connection->front, &leader);
+    note_name(call);
+    bool has_leader = members_find_leader(call->front, &leader);
     struct member_address replicas[MEMBERS_MAX];
-    const size_t count =
-        has_leader && lists_itself(connection, TOLD_REPLICA, &replicas[0])
-            ? 1
-            : members_list(connection->front, has_leader ? leader.id : 0, replicas);
-    put_members(connection->front, replicas, count, "slave", writer);
+    const size_t count = has_leader && lists_itself(call->connection, TOLD_REPLICA, &replicas[0])
+                             ? 1
+                             : members_list(call->front, has_leader ? leader.id : 0, replicas);
+    put_members(call->front, replicas, count, "slave", call->writer);
 }
 
-static void cmd_sentinel_sentinels(struct client_connection *connection,
-                                   const struct resp_request *request,
-                                   const struct resp_writer *writer)
+static void cmd_sentinel_sentinels(const struct handler_call *call)
 {
-    note_name(connection, request);
+    note_name(call);
     struct member_address others[MEMBERS_MAX];
-    const size_t count = members_list(connection->front, connection->front->config->id, others);
-    put_members(connection->front, others, count, "sentinel", writer);
+    const size_t count = members_list(call->front, call->front->config->id, others);
+    put_members(call->front, others, count, "sentinel", call->writer);
 }
 
 /* ---- rows ---- */

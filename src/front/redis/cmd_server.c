@@ -11,12 +11,11 @@
 
 /* ---- ROLE ---- */
 
-static void cmd_role(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_role(const struct handler_call *call)
 {
-    (void)request;
-    struct front *front = connection->front;
-    const enum told_role role = sentinel_role_tell(connection);
+    const struct resp_writer *writer = call->writer;
+    struct front *front = call->front;
+    const enum told_role role = sentinel_role_tell(call->connection);
     if (role == TOLD_SENTINEL) {
         resp_array(writer, 2);
         resp_bulk_string(writer, "sentinel");
@@ -54,21 +53,16 @@ static void cmd_role(struct client_connection *connection, const struct resp_req
 
 /* ---- TIME ---- */
 
-static void cmd_time(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_time(const struct handler_call *call)
 {
-    (void)request;
-    redis_render_time(view_time_ms(connection->front->node), writer);
+    redis_render_time(view_time_ms(call->front->node), call->writer);
 }
 
 /* ---- MODULE ---- */
 
-static void cmd_module_list(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_module_list(const struct handler_call *call)
 {
-    (void)connection;
-    (void)request;
-    resp_array(writer, 0);
+    resp_array(call->writer, 0);
 }
 
 /* ---- rows ---- */

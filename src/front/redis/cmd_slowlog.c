@@ -20,55 +20,47 @@ static struct slowlog *complete_log(const struct front *front)
 }
 
 /* `place`: of the argument that says how many entries the client wants */
-static void put_entries(const struct client_connection *connection,
-                        const struct resp_request *request, size_t place, bool has_steps,
-                        const struct resp_writer *writer)
+static void put_entries(const struct handler_call *call, size_t place, bool has_steps)
 {
     int64_t count = COUNT_DEFAULT;
-    if (request->count > place &&
-        (!number_parse(request->arguments[place], &count) || count < -1)) {
-        resp_error(writer, "ERR count should be greater than or equal to -1");
+    if (call->request->count > place &&
+        (!number_parse(call->request->arguments[place], &count) || count < -1)) {
+        resp_error(call->writer, "ERR count should be greater than or equal to -1");
         return;
     }
     /* -1 stands for all, and becomes the largest number. */
-    slowlog_put(complete_log(connection->front), (size_t)count, has_steps, writer);
+    slowlog_put(complete_log(call->front), (size_t)count, has_steps, call->writer);
 }
 
-static void cmd_slowlog_get(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_slowlog_get(const struct handler_call *call)
 {
-    if (request->count > 3) {
-        refuse_subcommand(request, "SLOWLOG", writer);
+    if (call->request->count > 3) {
+        refuse_subcommand(call->request, "SLOWLOG", call->writer);
         return;
     }
-    put_entries(connection, request, 2, false, writer);
+    put_entries(call, 2, false);
 }
 
-static void cmd_kv_slowlog(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void cmd_kv_slowlog(const struct handler_call *call)
 {
-    if (request->count > 2) {
-        resp_error(writer, "ERR wrong number of arguments for 'kv.slowlog' command");
+    if (call->request->count > 2) {
+        resp_error(call->writer, "ERR wrong number of arguments for 'kv.slowlog' command");
         return;
     }
-    put_entries(connection, request, 1, true, writer);
+    put_entries(call, 1, true);
 }
 
-static void cmd_slowlog_len(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_slowlog_len(const struct handler_call *call)
 {
-    (void)request;
-    resp_integer(writer, (int64_t)complete_log(connection->front)->count);
+    resp_integer(call->writer, (int64_t)complete_log(call->front)->count);
 }
 
-static void cmd_slowlog_reset(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_slowlog_reset(const struct handler_call *call)
 {
-    (void)request;
     /* The commands that a transaction has served come after its SLOWLOG RESET. */
-    slowlog_clear(redis_of(connection)->is_executing_local ? &connection->front->redis->slowlog
-                                                           : complete_log(connection->front));
-    resp_status(writer, "OK");
+    slowlog_clear(call->redis->is_executing_local ? &call->front->redis->slowlog
+                                                  : complete_log(call->front));
+    resp_status(call->writer, "OK");
 }
 
 /* ---- requests that took long ---- */

@@ -248,17 +248,14 @@ static enum redis_taken take_fence(struct redis_connection *redis,
     return redis->mode == REDIS_MODE_MULTI ? enqueue(redis, writer) : REDIS_TAKEN;
 }
 
-static void cmd_unwatch(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_unwatch(const struct handler_call *call)
 {
-    (void)request;
-    struct redis_connection *redis = redis_of(connection);
     /* Within a transaction there is nothing to do: EXEC has already forgotten the watched keys. */
-    if (!redis->is_executing_local) {
-        watched_keys_clear(&redis->transaction.watched);
-        redis->transaction.has_failed_watch = false;
+    if (!call->redis->is_executing_local) {
+        watched_keys_clear(&call->redis->transaction.watched);
+        call->redis->transaction.has_failed_watch = false;
     }
-    resp_status(writer, "OK");
+    resp_status(call->writer, "OK");
 }
 
 /* ---- between MULTI and EXEC ---- */

@@ -174,65 +174,62 @@ static const struct redis_wait for_replicas = {
     .is_over = is_over, .end = answer, .is_blocked = true};
 
 /* Reads the timeout and begins to wait. */
-static void wait_for(struct client_connection *connection, int64_t wanted, struct slice timeout,
-                     const struct resp_writer *writer)
+static void wait_for(const struct handler_call *call, int64_t wanted, struct slice timeout)
 {
-    struct front *front = connection->front;
-    struct redis_connection *redis = redis_of(connection);
+    struct front *front = call->front;
+    struct redis_connection *redis = call->redis;
     int64_t timeout_ms = 0;
     if (!number_parse(timeout, &timeout_ms)) {
-        resp_error(writer, "ERR timeout is not an integer or out of range");
+        resp_error(call->writer, "ERR timeout is not an integer or out of range");
         return;
     }
     if (timeout_ms < 0) {
-        resp_error(writer, "ERR timeout is negative");
+        resp_error(call->writer, "ERR timeout is negative");
         return;
     }
     redis->replicas.wanted = wanted < 0 ? 0 : (uint64_t)wanted;
     redis->replicas.wanted_answer = replicas_of(front)->question_count + 1;
-    const bool is_done = is_certain(connection) &&
+    const bool is_done = is_certain(call->connection) &&
                          count_replicas(front, redis->write_revision) >= redis->replicas.wanted;
     if (is_done || is_mute(front)) {
-        put_count(connection, writer);
+        put_count(call->connection, call->writer);
     } else if (redis->is_executing_local) { /* EXEC must not wait. */
-        put_counted(redis, count_replicas(front, redis->write_revision), writer);
+        put_counted(redis, count_replicas(front, redis->write_revision), call->writer);
     } else {
         const uint64_t now_ms = front_now_ms(front);
         redis->timeline.waits_since_us = io_now_us(front->io);
         redis->replicas.answer_ms = view_leader_deadline_ms(front->node, now_ms);
-        redis_wait(connection, &for_replicas,
+        redis_wait(call->connection, &for_replicas,
                    timeout_ms == 0 ? UINT64_MAX : now_ms + (uint64_t)timeout_ms);
         ask(front);
     }
 }
 
-static void cmd_wait(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_wait(const struct handler_call *call)
 {
     int64_t wanted = 0;
-    if (!number_parse(request->arguments[1], &wanted)) {
-        resp_error(writer, "ERR value is not an integer or out of range");
+    if (!number_parse(call->request->arguments[1], &wanted)) {
+        resp_error(call->writer, "ERR value is not an integer or out of range");
         return;
     }
-    redis_of(connection)->replicas.is_for_disks = false;
-    wait_for(connection, wanted, request->arguments[2], writer);
+    call->redis->replicas.is_for_disks = false;
+    wait_for(call, wanted, call->request->arguments[2]);
 }
 
-static void cmd_waitaof(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_waitaof(const struct handler_call *call)
 {
     int64_t local = 0;
     int64_t wanted = 0;
-    if (!number_parse(request->arguments[1], &local) ||
-        !number_parse(request->arguments[2], &wanted)) {
-        resp_error(writer, "ERR value is not an integer or out of range");
+    if (!number_parse(call->request->arguments[1], &local) ||
+        !number_parse(call->request->arguments[2], &wanted)) {
+        resp_error(call->writer, "ERR value is not an integer or out of range");
     } else if (local < 0 || local > 1) {
-        resp_error(writer, "ERR value is out of range, value must between 0 and 1");
+        resp_error(call->writer, "ERR value is out of range, value must between 0 and 1");
     } else if (wanted < 0) {
-        resp_error(writer, "ERR value is out of range, must be positive");
+        resp_error(call->writer, "ERR value is out of range, must be positive");
     } else {
-        redis_of(connection)->replicas.is_for_disks = true;
-        wait_for(connection, wanted, request->arguments[3], writer);
+        call->redis->replicas.is_for_disks = true;
+        wait_for(call, wanted, call->request->arguments[3]);
     }
 }
 

@@ -41,13 +41,20 @@ void redis_execute(struct client_connection *connection, const struct command_ro
     const struct raw_request words = redis_words(row, request);
     subject_set_words(&words);
     if (row->redis->execute != NULL) {
-        row->redis->execute(connection, request, writer);
+        const struct handler_call call = {
+            connection, redis_of(connection), connection->front, row, request, writer};
+        row->redis->execute(&call);
     } else if (row->redis->refusal != NULL) {
         resp_error(writer, "ERR %s", row->redis->refusal);
     } else {
         row->redis->describe(redis_index_of(connection->front), request, writer);
     }
     subject_set_words(NULL);
+}
+
+void cmd_ok(const struct handler_call *call)
+{
+    resp_status(call->writer, "OK");
 }
 
 bool redis_redirect_write(const struct client_connection *connection, const struct command_row *row,

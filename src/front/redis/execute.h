@@ -11,6 +11,19 @@
 #include "front/redis/connection.h"
 #include "node/interface/script_host.h"
 
+/* What a redis_function gets. It is valid until the function returns. */
+struct handler_call {
+    struct client_connection *connection;
+    struct redis_connection *redis; /* of the connection */
+    struct front *front;
+    const struct command_row *row;
+    const struct resp_request *request;
+    const struct resp_writer *writer;
+};
+
+/* For commands that have nothing to do in kvapp. */
+extern redis_function cmd_ok;
+
 /* Executes a request whose command is not for the store. */
 void redis_execute(struct client_connection *connection, const struct command_row *row,
                    const struct resp_request *request, const struct resp_writer *writer);

@@ -47,6 +47,32 @@ bool open_collection(struct store *store, struct slice key, enum value_type type
     return fits_type(store, collection_open(&store->map, key, type, ret_collection));
 }
 
+void execute_element_count(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct collection collection;
+    (void)reply;
+    if (read_collection(store, reader_sized(arguments), store->row->variant, &collection)) {
+        reply_put_integer(&store->page, (int64_t)elements_count(&collection.elements));
+    }
+}
+
+void change_elements(struct store *store, struct reader *arguments, enum value_type type,
+                     bool change(struct collection *collection, struct slice element))
+{
+    struct collection collection;
+    int64_t count = 0;
+    if (!open_collection(store, reader_sized(arguments), type, &collection)) {
+        return;
+    }
+    while (arguments->left > 0) {
+        count += change(&collection, reader_sized(arguments));
+    }
+    if (count > 0) {
+        collection_close(&store->map, &collection);
+    }
+    reply_put_integer(&store->page, count);
+}
+
 void replace_collection(struct store *store, struct collection *collection)
 {
     reply_put_integer(&store->page, (int64_t)collection_replace(&store->map, collection));

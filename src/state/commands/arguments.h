@@ -44,6 +44,14 @@ bool read_collection(struct store *store, struct slice key, enum value_type type
 bool open_collection(struct store *store, struct slice key, enum value_type type,
                      struct collection *ret_collection);
 
+/* LLEN, SCARD, ZCARD. The row's variant is the enum value_type. */
+void execute_element_count(struct store *store, struct reader *arguments, struct reply *reply);
+
+/* Executes a command with the arguments "key element...": adds or removes each element with
+ * `change`, and puts how often that returned true. */
+void change_elements(struct store *store, struct reader *arguments, enum value_type type,
+                     bool change(struct collection *collection, struct slice element));
+
 /* Stores a new collection in place of the key's value, and puts how many elements it has. */
 void replace_collection(struct store *store, struct collection *collection);
 

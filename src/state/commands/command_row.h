@@ -188,6 +188,9 @@ struct command_row {
     uint8_t times;     /* enum time_form */
     uint8_t scanned;   /* whose elements a scan returns (enum value_type); TYPE_STRING: keys */
 
+    /* Tells apart the commands that share an `execute` function, which defines the meaning. */
+    uint8_t variant;
+
     const struct redis_handler *redis; /* for commands that the connection executes itself */
 
     uint16_t traits; /* enum command_trait */

@@ -70,19 +70,8 @@ static void execute_hsetnx(struct store *store, struct reader *arguments, struct
 
 static void execute_hdel(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    struct collection hash;
-    int64_t count = 0;
     (void)reply;
-    if (!open_collection(store, reader_sized(arguments), TYPE_HASH, &hash)) {
-        return;
-    }
-    while (arguments->left > 0) {
-        count += hash_delete(&hash, reader_sized(arguments));
-    }
-    if (count > 0) {
-        collection_close(&store->map, &hash);
-    }
-    reply_put_integer(&store->page, count);
+    change_elements(store, arguments, TYPE_HASH, hash_delete);
 }
 
 /* ---- numbers ---- */

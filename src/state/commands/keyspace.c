@@ -279,7 +279,7 @@ static const struct command_row rows[] = {
      .syntax = "key [BY pattern:keys] [LIMIT {offset count}] [GET pattern:keys]... [ASC | DESC] "
                "[ALPHA:sorting]",
      .categories = "set sortedset list dangerous",
-     .execute = execute_sort_ro},
+     .execute = execute_sort},
     {.name = "swapdb",
      .number = SWAPDB_NUMBER,
      .level = 3,

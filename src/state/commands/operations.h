@@ -43,9 +43,8 @@ void call_execute(struct store *store, const struct command *command, struct rep
 
 /* ---- sort.c ---- */
 
-/* The functions of the rows of SORT and SORT_RO, which are in keyspace.c. */
+/* Executes SORT and SORT_RO, whose rows are in keyspace.c. */
 void execute_sort(struct store *store, struct reader *arguments, struct reply *reply);
-void execute_sort_ro(struct store *store, struct reader *arguments, struct reply *reply);
 
 /* ---- string.c ---- */
 

@@ -34,34 +34,16 @@ static bool remove_member(struct collection *set, struct slice member)
     return elements_delete(&set->elements, member);
 }
 
-/* Adds or removes all members of the arguments, and returns how many have changed. */
-static void change_members(struct store *store, struct reader *arguments,
-                           bool change(struct collection *set, struct slice member))
-{
-    struct collection set;
-    int64_t count = 0;
-    if (!open_collection(store, reader_sized(arguments), TYPE_SET, &set)) {
-        return;
-    }
-    while (arguments->left > 0) {
-        count += change(&set, reader_sized(arguments));
-    }
-    if (count > 0) {
-        collection_close(&store->map, &set);
-    }
-    reply_put_integer(&store->page, count);
-}
-
 static void execute_sadd(struct store *store, struct reader *arguments, struct reply *reply)
 {
     (void)reply;
-    change_members(store, arguments, add_member);
+    change_elements(store, arguments, TYPE_SET, add_member);
 }
 
 static void execute_srem(struct store *store, struct reader *arguments, struct reply *reply)
 {
     (void)reply;
-    change_members(store, arguments, remove_member);
+    change_elements(store, arguments, TYPE_SET, remove_member);
 }
 
 /* The destination's type only counts if the source exists. */
@@ -117,15 +99,6 @@ static void put_all(struct store *store, const struct collection *set)
     elements_seek(&set->elements, 0, &place);
     while (elements_next(&set->elements, &place, &element) && !reply_is_finished(store)) {
         put_member(store, &element);
-    }
-}
-
-static void execute_scard(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    struct collection set;
-    (void)reply;
-    if (read_set(store, arguments, &set)) {
-        reply_put_integer(&store->page, (int64_t)elements_count(&set.elements));
     }
 }
 
@@ -259,37 +232,17 @@ static void execute_spop(struct store *store, struct reader *arguments, struct r
 
 /* ---- several sets ---- */
 
-static void execute_sunion(struct store *store, struct reader *arguments, struct reply *reply)
+/* SUNION, SINTER, SDIFF. The variant is the enum set_operation. */
+static void execute_combine(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    put_combined_sets(store, SET_UNION, *arguments, reply);
+    put_combined_sets(store, store->row->variant, *arguments, reply);
 }
 
-static void execute_sinter(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    put_combined_sets(store, SET_INTERSECTION, *arguments, reply);
-}
-
-static void execute_sdiff(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    put_combined_sets(store, SET_DIFFERENCE, *arguments, reply);
-}
-
-static void execute_sunionstore(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_combine_and_store(struct store *store, struct reader *arguments,
+                                      struct reply *reply)
 {
     const struct slice destination = reader_sized(arguments);
-    store_combined_sets(store, SET_UNION, destination, *arguments, reply);
-}
-
-static void execute_sinterstore(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    const struct slice destination = reader_sized(arguments);
-    store_combined_sets(store, SET_INTERSECTION, destination, *arguments, reply);
-}
-
-static void execute_sdiffstore(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    const struct slice destination = reader_sized(arguments);
-    store_combined_sets(store, SET_DIFFERENCE, destination, *arguments, reply);
+    store_combined_sets(store, store->row->variant, destination, *arguments, reply);
 }
 
 /* Reads the options of SINTERCARD behind its keys. */
@@ -355,7 +308,8 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Counts the members",
      .syntax = "key",
-     .execute = execute_scard},
+     .execute = execute_element_count,
+     .variant = TYPE_SET},
     {.name = "sdiff",
      .number = 403,
      .level = LEVEL_COLLECTIONS,
@@ -366,7 +320,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n) for the members of all sets, or less if the first one is small",
      .summary = "Returns the members that are in the first set but in no other",
      .syntax = "key...",
-     .execute = execute_sdiff},
+     .execute = execute_combine,
+     .variant = SET_DIFFERENCE},
     {.name = "sdiffstore",
      .number = 404,
      .level = LEVEL_COLLECTIONS,
@@ -381,7 +336,8 @@ static const struct command_row rows[] = {
      .complexity = "same as SDIFF, and O(log n) for each member of the result",
      .summary = "Stores the result of SDIFF, and returns its size",
      .syntax = "destination key...",
-     .execute = execute_sdiffstore},
+     .execute = execute_combine_and_store,
+     .variant = SET_DIFFERENCE},
     {.name = "sinter",
      .number = 405,
      .level = LEVEL_COLLECTIONS,
@@ -392,7 +348,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n log m) for each set; n: members of the smallest set, m: of this one",
      .summary = "Returns the members common to all sets",
      .syntax = "key...",
-     .execute = execute_sinter},
+     .execute = execute_combine,
+     .variant = SET_INTERSECTION},
     {.name = "sintercard",
      .number = 406,
      .level = LEVEL_COLLECTIONS,
@@ -419,7 +376,8 @@ static const struct command_row rows[] = {
      .complexity = "same as SINTER, and O(log n) for each member of the result",
      .summary = "Stores the result of SINTER, and returns its size",
      .syntax = "destination key...",
-     .execute = execute_sinterstore},
+     .execute = execute_combine_and_store,
+     .variant = SET_INTERSECTION},
     {.name = "sismember",
      .number = 408,
      .level = LEVEL_COLLECTIONS,
@@ -514,7 +472,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n log k) for n members of k sets",
      .summary = "Returns the members of the union of the sets",
      .syntax = "key...",
-     .execute = execute_sunion},
+     .execute = execute_combine,
+     .variant = SET_UNION},
     {.name = "sunionstore",
      .number = 416,
      .level = LEVEL_COLLECTIONS,
@@ -529,7 +488,8 @@ static const struct command_row rows[] = {
      .complexity = "same as SUNION, and O(log n) for each member of the result",
      .summary = "Stores the result of SUNION, and returns its size",
      .syntax = "destination key...",
-     .execute = execute_sunionstore},
+     .execute = execute_combine_and_store,
+     .variant = SET_UNION},
 };
 
 const struct command_rows set_rows = COMMAND_ROWS(rows);

@@ -569,9 +569,9 @@ static void sort(struct store *store, const struct collection *source, struct so
     sorter_done(&chosen.sorter);
 }
 
-static void execute(struct store *store, struct reader *arguments, bool may_store,
-                    struct reply *reply)
+void execute_sort(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const bool may_store = (store->row->flags & ROW_WRITES) != 0; /* not SORT_RO */
     const struct slice key = reader_sized(arguments);
     struct sort_options options = {.count = -1, .store = store};
     struct collection source;
@@ -587,14 +587,4 @@ static void execute(struct store *store, struct reader *arguments, bool may_stor
         sort(store, &source, &options, reply);
     }
     buf_done(&options.patterns);
-}
-
-void execute_sort(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, true, reply);
-}
-
-void execute_sort_ro(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, false, reply);
 }

@@ -15,7 +15,7 @@
 #define REDIS_VERSION_SPOKEN "7.0.15"
 #define REDIS_VERSION_NUMBER 0x07000f /* one byte for each part of the version */
 
-struct client_connection;
+struct handler_call; /* front/redis/execute.h */
 struct redis_index;
 
 /* Redis lets clients send such a command while it loads its data, or has lost its primary. */
@@ -69,8 +69,7 @@ enum redis_id {
 };
 
 /* These append the reply to the writer. The request has passed redis_check. */
-typedef void redis_function(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer);
+typedef void redis_function(const struct handler_call *call);
 typedef void redis_describe_function(const struct redis_index *index,
                                      const struct resp_request *request,
                                      const struct resp_writer *writer);

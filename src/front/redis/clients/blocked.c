@@ -32,20 +32,20 @@ static bool unblock(struct client_connection *client, bool is_error)
            waits_unblock(&client->caller, slice_of_string(is_error ? client_unblocked_text : ""));
 }
 
-static void cmd_client_unblock(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_unblock(const struct handler_call *call)
 {
+    const struct resp_request *request = call->request;
     const bool is_error = argument_is(request, 3, "error");
     int64_t id = 0;
     if (request->count > 4) {
-        refuse_subcommand(request, "CLIENT", writer);
+        refuse_subcommand(request, "CLIENT", call->writer);
     } else if (request->count == 4 && !is_error && !argument_is(request, 3, "timeout")) {
-        resp_error(writer, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
+        resp_error(call->writer, "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
     } else if (!number_parse(request->arguments[2], &id)) {
-        resp_error(writer, "ERR value is not an integer or out of range");
+        resp_error(call->writer, "ERR value is not an integer or out of range");
     } else {
-        const struct redis_connection *found = redis_find_client(connection->front, (uint64_t)id);
-        resp_integer(writer, found != NULL && unblock(found->connection, is_error));
+        const struct redis_connection *found = redis_find_client(call->front, (uint64_t)id);
+        resp_integer(call->writer, found != NULL && unblock(found->connection, is_error));
     }
 }
 

@@ -37,46 +37,45 @@ static bool read_age(struct slice text, const struct resp_writer *writer, int64_
     return *ret_age_s > 0;
 }
 
-static bool read_user(const struct client_connection *connection, const struct slice *name,
-                      const struct resp_writer *writer, struct filter *filter)
+static bool read_user(const struct handler_call *call, const struct slice *name,
+                      struct filter *filter)
 {
     filter->user = name;
-    if (accounts_find(&connection->front->users->accounts, *name) == NULL) {
-        resp_error(writer, "ERR No such user '%.*s'", SLICE_ARGS(*name));
+    if (accounts_find(&call->front->users->accounts, *name) == NULL) {
+        resp_error(call->writer, "ERR No such user '%.*s'", SLICE_ARGS(*name));
         return false;
     }
     return true;
 }
 
 /* Reads the options of CLIENT KILL, or appends an error. */
-static bool read_filter(const struct client_connection *connection,
-                        const struct resp_request *request, const struct resp_writer *writer,
-                        struct filter *filter)
+static bool read_filter(const struct handler_call *call, struct filter *filter)
 {
+    const struct resp_request *request = call->request;
     for (size_t i = 2; i < request->count; i += 2) {
         const struct slice *value = &request->arguments[i + 1];
         bool is_right = true;
         if (i + 1 == request->count) {
-            resp_error(writer, "ERR syntax error");
+            resp_error(call->writer, "ERR syntax error");
             return false;
         }
         if (argument_is(request, i, "id")) {
-            is_right = read_id(*value, writer, &filter->id);
+            is_right = read_id(*value, call->writer, &filter->id);
         } else if (argument_is(request, i, "type")) {
-            is_right = client_read_type(*value, writer, &filter->type);
+            is_right = client_read_type(*value, call->writer, &filter->type);
         } else if (argument_is(request, i, "maxage")) {
-            is_right = read_age(*value, writer, &filter->age_s);
+            is_right = read_age(*value, call->writer, &filter->age_s);
         } else if (argument_is(request, i, "addr")) {
             filter->address = value;
         } else if (argument_is(request, i, "laddr")) {
             filter->own_address = value;
         } else if (argument_is(request, i, "user")) {
-            is_right = read_user(connection, value, writer, filter);
+            is_right = read_user(call, value, filter);
         } else if (argument_is(request, i, "skipme") &&
                    (redis_argument_is(*value, "yes") || redis_argument_is(*value, "no"))) {
             filter->skips_caller = redis_argument_is(*value, "yes");
         } else {
-            resp_error(writer, "ERR syntax error");
+            resp_error(call->writer, "ERR syntax error");
             return false;
         }
         if (!is_right) {
@@ -148,22 +147,21 @@ static int64_t kill_matching(const struct client_connection *caller, const struc
     return count;
 }
 
-void cmd_client_kill(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+void cmd_client_kill(const struct handler_call *call)
 {
-    const bool is_old_form = request->count == 3; /* It has only an address. */
+    const bool is_old_form = call->request->count == 3; /* It has only an address. */
     struct filter filter = {.skips_caller = !is_old_form};
     if (is_old_form) {
-        filter.address = &request->arguments[2];
-    } else if (!read_filter(connection, request, writer, &filter)) {
+        filter.address = &call->request->arguments[2];
+    } else if (!read_filter(call, &filter)) {
         return;
     }
-    const int64_t count = kill_matching(connection, &filter);
+    const int64_t count = kill_matching(call->connection, &filter);
     if (!is_old_form) {
-        resp_integer(writer, count);
+        resp_integer(call->writer, count);
     } else if (count == 0) {
-        resp_error(writer, "ERR No such client");
+        resp_error(call->writer, "ERR No such client");
     } else {
-        resp_status(writer, "OK");
+        resp_status(call->writer, "OK");
     }
 }

@@ -132,14 +132,12 @@ void client_describe(const struct client_connection *connection, struct buf *out
     buf_append_slice(out, buf_slice(&redis->library_version));
 }
 
-static void cmd_client_info(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_info(const struct handler_call *call)
 {
-    (void)request;
     struct buf text = {0};
-    client_describe(connection, &text);
+    client_describe(call->connection, &text);
     buf_print(&text, "\n");
-    resp_verbatim(writer, buf_slice(&text));
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
 }
 
@@ -202,25 +200,25 @@ struct client_connection *client_next(const struct list *all, const struct list 
 /* ---- CLIENT LIST ---- */
 
 /* Checks CLIENT LIST's arguments. */
-static bool check_list(const struct resp_request *request, const struct resp_writer *writer,
-                       enum client_type *ret_type)
+static bool check_list(const struct handler_call *call, enum client_type *ret_type)
 {
+    const struct resp_request *request = call->request;
     *ret_type = CLIENT_ANY;
     if (argument_is(request, 2, "type") && request->count == 4) {
-        return client_read_type(request->arguments[3], writer, ret_type);
+        return client_read_type(request->arguments[3], call->writer, ret_type);
     }
     if (argument_is(request, 2, "id") && request->count >= 4) {
         int64_t id = 0; /* Redis accepts any number, even an id that no client can have. */
         for (size_t i = 3; i < request->count; i++) {
             if (!number_parse(request->arguments[i], &id)) {
-                resp_error(writer, "ERR Invalid client ID");
+                resp_error(call->writer, "ERR Invalid client ID");
                 return false;
             }
         }
         return true;
     }
     if (request->count != 2) {
-        resp_error(writer, "ERR syntax error");
+        resp_error(call->writer, "ERR syntax error");
         return false;
     }
     return true;
@@ -263,109 +261,98 @@ static void list_by_type(const struct front *front, enum client_type type, struc
     }
 }
 
-static void cmd_client_list(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_list(const struct handler_call *call)
 {
     enum client_type type;
-    if (!check_list(request, writer, &type)) {
+    if (!check_list(call, &type)) {
         return;
     }
     struct buf text = {0};
-    if (argument_is(request, 2, "id")) {
-        list_by_id(connection->front, request, &text);
+    if (argument_is(call->request, 2, "id")) {
+        list_by_id(call->front, call->request, &text);
     } else {
-        list_by_type(connection->front, type, &text);
+        list_by_type(call->front, type, &text);
     }
-    resp_verbatim(writer, buf_slice(&text));
+    resp_verbatim(call->writer, buf_slice(&text));
     buf_done(&text);
 }
 
 /* ---- other CLIENT subcommands ---- */
 
-static void cmd_client_id(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
+static void cmd_client_id(const struct handler_call *call)
 {
-    (void)request;
-    resp_integer(writer, (int64_t)redis_of(connection)->id);
+    resp_integer(call->writer, (int64_t)call->redis->id);
 }
 
-static void cmd_client_getname(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_getname(const struct handler_call *call)
 {
-    (void)request;
-    const struct buf *name = &redis_of(connection)->name;
+    const struct buf *name = &call->redis->name;
     if (name->size == 0) {
-        resp_null(writer);
+        resp_null(call->writer);
     } else {
-        resp_bulk(writer, buf_slice(name));
+        resp_bulk(call->writer, buf_slice(name));
     }
 }
 
-static void cmd_client_setname(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_setname(const struct handler_call *call)
 {
-    if (client_set_name(redis_of(connection), request->arguments[2], writer)) {
-        resp_status(writer, "OK");
+    if (client_set_name(call->redis, call->request->arguments[2], call->writer)) {
+        resp_status(call->writer, "OK");
     }
 }
 
-static void cmd_client_setinfo(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_setinfo(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
+    const struct resp_request *request = call->request;
     bool sets_name = argument_is(request, 2, "lib-name");
     if (!sets_name && !argument_is(request, 2, "lib-ver")) {
-        resp_error(writer, "ERR Unrecognized option '%.*s'", SLICE_ARGS(request->arguments[2]));
+        resp_error(call->writer, "ERR Unrecognized option '%.*s'",
+                   SLICE_ARGS(request->arguments[2]));
     } else if (!is_name(request->arguments[3]) || request->arguments[3].size > NAME_SIZE_MAX) {
-        resp_error(writer, "ERR %s cannot contain spaces, newlines or special characters.",
+        resp_error(call->writer, "ERR %s cannot contain spaces, newlines or special characters.",
                    sets_name ? "lib-name" : "lib-ver");
     } else {
-        set_buffer(sets_name ? &redis->library : &redis->library_version, request->arguments[3]);
-        resp_status(writer, "OK");
+        set_buffer(sets_name ? &call->redis->library : &call->redis->library_version,
+                   request->arguments[3]);
+        resp_status(call->writer, "OK");
     }
 }
 
-static void cmd_client_reply(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_reply(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    if (argument_is(request, 2, "on")) {
+    struct redis_connection *redis = call->redis;
+    if (argument_is(call->request, 2, "on")) {
         redis->reply_off = false;
         redis->reply_skip = 0;
-        resp_status(writer, "OK");
-    } else if (argument_is(request, 2, "off")) {
+        resp_status(call->writer, "OK");
+    } else if (argument_is(call->request, 2, "off")) {
         redis->reply_off = true;
-    } else if (!argument_is(request, 2, "skip")) {
-        resp_error(writer, "ERR syntax error");
+    } else if (!argument_is(call->request, 2, "skip")) {
+        resp_error(call->writer, "ERR syntax error");
     } else if (!redis->reply_off) {
         /* This request and the next one. Within EXEC, this one has been counted already. */
         redis->reply_skip = redis->is_executing_local ? 1 : 2;
     }
 }
 
-static void set_flag(const struct resp_request *request, const struct resp_writer *writer,
-                     bool *flag)
+static void set_flag(const struct handler_call *call, bool *flag)
 {
-    if (argument_is(request, 2, "on") || argument_is(request, 2, "off")) {
-        *flag = argument_is(request, 2, "on");
-        resp_status(writer, "OK");
+    if (argument_is(call->request, 2, "on") || argument_is(call->request, 2, "off")) {
+        *flag = argument_is(call->request, 2, "on");
+        resp_status(call->writer, "OK");
     } else {
-        resp_error(writer, "ERR syntax error");
+        resp_error(call->writer, "ERR syntax error");
     }
 }
 
-static void cmd_client_no_evict(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_client_no_evict(const struct handler_call *call)
 {
-    set_flag(request, writer, &redis_of(connection)->is_never_evicted);
+    set_flag(call, &call->redis->is_never_evicted);
 }
 
-static void cmd_client_no_touch(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_client_no_touch(const struct handler_call *call)
 {
-    set_flag(request, writer, &redis_of(connection)->is_no_touch);
+    set_flag(call, &call->redis->is_no_touch);
 }
 
 /* ---- rows ---- */

@@ -21,7 +21,6 @@ bool client_is_open(const struct client_connection *client);
 /* Returns the next Redis client after `at` in the list of all connections, or NULL. */
 struct client_connection *client_next(const struct list *all, const struct list **at);
 
-void cmd_client_kill(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer);
+extern redis_function cmd_client_kill;
 
 #endif

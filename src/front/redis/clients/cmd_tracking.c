@@ -25,15 +25,15 @@ struct options {
     struct slice *prefixes; /* zeroed, with room for all arguments */
 };
 
-static bool read_redirect(const struct client_connection *connection, struct slice text,
-                          struct options *options, const struct resp_writer *writer)
+static bool read_redirect(const struct handler_call *call, struct slice text,
+                          struct options *options)
 {
     if (options->redirect != 0) {
-        resp_error(writer, "ERR A client can only redirect to a single other client");
+        resp_error(call->writer, "ERR A client can only redirect to a single other client");
     } else if (!number_parse(text, &options->redirect)) {
-        resp_error(writer, "ERR value is not an integer or out of range");
-    } else if (redis_find_client(connection->front, (uint64_t)options->redirect) == NULL) {
-        resp_error(writer, "ERR The client ID you want redirect to does not exist");
+        resp_error(call->writer, "ERR value is not an integer or out of range");
+    } else if (redis_find_client(call->front, (uint64_t)options->redirect) == NULL) {
+        resp_error(call->writer, "ERR The client ID you want redirect to does not exist");
     } else {
         return true;
     }
@@ -52,18 +52,17 @@ static bool read_prefix(struct slice text, struct options *options,
 }
 
 /* Reads what follows ON or OFF, or appends an error. */
-static bool read_options(const struct client_connection *connection,
-                         const struct resp_request *request, struct options *options,
-                         const struct resp_writer *writer)
+static bool read_options(const struct handler_call *call, struct options *options)
 {
+    const struct resp_request *request = call->request;
     for (size_t i = 3; i < request->count; i++) {
         const bool has_value = i + 1 < request->count;
         if (argument_is(request, i, "redirect") && has_value) {
-            if (!read_redirect(connection, request->arguments[++i], options, writer)) {
+            if (!read_redirect(call, request->arguments[++i], options)) {
                 return false;
             }
         } else if (argument_is(request, i, "prefix") && has_value) {
-            if (!read_prefix(request->arguments[++i], options, writer)) {
+            if (!read_prefix(request->arguments[++i], options, call->writer)) {
                 return false;
             }
         } else if (argument_is(request, i, "bcast")) {
@@ -75,7 +74,7 @@ static bool read_options(const struct client_connection *connection,
         } else if (argument_is(request, i, "noloop")) {
             options->is_no_loop = true;
         } else {
-            resp_error(writer, "ERR syntax error");
+            resp_error(call->writer, "ERR syntax error");
             return false;
         }
     }
@@ -147,17 +146,16 @@ static bool check_options(const struct tracking_client *client, const struct opt
 }
 
 /* Whether the prefixes of all clients do not take too much memory. */
-static bool has_room(const struct client_connection *connection, const struct options *options,
-                     const struct resp_writer *writer)
+static bool has_room(const struct handler_call *call, const struct options *options)
 {
-    const struct tracked_prefixes *all = &connection->front->redis->tracking.prefixes;
+    const struct tracked_prefixes *all = &call->front->redis->tracking.prefixes;
     size_t size = all->text_size + (all->table.count + options->prefix_count) * PREFIX_COST;
     for (size_t i = 0; i < options->prefix_count; i++) {
         size += options->prefixes[i].size;
     }
-    const uint64_t most = 4 * memory_share(connection->front->memory, TEXTS_SIZE_MAX / 4);
+    const uint64_t most = 4 * memory_share(call->front->memory, TEXTS_SIZE_MAX / 4);
     if (size > most) {
-        resp_error(writer, "ERR the prefixes of all clients may have %d MiB",
+        resp_error(call->writer, "ERR the prefixes of all clients may have %d MiB",
                    (int)(most / 1024 / 1024));
     }
     return size <= most;
@@ -179,25 +177,22 @@ static void turn_on(struct redis_connection *redis, const struct options *option
     }
 }
 
-static void cmd_client_tracking(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_client_tracking(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    struct options options = {.prefixes = memory_new(request->count, sizeof(struct slice))};
-    const bool is_on = argument_is(request, 2, "on");
-    if (!read_options(connection, request, &options, writer)) {
+    struct options options = {.prefixes = memory_new(call->request->count, sizeof(struct slice))};
+    const bool is_on = argument_is(call->request, 2, "on");
+    if (!read_options(call, &options)) {
         goto out;
     }
-    if (!is_on && !argument_is(request, 2, "off")) {
-        resp_error(writer, "ERR syntax error");
+    if (!is_on && !argument_is(call->request, 2, "off")) {
+        resp_error(call->writer, "ERR syntax error");
     } else if (!is_on) {
-        tracking_off(redis);
-        resp_status(writer, "OK");
-    } else if (check_options(redis->tracking, &options, writer) &&
-               has_room(connection, &options, writer)) {
-        turn_on(redis, &options);
-        resp_status(writer, "OK");
+        tracking_off(call->redis);
+        resp_status(call->writer, "OK");
+    } else if (check_options(call->redis->tracking, &options, call->writer) &&
+               has_room(call, &options)) {
+        turn_on(call->redis, &options);
+        resp_status(call->writer, "OK");
     }
 out:
     free(options.prefixes);
@@ -205,39 +200,37 @@ out:
 
 /* ---- CLIENT CACHING ---- */
 
-static void cmd_client_caching(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_caching(const struct handler_call *call)
 {
-    const struct redis_connection *redis = redis_of(connection);
-    struct tracking_client *client = redis->tracking;
-    const bool is_yes = argument_is(request, 2, "yes");
+    struct tracking_client *client = call->redis->tracking;
+    const bool is_yes = argument_is(call->request, 2, "yes");
     if (client == NULL) {
-        resp_error(writer, "ERR CLIENT CACHING can be called only when the client is in tracking "
-                           "mode with OPTIN or OPTOUT mode enabled");
-    } else if (!is_yes && !argument_is(request, 2, "no")) {
-        resp_error(writer, "ERR syntax error");
+        resp_error(call->writer,
+                   "ERR CLIENT CACHING can be called only when the client is in tracking "
+                   "mode with OPTIN or OPTOUT mode enabled");
+    } else if (!is_yes && !argument_is(call->request, 2, "no")) {
+        resp_error(call->writer, "ERR syntax error");
     } else if (is_yes && !client->is_opt_in) {
-        resp_error(writer, "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN "
-                           "mode.");
+        resp_error(call->writer,
+                   "ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN "
+                   "mode.");
     } else if (!is_yes && !client->is_opt_out) {
-        resp_error(writer, "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT "
-                           "mode.");
+        resp_error(call->writer,
+                   "ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT "
+                   "mode.");
     } else {
         /* In a transaction it has concerned the requests behind it when these were queued. */
-        client->has_chosen = !redis->is_executing_local;
-        resp_status(writer, "OK");
+        client->has_chosen = !call->redis->is_executing_local;
+        resp_status(call->writer, "OK");
     }
 }
 
 /* ---- what is set ---- */
 
-static void cmd_client_getredir(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_client_getredir(const struct handler_call *call)
 {
-    const struct tracking_client *client = redis_of(connection)->tracking;
-    (void)request;
-    resp_integer(writer, client == NULL ? -1 : (int64_t)client->redirect);
+    const struct tracking_client *client = call->redis->tracking;
+    resp_integer(call->writer, client == NULL ? -1 : (int64_t)client->redirect);
 }
 
 static void put_flags(const struct tracking_client *client, const struct resp_writer *writer)
@@ -269,18 +262,17 @@ static void put_flags(const struct tracking_client *client, const struct resp_wr
     }
 }
 
-static void cmd_client_trackinginfo(struct client_connection *connection,
-                                    const struct resp_request *request,
-                                    const struct resp_writer *writer)
+static void cmd_client_trackinginfo(const struct handler_call *call)
 {
-    const struct tracking_client *client = redis_of(connection)->tracking;
+    const struct resp_writer *writer = call->writer;
+    const struct tracking_client *client = call->redis->tracking;
     const struct list *prefixes = client == NULL ? NULL : &client->prefixes;
     size_t count = 0;
     resp_map(writer, 3);
     resp_bulk_string(writer, "flags");
     put_flags(client, writer);
     resp_bulk_string(writer, "redirect");
-    cmd_client_getredir(connection, request, writer);
+    cmd_client_getredir(call);
     resp_bulk_string(writer, "prefixes");
     for (const struct list *at = client == NULL ? NULL : prefixes->next; at != prefixes;
          at = at->next) {

@@ -226,17 +226,14 @@ static enum redis_taken before(struct client_connection *connection, struct resp
     return REDIS_REJECTED;
 }
 
-static void cmd_monitor(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_monitor(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    (void)request;
-    if (redis->is_executing_local) {
-        resp_error(writer, "ERR MONITOR isn't allowed for DENY BLOCKING client");
-    } else if (list_empty(&redis->monitor)) {
-        list_push(&monitors_of(connection->front)->all, &redis->monitor);
-        redis->batch.is_complete = true; /* No line may come before the reply. */
-        resp_status(writer, "OK");
+    if (call->redis->is_executing_local) {
+        resp_error(call->writer, "ERR MONITOR isn't allowed for DENY BLOCKING client");
+    } else if (list_empty(&call->redis->monitor)) {
+        list_push(&monitors_of(call->front)->all, &call->redis->monitor);
+        call->redis->batch.is_complete = true; /* No line may come before the reply. */
+        resp_status(call->writer, "OK");
     }
 }
 

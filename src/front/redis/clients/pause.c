@@ -93,39 +93,37 @@ const struct redis_feature pause_feature = {.watches = is_paused, .before = befo
 
 /* ---- CLIENT PAUSE, CLIENT UNPAUSE ---- */
 
-static void cmd_client_pause(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_pause(const struct handler_call *call)
 {
-    const uint64_t now_ms = front_now_ms(connection->front);
-    struct client_pause *pause = pause_of(connection);
+    const struct resp_request *request = call->request;
+    const uint64_t now_ms = front_now_ms(call->front);
+    struct client_pause *pause = pause_of(call->connection);
     const bool is_for_writes = argument_is(request, 3, "write");
     int64_t duration_ms = 0;
     if (request->count > 4) {
-        refuse_subcommand(request, "CLIENT", writer);
+        refuse_subcommand(request, "CLIENT", call->writer);
     } else if (request->count == 4 && !is_for_writes && !argument_is(request, 3, "all")) {
-        resp_error(writer, "ERR CLIENT PAUSE mode must be WRITE or ALL");
+        resp_error(call->writer, "ERR CLIENT PAUSE mode must be WRITE or ALL");
     } else if (!number_parse(request->arguments[2], &duration_ms) ||
                duration_ms > INT64_MAX - (int64_t)now_ms) {
-        resp_error(writer, "ERR timeout is not an integer or out of range");
+        resp_error(call->writer, "ERR timeout is not an integer or out of range");
     } else if (duration_ms < 0) {
-        resp_error(writer, "ERR timeout is negative");
+        resp_error(call->writer, "ERR timeout is negative");
     } else {
         /* A second pause can only add to the first one. */
         const uint64_t until_ms = now_ms + (uint64_t)duration_ms;
         const bool is_over = pause->until_ms <= now_ms;
         pause->is_for_all = !is_for_writes || (!is_over && pause->is_for_all);
         pause->until_ms = until_ms > pause->until_ms ? until_ms : pause->until_ms;
-        resp_status(writer, "OK");
+        resp_status(call->writer, "OK");
     }
 }
 
-static void cmd_client_unpause(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_client_unpause(const struct handler_call *call)
 {
-    (void)request;
-    *pause_of(connection) = (struct client_pause){0};
-    node_wake(connection->front->node); /* The next turn ends the waits. */
-    resp_status(writer, "OK");
+    *pause_of(call->connection) = (struct client_pause){0};
+    node_wake(call->front->node); /* The next turn ends the waits. */
+    resp_status(call->writer, "OK");
 }
 
 /* ---- rows ---- */

@@ -1,5 +1,5 @@
 /*
- * Redis's group "pubsub". pubsub.c delivers the messages.
+ * Redis's group "pubsub". pubsub.c delivers the messages. A row's variant is the channel_kind.
  *
  * A SUBSCRIBE is confirmed when all connected servers know of it, or after a second. So whoever
  * publishes after the confirmation, on any server, reaches the subscriber. Within EXEC nothing can
@@ -75,20 +75,21 @@ static bool may_listen(const struct redis_connection *redis, const struct accoun
 /* ---- subscribing ---- */
 
 /* Appends a confirmation with the number of subscriptions. Shard channels are counted apart. */
-static void put_confirmation(const struct subscriber *subscriber, enum channel_kind kind,
-                             const char *what, const struct slice *name,
-                             const struct resp_writer *writer)
+static void put_confirmation(const struct handler_call *call, const struct subscriber *subscriber,
+                             const struct slice *name)
 {
+    const struct resp_writer *writer = call->writer;
     const uint32_t *counts = subscriber->counts;
     resp_push(writer, 3);
-    resp_bulk_string(writer, what);
+    resp_bulk_string(writer, call->row->name);
     if (name == NULL) {
         resp_null(writer);
     } else {
         resp_bulk(writer, *name);
     }
-    resp_integer(writer, kind == CHANNEL_SHARD ? counts[CHANNEL_SHARD]
-                                               : counts[CHANNEL_PLAIN] + counts[CHANNEL_PATTERN]);
+    resp_integer(writer, call->row->variant == CHANNEL_SHARD
+                             ? counts[CHANNEL_SHARD]
+                             : counts[CHANNEL_PLAIN] + counts[CHANNEL_PATTERN]);
 }
 
 static bool is_known_everywhere(struct client_connection *connection)
@@ -121,134 +122,82 @@ static bool has_memory(const struct front *front, const struct slice *names, siz
     return size / SHARES <= memory_share(front->memory, UINT64_MAX);
 }
 
-static void subscribe(struct client_connection *connection, enum channel_kind kind,
-                      const char *what, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_subscribe(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    struct subscriptions *subscriptions = subscriptions_of(connection);
+    const enum channel_kind kind = call->row->variant;
+    struct redis_connection *redis = call->redis;
+    struct subscriptions *subscriptions = subscriptions_of(call->connection);
     struct subscriber *subscriber = &pubsub_client_of(redis)->subscriber;
-    const struct slice *names = request->arguments + 1;
-    const size_t count = request->count - 1;
+    const struct slice *names = call->request->arguments + 1;
+    const size_t count = call->request->count - 1;
     for (size_t i = 0; i < count; i++) {
         if (names[i].size > CHANNEL_NAME_MAX) {
-            resp_error(writer, "ERR a channel or pattern can have at most %d bytes",
+            resp_error(call->writer, "ERR a channel or pattern can have at most %d bytes",
                        CHANNEL_NAME_MAX);
             return;
         }
     }
-    if (!has_memory(connection->front, names, count)) {
-        resp_error(writer,
+    if (!has_memory(call->front, names, count)) {
+        resp_error(call->writer,
                    "OOM subscriptions may take a tenth of this server's memory: unsubscribe, "
                    "or add memory");
         return;
     }
     for (size_t i = 0; i < count; i++) {
         subscriptions_add(subscriptions, subscriber, kind, names[i]);
-        put_confirmation(subscriber, kind, what, &names[i], writer);
+        put_confirmation(call, subscriber, &names[i]);
     }
     redis->pubsub->version = subscriptions->version;
-    if (redis->is_executing_local || pubsub_peers_know(connection->front, subscriptions->version)) {
+    if (redis->is_executing_local || pubsub_peers_know(call->front, subscriptions->version)) {
         pubsub_confirm(redis->pubsub);
         redis->batch.is_complete = true; /* Messages must not come before the confirmation. */
     } else {
         static const struct redis_wait for_servers = {.is_over = is_known_everywhere,
                                                       .end = confirm};
-        buf_append_slice(&redis->pubsub->held, buf_slice(writer->out));
-        buf_clear(writer->out);
+        buf_append_slice(&redis->pubsub->held, buf_slice(call->writer->out));
+        buf_clear(call->writer->out);
         redis->pubsub->is_waiting = true;
-        redis_wait(connection, &for_servers, front_now_ms(connection->front) + CONFIRMATION_MS);
+        redis_wait(call->connection, &for_servers, front_now_ms(call->front) + CONFIRMATION_MS);
     }
     pubsub_update_mode(redis);
-    node_wake(connection->front->node); /* pubsub_step tells the other servers. */
+    node_wake(call->front->node); /* pubsub_step tells the other servers. */
 }
 
-static void unsubscribe(struct client_connection *connection, enum channel_kind kind,
-                        const char *what, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void cmd_unsubscribe(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    struct subscriptions *subscriptions = subscriptions_of(connection);
-    struct subscriber *subscriber = &pubsub_client_of(redis)->subscriber;
-    for (size_t i = 1; i < request->count; i++) {
-        subscriptions_remove(subscriptions, subscriber, kind, request->arguments[i]);
-        put_confirmation(subscriber, kind, what, &request->arguments[i], writer);
+    const enum channel_kind kind = call->row->variant;
+    struct subscriptions *subscriptions = subscriptions_of(call->connection);
+    struct subscriber *subscriber = &pubsub_client_of(call->redis)->subscriber;
+    for (size_t i = 1; i < call->request->count; i++) {
+        subscriptions_remove(subscriptions, subscriber, kind, call->request->arguments[i]);
+        put_confirmation(call, subscriber, &call->request->arguments[i]);
     }
-    if (request->count == 1 && subscriber->counts[kind] == 0) {
-        put_confirmation(subscriber, kind, what, NULL, writer);
+    if (call->request->count == 1 && subscriber->counts[kind] == 0) {
+        put_confirmation(call, subscriber, NULL);
     }
     const struct subscription *first = NULL;
-    while (request->count == 1 && (first = subscriber_first(subscriber, kind)) != NULL) {
+    while (call->request->count == 1 && (first = subscriber_first(subscriber, kind)) != NULL) {
         /* The channel exists until the next pubsub_step. */
         const struct slice name = channel_name(first->channel);
         subscriptions_remove(subscriptions, subscriber, kind, name);
-        put_confirmation(subscriber, kind, what, &name, writer);
+        put_confirmation(call, subscriber, &name);
     }
-    pubsub_update_mode(redis);
-    node_wake(connection->front->node);
-}
-
-static void cmd_subscribe(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
-{
-    subscribe(connection, CHANNEL_PLAIN, "subscribe", request, writer);
-}
-
-static void cmd_psubscribe(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
-{
-    subscribe(connection, CHANNEL_PATTERN, "psubscribe", request, writer);
-}
-
-static void cmd_ssubscribe(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
-{
-    subscribe(connection, CHANNEL_SHARD, "ssubscribe", request, writer);
-}
-
-static void cmd_unsubscribe(struct client_connection *connection,
-                            const struct resp_request *request, const struct resp_writer *writer)
-{
-    unsubscribe(connection, CHANNEL_PLAIN, "unsubscribe", request, writer);
-}
-
-static void cmd_punsubscribe(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
-{
-    unsubscribe(connection, CHANNEL_PATTERN, "punsubscribe", request, writer);
-}
-
-static void cmd_sunsubscribe(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
-{
-    unsubscribe(connection, CHANNEL_SHARD, "sunsubscribe", request, writer);
+    pubsub_update_mode(call->redis);
+    node_wake(call->front->node);
 }
 
 /* ---- publishing ---- */
 
-static void publish(struct client_connection *connection, enum channel_kind kind,
-                    const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_publish(const struct handler_call *call)
 {
     struct pubsub_message message = {
-        .publication = {.kind = kind,
-                        .channel = request->arguments[1],
-                        .message = request->arguments[2]},
+        .publication = {.kind = call->row->variant,
+                        .channel = call->request->arguments[1],
+                        .message = call->request->arguments[2]},
         .source = FROM_SCRIPT,
     };
-    large_publish_resolve(redis_of(connection), &message);
-    resp_integer(writer, (int64_t)pubsub_publish(connection->front, message));
-}
-
-static void cmd_publish(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
-{
-    publish(connection, CHANNEL_PLAIN, request, writer);
-}
-
-static void cmd_spublish(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
-{
-    publish(connection, CHANNEL_SHARD, request, writer);
+    large_publish_resolve(call->redis, &message);
+    resp_integer(call->writer, (int64_t)pubsub_publish(call->front, message));
 }
 
 /* ---- taking requests ---- */
@@ -357,22 +306,24 @@ const struct redis_feature pubsub_feature = {
 
 /* ---- PUBSUB ---- */
 
-static void put_channels(const struct client_connection *connection, enum channel_kind kind,
-                         const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_pubsub_channels(const struct handler_call *call)
 {
-    const struct list *all = &subscriptions_of(connection)->active[kind];
+    const struct resp_request *request = call->request;
+    const enum channel_kind kind = call->row->variant;
+    const struct list *all = &subscriptions_of(call->connection)->active[kind];
     if (request->count > 3) {
-        refuse_subcommand(request, "PUBSUB", writer);
+        refuse_subcommand(request, "PUBSUB", call->writer);
         return;
     }
     if (request->count == 3 && request->arguments[2].size > CHANNEL_NAME_MAX) {
-        resp_error(writer, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
+        resp_error(call->writer,
+                   "ERR the pattern is larger than %d bytes, which kvapp does not allow",
                    CHANNEL_NAME_MAX);
         return;
     }
     struct glob *glob = request->count == 3 ? glob_new(request->arguments[2]) : NULL;
     struct buf names = {0};
-    const struct resp_writer name_writer = {.out = &names, .version = writer->version};
+    const struct resp_writer name_writer = {.out = &names, .version = call->writer->version};
     size_t count = 0;
     for (const struct list *at = all->next; at != all; at = at->next) {
         const struct channel *channel = CONTAINER_OF(at, struct channel, active);
@@ -382,55 +333,27 @@ static void put_channels(const struct client_connection *connection, enum channe
         }
     }
     glob_free(glob);
-    resp_array(writer, count);
-    buf_append_slice(writer->out, buf_slice(&names));
+    resp_array(call->writer, count);
+    buf_append_slice(call->writer->out, buf_slice(&names));
     buf_done(&names);
 }
 
-static void put_counts(const struct client_connection *connection, enum channel_kind kind,
-                       const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_pubsub_numsub(const struct handler_call *call)
 {
-    resp_array(writer, 2 * (request->count - 2));
-    for (size_t i = 2; i < request->count; i++) {
-        const struct slice name = request->arguments[i];
-        resp_bulk(writer, name);
-        resp_integer(writer,
-                     (int64_t)subscriptions_count(subscriptions_of(connection), kind, name));
+    const enum channel_kind kind = call->row->variant;
+    resp_array(call->writer, 2 * (call->request->count - 2));
+    for (size_t i = 2; i < call->request->count; i++) {
+        const struct slice name = call->request->arguments[i];
+        resp_bulk(call->writer, name);
+        resp_integer(call->writer,
+                     (int64_t)subscriptions_count(subscriptions_of(call->connection), kind, name));
     }
 }
 
-static void cmd_pubsub_channels(struct client_connection *connection,
-                                const struct resp_request *request,
-                                const struct resp_writer *writer)
+static void cmd_pubsub_numpat(const struct handler_call *call)
 {
-    put_channels(connection, CHANNEL_PLAIN, request, writer);
-}
-
-static void cmd_pubsub_shardchannels(struct client_connection *connection,
-                                     const struct resp_request *request,
-                                     const struct resp_writer *writer)
-{
-    put_channels(connection, CHANNEL_SHARD, request, writer);
-}
-
-static void cmd_pubsub_numsub(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
-{
-    put_counts(connection, CHANNEL_PLAIN, request, writer);
-}
-
-static void cmd_pubsub_shardnumsub(struct client_connection *connection,
-                                   const struct resp_request *request,
-                                   const struct resp_writer *writer)
-{
-    put_counts(connection, CHANNEL_SHARD, request, writer);
-}
-
-static void cmd_pubsub_numpat(struct client_connection *connection,
-                              const struct resp_request *request, const struct resp_writer *writer)
-{
-    (void)request;
-    resp_integer(writer, (int64_t)subscriptions_of(connection)->active_count[CHANNEL_PATTERN]);
+    resp_integer(call->writer,
+                 (int64_t)subscriptions_of(call->connection)->active_count[CHANNEL_PATTERN]);
 }
 
 /* ---- rows ---- */
@@ -444,7 +367,8 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N patterns",
      .summary = "Subscribes to all channels that match a pattern",
      .syntax = "{pattern}...",
-     .redis = HANDLER(.execute = cmd_psubscribe, .id = REDIS_PSUBSCRIBE)},
+     .variant = CHANNEL_PATTERN,
+     .redis = HANDLER(.execute = cmd_subscribe, .id = REDIS_PSUBSCRIBE)},
     {.name = "publish",
      .arity = 3,
      .flags = ROW_PUBSUB | ROW_ANY_TIME | ROW_FAST,
@@ -453,6 +377,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N+M), N subscribers of the channel and M patterns",
      .summary = "Sends a message to the subscribers of a channel on all servers",
      .syntax = "channel message",
+     .variant = CHANNEL_PLAIN,
      .redis = HANDLER(.execute = cmd_publish, .id = REDIS_PUBLISH)},
     {.name = "pubsub|channels",
      .arity = -2,
@@ -462,6 +387,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N channels",
      .summary = "Returns the channels with subscribers",
      .syntax = "[pattern]",
+     .variant = CHANNEL_PLAIN,
      .redis = HANDLER(.execute = cmd_pubsub_channels)},
     {.name = "pubsub|numpat",
      .arity = 2,
@@ -479,6 +405,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N channels",
      .summary = "Returns the number of subscribers of each channel",
      .syntax = "[channel...]",
+     .variant = CHANNEL_PLAIN,
      .redis = HANDLER(.execute = cmd_pubsub_numsub)},
     {.name = "pubsub|shardchannels",
      .arity = -2,
@@ -488,7 +415,8 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N shard channels",
      .summary = "Returns the shard channels with subscribers",
      .syntax = "[pattern]",
-     .redis = HANDLER(.execute = cmd_pubsub_shardchannels)},
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_pubsub_channels)},
     {.name = "pubsub|shardnumsub",
      .arity = -2,
      .flags = ROW_PUBSUB | ROW_ANY_TIME,
@@ -497,7 +425,8 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N shard channels",
      .summary = "Returns the number of subscribers of each shard channel",
      .syntax = "[shardchannel...]",
-     .redis = HANDLER(.execute = cmd_pubsub_shardnumsub)},
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_pubsub_numsub)},
     {.name = "punsubscribe",
      .arity = -1,
      .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
@@ -506,7 +435,8 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N patterns",
      .summary = "Unsubscribes from the given patterns, or from all",
      .syntax = "[pattern...]",
-     .redis = HANDLER(.execute = cmd_punsubscribe, .id = REDIS_PUNSUBSCRIBE)},
+     .variant = CHANNEL_PATTERN,
+     .redis = HANDLER(.execute = cmd_unsubscribe, .id = REDIS_PUNSUBSCRIBE)},
     {.name = "spublish",
      .arity = 3,
      .flags = ROW_PUBSUB | ROW_ANY_TIME | ROW_FAST,
@@ -517,7 +447,8 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N subscribers",
      .summary = "Sends a message to the subscribers of a shard channel on all servers",
      .syntax = "shardchannel message",
-     .redis = HANDLER(.execute = cmd_spublish, .id = REDIS_SPUBLISH)},
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_publish, .id = REDIS_SPUBLISH)},
     {.name = "ssubscribe",
      .arity = -2,
      .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
@@ -528,7 +459,8 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N shard channels",
      .summary = "Subscribes to shard channels",
      .syntax = "shardchannel...",
-     .redis = HANDLER(.execute = cmd_ssubscribe, .id = REDIS_SSUBSCRIBE)},
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_subscribe, .id = REDIS_SSUBSCRIBE)},
     {.name = "subscribe",
      .arity = -2,
      .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
@@ -537,6 +469,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N channels",
      .summary = "Subscribes to channels",
      .syntax = "channel...",
+     .variant = CHANNEL_PLAIN,
      .redis = HANDLER(.execute = cmd_subscribe, .id = REDIS_SUBSCRIBE)},
     {.name = "sunsubscribe",
      .arity = -1,
@@ -548,7 +481,8 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N shard channels",
      .summary = "Unsubscribes from the given shard channels, or from all",
      .syntax = "[shardchannel...]",
-     .redis = HANDLER(.execute = cmd_sunsubscribe, .id = REDIS_SUNSUBSCRIBE)},
+     .variant = CHANNEL_SHARD,
+     .redis = HANDLER(.execute = cmd_unsubscribe, .id = REDIS_SUNSUBSCRIBE)},
     {.name = "unsubscribe",
      .arity = -1,
      .flags = ROW_PUBSUB | ROW_NOSCRIPT | ROW_ANY_TIME,
@@ -557,6 +491,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N channels",
      .summary = "Unsubscribes from the given channels, or from all",
      .syntax = "[channel...]",
+     .variant = CHANNEL_PLAIN,
      .redis = HANDLER(.execute = cmd_unsubscribe, .id = REDIS_UNSUBSCRIBE)},
 };
 

@@ -69,33 +69,31 @@ static void begin(struct replica *replica, const struct resp_writer *writer)
     node_wake(connection->front->node);
 }
 
-static void cmd_psync(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_psync(const struct handler_call *call)
 {
-    const struct slice id = request->arguments[1];
+    const struct slice id = call->request->arguments[1];
     int64_t next;
-    if (!number_parse(request->arguments[2], &next)) {
-        resp_error(writer, "ERR value is not an integer or out of range");
+    if (!number_parse(call->request->arguments[2], &next)) {
+        resp_error(call->writer, "ERR value is not an integer or out of range");
         return;
     }
-    struct replica *replica = replica_of(connection);
+    struct replica *replica = replica_of(call->connection);
     replica->is_psync = true;
-    replica->handshake = (struct handshake){.wants_takeover = argument_is(request, 3, "failover")};
+    replica->handshake =
+        (struct handshake){.wants_takeover = argument_is(call->request, 3, "failover")};
     if (id.size == SOURCE_ID_SIZE && next > 0) {
         memcpy(replica->handshake.id, id.data, id.size);
         replica->handshake.offset = (uint64_t)next - 1;
     }
-    begin(replica, writer);
+    begin(replica, call->writer);
 }
 
-static void cmd_sync(struct client_connection *connection, const struct resp_request *request,
-                     const struct resp_writer *writer)
+static void cmd_sync(const struct handler_call *call)
 {
-    struct replica *replica = replica_of(connection);
-    (void)request;
+    struct replica *replica = replica_of(call->connection);
     replica->is_psync = false;
     replica->handshake = (struct handshake){0};
-    begin(replica, writer);
+    begin(replica, call->writer);
 }
 
 /* ---- REPLCONF ---- */
@@ -161,33 +159,32 @@ static const char *set_option(struct replica *replica, struct slice name, struct
     return NULL;
 }
 
-static void cmd_replconf(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_replconf(const struct handler_call *call)
 {
-    const struct redis_connection *redis = redis_of(connection);
+    const struct resp_request *request = call->request;
     const bool is_ack = argument_is(request, 1, "ack");
     if (request->count % 2 == 0) {
-        resp_error(writer, "ERR syntax error");
+        resp_error(call->writer, "ERR syntax error");
         return;
     }
-    if (is_replica(redis)) {
+    if (is_replica(call->redis)) {
         if (is_ack) {
-            acknowledge(redis->replica, request->arguments[2]);
+            acknowledge(call->redis->replica, request->arguments[2]);
         }
         return;
     }
-    if (is_ack && !redis->is_executing_local) {
+    if (is_ack && !call->redis->is_executing_local) {
         return; /* It never gets a reply, except in the array of an EXEC. */
     }
     for (size_t i = 1; i < request->count; i += 2) {
-        const char *error =
-            set_option(replica_of(connection), request->arguments[i], request->arguments[i + 1]);
+        const char *error = set_option(replica_of(call->connection), request->arguments[i],
+                                       request->arguments[i + 1]);
         if (error != NULL) {
-            resp_error(writer, "ERR %s", error);
+            resp_error(call->writer, "ERR %s", error);
             return;
         }
     }
-    resp_status(writer, "OK");
+    resp_status(call->writer, "OK");
 }
 
 /* ---- rows ---- */

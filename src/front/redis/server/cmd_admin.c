@@ -55,46 +55,39 @@ uint64_t last_save_s(const struct front *front)
     return io_wall_ms(front->io) / 1000 - view_of(front->node).uptime_ms / 1000;
 }
 
-static void cmd_lastsave(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_lastsave(const struct handler_call *call)
 {
-    (void)request;
-    resp_integer(writer, (int64_t)last_save_s(connection->front));
+    resp_integer(call->writer, (int64_t)last_save_s(call->front));
 }
 
-void cmd_save(struct client_connection *connection, const struct resp_request *request,
-              const struct resp_writer *writer)
+void cmd_save(const struct handler_call *call)
 {
-    (void)request;
-    (void)writer;
     const struct admin_request snapshot = {.verb = ADMIN_SNAPSHOT};
-    submit(connection, &snapshot);
+    submit(call->connection, &snapshot);
 }
 
-static void cmd_bgsave(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+static void cmd_bgsave(const struct handler_call *call)
 {
-    if (request->count > 2 || (request->count == 2 && !argument_is(request, 1, "schedule"))) {
-        resp_error(writer, "ERR syntax error");
+    if (call->request->count > 2 ||
+        (call->request->count == 2 && !argument_is(call->request, 1, "schedule"))) {
+        resp_error(call->writer, "ERR syntax error");
         return;
     }
-    (void)submit_snapshot(connection->front->node);
-    resp_status(writer, "Background saving started");
+    (void)submit_snapshot(call->front->node);
+    resp_status(call->writer, "Background saving started");
 }
 
-static void cmd_bgrewriteaof(struct client_connection *connection,
-                             const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_bgrewriteaof(const struct handler_call *call)
 {
-    (void)request;
-    (void)submit_snapshot(connection->front->node);
-    resp_status(writer, "Background append only file rewriting started");
+    (void)submit_snapshot(call->front->node);
+    resp_status(call->writer, "Background append only file rewriting started");
 }
 
 /* ---- SHUTDOWN ---- */
 
-static void cmd_shutdown(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_shutdown(const struct handler_call *call)
 {
+    const struct resp_request *request = call->request;
     bool saves = false;
     bool does_not_save = false;
     bool aborts = false;
@@ -107,21 +100,21 @@ static void cmd_shutdown(struct client_connection *connection, const struct resp
         aborts = aborts || is_abort;
         if (!is_save && !is_nosave && !is_abort && !argument_is(request, i, "now") &&
             !argument_is(request, i, "force")) {
-            resp_error(writer, "ERR syntax error");
+            resp_error(call->writer, "ERR syntax error");
             return;
         }
     }
     if ((saves && does_not_save) || (aborts && request->count > 2)) {
-        resp_error(writer, "ERR syntax error");
+        resp_error(call->writer, "ERR syntax error");
     } else if (aborts) {
-        resp_error(writer, "ERR No shutdown in progress.");
+        resp_error(call->writer, "ERR No shutdown in progress.");
     } else {
         char peer[ADDRESS_SIZE_MAX];
-        io_stream_peer(connection->stream, peer);
-        TRACE(connection->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly",
-              peer, connection->account->name);
-        audit_end(connection, audit_begin(connection, "shutdown"));
-        connection->front->stop(connection->front->node);
+        io_stream_peer(call->connection->stream, peer);
+        TRACE(call->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly", peer,
+              call->connection->account->name);
+        audit_end(call->connection, audit_begin(call->connection, "shutdown"));
+        call->front->stop(call->front->node);
     }
 }
 
@@ -136,9 +129,9 @@ struct failover {
 };
 
 /* Returns false after it has appended an error. */
-static bool read_failover(const struct resp_request *request, const struct resp_writer *writer,
-                          struct failover *ret_failover)
+static bool read_failover(const struct handler_call *call, struct failover *ret_failover)
 {
+    const struct resp_request *request = call->request;
     struct failover failover = {.port = 0};
     int64_t timeout_ms = 1;
     const char *problem = NULL;
@@ -168,7 +161,7 @@ static bool read_failover(const struct resp_request *request, const struct resp_
         problem = "FAILOVER timeout must be greater than 0";
     }
     if (problem != NULL) {
-        resp_error(writer, "ERR %s", problem);
+        resp_error(call->writer, "ERR %s", problem);
         return false;
     }
     *ret_failover = failover;
@@ -188,24 +181,23 @@ static uint64_t find_target(const struct failover *failover, const struct member
     return 0;
 }
 
-static void cmd_failover(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void cmd_failover(const struct handler_call *call)
 {
-    struct front *front = connection->front;
+    const struct resp_writer *writer = call->writer;
     struct failover failover;
     struct member_address replicas[MEMBERS_MAX];
     char leader[ADDRESS_SIZE_MAX];
-    if (!read_failover(request, writer, &failover)) {
+    if (!read_failover(call, &failover)) {
         return;
     }
-    const size_t count = members_list_replicas(front, replicas);
+    const size_t count = members_list_replicas(call->front, replicas);
     struct admin_request transfer = {.verb = ADMIN_TRANSFER};
     transfer.target = find_target(&failover, replicas, count);
     if (failover.is_aborted) {
         resp_error(writer, "ERR No failover in progress.");
-    } else if (!view_is_leader(front->node)) {
+    } else if (!view_is_leader(call->front->node)) {
         resp_error(writer, "ERR FAILOVER is not valid when server is a replica. The master is %s",
-                   members_leader_address(front, leader) ? leader : "being elected");
+                   members_leader_address(call->front, leader) ? leader : "being elected");
     } else if (count == 0) {
         resp_error(writer, "ERR FAILOVER requires connected replicas.");
     } else if (failover.is_forced && (!failover.has_timeout || failover.host.size == 0)) {
@@ -213,10 +205,10 @@ static void cmd_failover(struct client_connection *connection, const struct resp
                            "HOST and IP.");
     } else if (failover.host.size > 0 && transfer.target == 0) {
         resp_error(writer, "ERR FAILOVER target HOST and PORT is not a replica.");
-    } else if (redis_of(connection)->is_executing_local) {
+    } else if (call->redis->is_executing_local) {
         resp_error(writer, "ERR FAILOVER cannot stand in a transaction: send it alone");
     } else {
-        submit(connection, &transfer);
+        submit(call->connection, &transfer);
     }
 }
 

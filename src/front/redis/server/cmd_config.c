@@ -118,24 +118,23 @@ static void select_option(void *to, const struct kvapp_setting *setting)
     }
 }
 
-static void cmd_config_get(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void cmd_config_get(const struct handler_call *call)
 {
-    const struct front *front = connection->front;
-    const struct kvapp_settings *settings = front->options->settings;
+    const struct kvapp_settings *settings = call->front->options->settings;
     struct selection selection = {.count = 0};
-    selection.writer = (struct resp_writer){.out = &selection.pairs, .version = writer->version};
+    selection.writer =
+        (struct resp_writer){.out = &selection.pairs, .version = call->writer->version};
     size_t size = 0;
-    for (size_t i = 2; i < request->count; i++) {
-        size += request->arguments[i].size + 1;
+    for (size_t i = 2; i < call->request->count; i++) {
+        size += call->request->arguments[i].size + 1;
     }
     if (size > PATTERNS_SIZE_MAX) {
-        resp_error(writer, "ERR the patterns can have at most %d bytes together",
+        resp_error(call->writer, "ERR the patterns can have at most %d bytes together",
                    PATTERNS_SIZE_MAX);
         return;
     }
-    for (size_t i = 2; i < request->count; i++) {
-        const struct slice pattern = request->arguments[i];
+    for (size_t i = 2; i < call->request->count; i++) {
+        const struct slice pattern = call->request->arguments[i];
         buf_put_u32(&selection.patterns, (uint32_t)pattern.size);
         for (size_t at = 0; at < pattern.size; at++) {
             const uint8_t letter = pattern.data[at];
@@ -146,17 +145,18 @@ static void cmd_config_get(struct client_connection *connection, const struct re
     const struct parameter *parameter;
     for (size_t i = 0; (parameter = parameter_at(i)) != NULL; i++) {
         char text[PARAMETER_SIZE_MAX];
-        select_if_matching(&selection, parameter->name, parameter_value(front, parameter, text));
+        select_if_matching(&selection, parameter->name,
+                           parameter_value(call->front, parameter, text));
     }
     for (enum setting_id id = 0; id < SETTINGS; id++) {
         if (find_parameter(slice_of_string(setting_name(id))) == NULL) {
             select_if_matching(&selection, setting_name(id),
-                               kv_setting(view_keys(front->node), id)->text);
+                               kv_setting(view_keys(call->front->node), id)->text);
         }
     }
     const char *name;
     for (size_t i = 0; (name = kept_name(i)) != NULL; i++) {
-        const char *value = kept_value(&front->redis->kept, i);
+        const char *value = kept_value(&call->front->redis->kept, i);
         select_if_matching(&selection, name, value);
         if (kept_old_name(i) != NULL) {
             select_if_matching(&selection, kept_old_name(i), value);
@@ -165,8 +165,8 @@ static void cmd_config_get(struct client_connection *connection, const struct re
     if (settings != NULL) {
         settings->list(settings->context, select_option, &selection);
     }
-    resp_map(writer, selection.count);
-    buf_append_slice(writer->out, buf_slice(&selection.pairs));
+    resp_map(call->writer, selection.count);
+    buf_append_slice(call->writer->out, buf_slice(&selection.pairs));
     buf_done(&selection.pairs);
     buf_done(&selection.patterns);
 }
@@ -276,20 +276,20 @@ static const char *target_of(const struct front *front, struct slice name)
 }
 
 /* Checks the names in the request. Returns false after it has appended an error. */
-static bool check_names(const struct front *front, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static bool check_names(const struct handler_call *call)
 {
     const char *targets[CONFIG_CHANGES_MAX];
-    const size_t count = (request->count - 2) / 2;
-    if (request->count % 2 != 0 || count > CONFIG_CHANGES_MAX) {
-        resp_error(writer, "ERR syntax error");
+    const size_t count = (call->request->count - 2) / 2;
+    if (call->request->count % 2 != 0 || count > CONFIG_CHANGES_MAX) {
+        resp_error(call->writer, "ERR syntax error");
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        const struct slice name = request->arguments[2 + 2 * i];
-        targets[i] = target_of(front, name);
+        const struct slice name = call->request->arguments[2 + 2 * i];
+        targets[i] = target_of(call->front, name);
         if (targets[i] == NULL) {
-            resp_error(writer, "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
+            resp_error(call->writer,
+                       "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
                        SLICE_ARGS(name));
             return false;
         }
@@ -297,7 +297,8 @@ static bool check_names(const struct front *front, const struct resp_request *re
     for (size_t i = 0; i < count; i++) {
         for (size_t other = 0; other < i; other++) {
             if (strcmp(targets[i], targets[other]) == 0) {
-                put_failure(writer, request->arguments[2 + 2 * i], "duplicate parameter");
+                put_failure(call->writer, call->request->arguments[2 + 2 * i],
+                            "duplicate parameter");
                 return false;
             }
         }
@@ -306,42 +307,41 @@ static bool check_names(const struct front *front, const struct resp_request *re
 }
 
 /* Collects the changes that the request asks for. Returns false after it has appended an error. */
-static bool read_changes(const struct front *front, const struct resp_request *request,
-                         const struct resp_writer *writer, struct changes *changes)
+static bool read_changes(const struct handler_call *call, struct changes *changes)
 {
-    for (size_t i = 2; i < request->count; i += 2) {
-        const struct slice name = request->arguments[i];
+    const struct front *front = call->front;
+    for (size_t i = 2; i < call->request->count; i += 2) {
+        const struct slice name = call->request->arguments[i];
         const struct parameter *parameter = find_parameter(name);
         const struct kvapp_setting option = find_option(front, name);
         const char *problem = "can't set immutable config";
         if (parameter != NULL) {
-            problem = change_parameter(front, parameter, request->arguments[i + 1], changes);
+            problem = change_parameter(front, parameter, call->request->arguments[i + 1], changes);
         } else if (setting_find(name) != SETTINGS) {
             problem = NULL; /* It has this value already: config_of_cluster.c. */
         } else if (kept_find(name) != KEPT_MAX) {
-            problem = change_kept(front, kept_find(name), request->arguments[i + 1], changes);
+            problem = change_kept(front, kept_find(name), call->request->arguments[i + 1], changes);
         } else if (option.at_run_time) {
             problem = add_change(changes, changes->settings, &changes->count, option.name,
-                                 request->arguments[i + 1]);
+                                 call->request->arguments[i + 1]);
         }
         if (problem != NULL) {
-            put_failure(writer, name, problem);
+            put_failure(call->writer, name, problem);
             return false;
         }
     }
     return true;
 }
 
-void cmd_config_set(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+void cmd_config_set(const struct handler_call *call)
 {
-    struct front *front = connection->front;
+    struct front *front = call->front;
     const struct kvapp_settings *settings = front->options->settings;
     struct changes changes;
     changes.count = 0;
     changes.kept_count = 0;
     changes.size = 0;
-    if (!check_names(front, request, writer) || !read_changes(front, request, writer, &changes)) {
+    if (!check_names(call) || !read_changes(call, &changes)) {
         return;
     }
     char sentence[SENTENCE_SIZE_MAX] = "";
@@ -349,52 +349,47 @@ void cmd_config_set(struct client_connection *connection, const struct resp_requ
                                        : settings->change(settings->context, changes.settings,
                                                           changes.count, sentence, sizeof sentence);
     for (size_t i = 0; i < changes.count; i++) {
-        audit_option(connection, slice_of_string(changes.settings[i].name),
+        audit_option(call->connection, slice_of_string(changes.settings[i].name),
                      slice_of_string(changes.settings[i].value), err);
     }
     if (err != 0) {
-        const struct slice name = request->arguments[2];
-        if (request->count == 4) {
-            put_failure(writer, name, sentence);
+        const struct slice name = call->request->arguments[2];
+        if (call->request->count == 4) {
+            put_failure(call->writer, name, sentence);
         } else {
-            resp_error(writer, "ERR CONFIG SET failed - %s", sentence);
+            resp_error(call->writer, "ERR CONFIG SET failed - %s", sentence);
         }
         return;
     }
-    for (size_t i = 2; i < request->count; i += 2) {
-        front->redis->config_write.has_set_memory |= argument_is(request, i, "maxmemory");
+    for (size_t i = 2; i < call->request->count; i += 2) {
+        front->redis->config_write.has_set_memory |= argument_is(call->request, i, "maxmemory");
     }
     for (size_t i = 0; i < changes.kept_count; i++) {
         const struct slice name = slice_of_string(changes.kept[i].name);
         kept_set(front, kept_find(name), changes.kept[i].value);
-        audit_option(connection, name, slice_of_string(changes.kept[i].value), 0);
+        audit_option(call->connection, name, slice_of_string(changes.kept[i].value), 0);
     }
-    resp_status(writer, "OK");
+    resp_status(call->writer, "OK");
 }
 
 /* ---- CONFIG REWRITE, CONFIG RESETSTAT ---- */
 
-static void cmd_config_resetstat(struct client_connection *connection,
-                                 const struct resp_request *request,
-                                 const struct resp_writer *writer)
+static void cmd_config_resetstat(const struct handler_call *call)
 {
-    (void)request;
-    server_stats_reset(connection->front);
-    resp_status(writer, "OK");
+    server_stats_reset(call->front);
+    resp_status(call->writer, "OK");
 }
 
-static void cmd_config_rewrite(struct client_connection *connection,
-                               const struct resp_request *request, const struct resp_writer *writer)
+static void cmd_config_rewrite(const struct handler_call *call)
 {
-    (void)request;
-    const struct kvapp_settings *settings = connection->front->options->settings;
+    const struct kvapp_settings *settings = call->front->options->settings;
     char sentence[SENTENCE_SIZE_MAX] = "";
-    if (!search_option(connection->front, slice_of_string("config"), NULL).has_value) {
-        resp_error(writer, "ERR The server is running without a config file");
+    if (!search_option(call->front, slice_of_string("config"), NULL).has_value) {
+        resp_error(call->writer, "ERR The server is running without a config file");
     } else if (settings->save(settings->context, sentence, sizeof sentence) != 0) {
-        resp_error(writer, "ERR Rewriting config file: %s", sentence);
+        resp_error(call->writer, "ERR Rewriting config file: %s", sentence);
     } else {
-        resp_status(writer, "OK");
+        resp_status(call->writer, "OK");
     }
 }
 

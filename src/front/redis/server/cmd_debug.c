@@ -31,26 +31,23 @@ static void wake_up(struct client_connection *connection)
     redis_answer_late(connection);
 }
 
-static void debug_sleep(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void debug_sleep(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
     char text[32] = "";
-    const struct slice number = request->arguments[2];
+    const struct slice number = call->request->arguments[2];
     memcpy(text, number.data, number.size < sizeof text ? number.size : sizeof text - 1);
     const double seconds = fmin(strtod(text, NULL), SLEEP_S_MAX);
     if (!(seconds > 0)) {
-        resp_status(writer, "OK");
+        resp_status(call->writer, "OK");
         return;
     }
-    connection->front->redis->asleep_until_ms =
-        front_now_ms(connection->front) + (uint64_t)(seconds * 1000);
-    if (redis->is_executing_local) { /* EXEC must not wait. */
-        redis->sleep_us = (uint64_t)(seconds * 1e6);
-        resp_status(writer, "OK");
+    call->front->redis->asleep_until_ms = front_now_ms(call->front) + (uint64_t)(seconds * 1000);
+    if (call->redis->is_executing_local) { /* EXEC must not wait. */
+        call->redis->sleep_us = (uint64_t)(seconds * 1e6);
+        resp_status(call->writer, "OK");
     } else {
         static const struct redis_wait sleeping = {.is_over = is_awake, .end = wake_up};
-        redis_wait(connection, &sleeping, 0);
+        redis_wait(call->connection, &sleeping, 0);
     }
 }
 
@@ -63,10 +60,10 @@ static void put_numbers(const struct resp_writer *writer)
     }
 }
 
-static void debug_protocol(struct client_connection *connection, const struct resp_request *request,
-                           const struct resp_writer *writer)
+static void debug_protocol(const struct handler_call *call)
 {
-    (void)connection;
+    const struct resp_request *request = call->request;
+    const struct resp_writer *writer = call->writer;
     if (argument_is(request, 2, "string")) {
         resp_bulk_string(writer, "Hello World");
     } else if (argument_is(request, 2, "integer")) {
@@ -118,44 +115,32 @@ static void debug_protocol(struct client_connection *connection, const struct re
 
 /* ---- the others ---- */
 
-static void debug_error(struct client_connection *connection, const struct resp_request *request,
-                        const struct resp_writer *writer)
+static void debug_error(const struct handler_call *call)
 {
-    (void)connection;
-    resp_error(writer, "%.*s", SLICE_ARGS(request->arguments[2]));
+    resp_error(call->writer, "%.*s", SLICE_ARGS(call->request->arguments[2]));
 }
 
-static void debug_log(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void debug_log(const struct handler_call *call)
 {
     char text[512];
-    size_t size = request->arguments[2].size;
+    size_t size = call->request->arguments[2].size;
     size = size < sizeof text ? size : sizeof text - 1;
     for (size_t i = 0; i < size; i++) { /* A client must not write lines of its own. */
-        const uint8_t byte = request->arguments[2].data[i];
+        const uint8_t byte = call->request->arguments[2].data[i];
         text[i] = byte < ' ' || byte == 0x7f ? ' ' : (char)byte;
     }
-    TRACE(connection->front->trace, TRACE_INFO, "DEBUG LOG: %.*s", (int)size, text);
-    resp_status(writer, "OK");
+    TRACE(call->front->trace, TRACE_INFO, "DEBUG LOG: %.*s", (int)size, text);
+    resp_status(call->writer, "OK");
 }
 
-static void debug_reload(struct client_connection *connection, const struct resp_request *request,
-                         const struct resp_writer *writer)
+static void debug_reload(const struct handler_call *call)
 {
-    if (redis_of(connection)->is_executing_local) {
-        resp_error(writer, "ERR DEBUG %.*s cannot stand in a transaction",
-                   SLICE_ARGS(request->arguments[1]));
+    if (call->redis->is_executing_local) {
+        resp_error(call->writer, "ERR DEBUG %.*s cannot stand in a transaction",
+                   SLICE_ARGS(call->request->arguments[1]));
     } else {
-        cmd_save(connection, request, writer);
+        cmd_save(call);
     }
-}
-
-static void debug_nothing(struct client_connection *connection, const struct resp_request *request,
-                          const struct resp_writer *writer)
-{
-    (void)connection;
-    (void)request;
-    resp_status(writer, "OK");
 }
 
 /* ---- scripts ---- */
@@ -215,7 +200,7 @@ static const struct subcommand {
     const char *syntax; /* NULL: the subcommand is like the one before it, or has no arguments */
     const char *help;   /* NULL: HELP does not show it */
 } subcommands[] = {
-    {"change-repl-id", 0, 0, .execute = debug_nothing},
+    {"change-repl-id", 0, 0, .execute = cmd_ok},
     {"digest", 0, 0, .script = digest_of_all, .command = "eval_ro",
      .help = "Return a digest of all keys and values, the same on every server."},
     {"digest-value", 0, SIZE_MAX, .script = digest_of_values, .command = "eval_ro",
@@ -233,10 +218,10 @@ static const struct subcommand {
     {"protocol", 1, 1, .execute = debug_protocol, .syntax = "<type>",
      .help = "Return a value of this type: string, integer, double, bignum, null, array, set, map, "
              "attrib, push, verbatim, true, false."},
-    {"quicklist-packed-threshold", 1, 1, .execute = debug_nothing},
+    {"quicklist-packed-threshold", 1, 1, .execute = cmd_ok},
     {"reload", 0, 3, .execute = debug_reload, .syntax = "[option ...]",
      .help = "Take a snapshot, as SAVE does."},
-    {"set-active-expire", 1, 1, .execute = debug_nothing, .syntax = "<0|1>",
+    {"set-active-expire", 1, 1, .execute = cmd_ok, .syntax = "<0|1>",
      .help = "Do nothing, since clients never see expired keys. QUICKLIST-PACKED-THRESHOLD and "
              "CHANGE-REPL-ID also do nothing."},
     {"sleep", 1, 1, .execute = debug_sleep, .syntax = "<seconds>",
@@ -338,21 +323,21 @@ bool debug_owns_script(struct slice text)
     return false;
 }
 
-static void cmd_debug(struct client_connection *connection, const struct resp_request *request,
-                      const struct resp_writer *writer)
+static void cmd_debug(const struct handler_call *call)
 {
-    const struct subcommand *found = find(request);
-    if (!is_allowed(connection)) {
-        resp_error(writer, "ERR DEBUG command not allowed. If the enable-debug-command option is "
-                           "set to \"local\", you can run it from a local connection, otherwise "
-                           "you need to set this option in the configuration file, and then "
-                           "restart the server.");
-    } else if (argument_is(request, 1, "help") && request->count == 2) {
-        put_help(writer);
+    const struct subcommand *found = find(call->request);
+    if (!is_allowed(call->connection)) {
+        resp_error(call->writer,
+                   "ERR DEBUG command not allowed. If the enable-debug-command option is "
+                   "set to \"local\", you can run it from a local connection, otherwise "
+                   "you need to set this option in the configuration file, and then "
+                   "restart the server.");
+    } else if (argument_is(call->request, 1, "help") && call->request->count == 2) {
+        put_help(call->writer);
     } else if (found == NULL) {
-        refuse_subcommand(request, "DEBUG", writer);
+        refuse_subcommand(call->request, "DEBUG", call->writer);
     } else {
-        found->execute(connection, request, writer);
+        found->execute(call);
     }
 }
 

@@ -109,7 +109,9 @@ static bool set_local(struct client_connection *connection, const struct split *
                       const struct resp_writer *writer)
 {
     const struct resp_request local = {.arguments = split->local, .count = split->local_count};
-    cmd_config_set(connection, &local, writer);
+    struct redis_connection *redis = redis_of(connection);
+    cmd_config_set(&(struct handler_call){connection, redis, connection->front,
+                                          redis->request.form.row, &local, writer});
     const bool is_set = writer->out->size > 0 && writer->out->data[0] == '+';
     if (is_set) {
         buf_clear(writer->out);

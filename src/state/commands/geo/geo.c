@@ -269,7 +269,7 @@ static const struct command_row rows[] = {
      .summary = "Returns the members within a radius of a point",
      .syntax =
          "key longitude:double latitude:double radius:double {M | KM | FT | MI} " SEARCH_OPTIONS,
-     .execute = execute_georadius_ro},
+     .execute = execute_georadius},
     {.name = "georadiusbymember",
      .number = 2507,
      .level = 6,
@@ -295,7 +295,7 @@ static const struct command_row rows[] = {
      .complexity = SEARCH_COMPLEXITY,
      .summary = "Returns the members within a radius of another member",
      .syntax = "key member radius:double {M | KM | FT | MI} " SEARCH_OPTIONS,
-     .execute = execute_georadiusbymember_ro},
+     .execute = execute_georadiusbymember},
     {.name = "geosearch",
      .number = 2509,
      .level = 6,

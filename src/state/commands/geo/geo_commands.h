@@ -21,10 +21,7 @@ void put_point(struct store *store, const struct geo_point *point);
 /* ---- search.c ---- */
 
 void execute_georadius(struct store *store, struct reader *arguments, struct reply *reply);
-void execute_georadius_ro(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_georadiusbymember(struct store *store, struct reader *arguments, struct reply *reply);
-void execute_georadiusbymember_ro(struct store *store, struct reader *arguments,
-                                  struct reply *reply);
 void execute_geosearch(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_geosearchstore(struct store *store, struct reader *arguments, struct reply *reply);
 

@@ -391,8 +391,9 @@ static void execute(struct store *store, struct search *search, struct reply *re
 /* ---- the commands ---- */
 
 static void search_radius(struct store *store, struct reader *arguments, bool is_by_member,
-                          unsigned form, struct reply *reply)
+                          struct reply *reply)
 {
+    const unsigned form = (store->row->flags & ROW_WRITES) != 0 ? FORM_MAY_STORE : 0; /* 0: _RO */
     struct search search = {.form = form, .has_center = true, .has_size = true};
     if (!read_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &search.source)) {
         return;
@@ -415,23 +416,12 @@ static void search_radius(struct store *store, struct reader *arguments, bool is
 
 void execute_georadius(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    search_radius(store, arguments, false, FORM_MAY_STORE, reply);
-}
-
-void execute_georadius_ro(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    search_radius(store, arguments, false, 0, reply);
+    search_radius(store, arguments, false, reply);
 }
 
 void execute_georadiusbymember(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    search_radius(store, arguments, true, FORM_MAY_STORE, reply);
-}
-
-void execute_georadiusbymember_ro(struct store *store, struct reader *arguments,
-                                  struct reply *reply)
-{
-    search_radius(store, arguments, true, 0, reply);
+    search_radius(store, arguments, true, reply);
 }
 
 static void search_area(struct store *store, struct reader *arguments, struct search *search,

@@ -12,20 +12,15 @@ static bool parse_end(struct store *store, struct slice word, enum list_end *ret
     return *ret_end == LEFT || slice_is_word(word, "right") || fail_syntax(store);
 }
 
-static void execute_llen(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    struct collection list;
-    (void)reply;
-    if (read_collection(store, reader_sized(arguments), TYPE_LIST, &list)) {
-        reply_put_integer(&store->page, (int64_t)elements_count(&list.elements));
-    }
-}
-
 /* ---- pushing ---- */
 
-static void push_all(struct store *store, struct reader *arguments, enum list_end end,
-                     bool may_create)
+enum { PUSH_LEFT = 1 << 0, PUSH_RIGHT = 1 << 1, PUSH_IF_EXISTS = 1 << 2 }; /* row->variant */
+
+static void execute_push(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const enum list_end end = (store->row->variant & PUSH_LEFT) != 0 ? LEFT : RIGHT;
+    const bool may_create = (store->row->variant & PUSH_IF_EXISTS) == 0;
+    (void)reply;
     struct collection list;
     if (!open_collection(store, reader_sized(arguments), TYPE_LIST, &list)) {
         return;
@@ -39,30 +34,6 @@ static void push_all(struct store *store, struct reader *arguments, enum list_en
     } else {
         reply_put_integer(&store->page, 0);
     }
-}
-
-static void execute_lpush(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    push_all(store, arguments, LEFT, true);
-}
-
-static void execute_rpush(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    push_all(store, arguments, RIGHT, true);
-}
-
-static void execute_lpushx(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    push_all(store, arguments, LEFT, false);
-}
-
-static void execute_rpushx(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    push_all(store, arguments, RIGHT, false);
 }
 
 /* ---- popping ---- */
@@ -272,7 +243,8 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Returns the number of elements",
      .syntax = "key",
-     .execute = execute_llen},
+     .execute = execute_element_count,
+     .variant = TYPE_LIST},
     {.name = "lmove",
      .number = 604,
      .level = LEVEL_COLLECTIONS,
@@ -343,7 +315,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n) for each element",
      .summary = "Adds elements at the head of a list",
      .syntax = "key element...",
-     .execute = execute_lpush},
+     .execute = execute_push,
+     .variant = PUSH_LEFT},
     {.name = "lpushx",
      .number = 609,
      .level = LEVEL_COLLECTIONS,
@@ -358,7 +331,8 @@ static const struct command_row rows[] = {
      .summary = "Adds elements at the head of a list, if the list exists",
      .syntax = "key element...",
      .event = "lpush",
-     .execute = execute_lpushx},
+     .execute = execute_push,
+     .variant = PUSH_LEFT | PUSH_IF_EXISTS},
     {.name = "lrange",
      .number = 610,
      .level = LEVEL_COLLECTIONS,
@@ -454,7 +428,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n) for each element",
      .summary = "Adds elements at the tail of a list",
      .syntax = "key element...",
-     .execute = execute_rpush},
+     .execute = execute_push,
+     .variant = PUSH_RIGHT},
     {.name = "rpushx",
      .number = 617,
      .level = LEVEL_COLLECTIONS,
@@ -469,7 +444,8 @@ static const struct command_row rows[] = {
      .summary = "Adds elements at the tail of a list, if the list exists",
      .syntax = "key element...",
      .event = "rpush",
-     .execute = execute_rpushx},
+     .execute = execute_push,
+     .variant = PUSH_RIGHT | PUSH_IF_EXISTS},
 };
 
 const struct command_rows list_rows = COMMAND_ROWS(rows);

@@ -14,6 +14,8 @@
 
 #include <math.h>
 
+enum { FROM_LOWEST, FROM_HIGHEST }; /* row->variant: the score at which a pop or a rank begins */
+
 /* ---- adding ---- */
 
 enum add_option {
@@ -183,19 +185,8 @@ static void execute_zincrby(struct store *store, struct reader *arguments, struc
 
 static void execute_zrem(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    struct collection set;
-    int64_t count = 0;
     (void)reply;
-    if (!open_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &set)) {
-        return;
-    }
-    while (arguments->left > 0) {
-        count += sorted_set_remove(&set, reader_sized(arguments));
-    }
-    if (count > 0) {
-        collection_close(&store->map, &set);
-    }
-    reply_put_integer(&store->page, count);
+    change_elements(store, arguments, TYPE_SORTED_SET, sorted_set_remove);
 }
 
 /* Returns the range of so many members with the lowest or highest scores, or of all if there are
@@ -211,8 +202,9 @@ static struct rank_range range_at_end(const struct collection *set, uint64_t cou
     };
 }
 
-static void pop(struct store *store, struct reader *arguments, bool is_highest, struct reply *reply)
+static void execute_pop(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const bool is_highest = store->row->variant == FROM_HIGHEST;
     const struct slice key = reader_sized(arguments);
     const bool has_count = arguments->left > 0;
     const struct slice argument = has_count ? reader_sized(arguments) : slice_of_string("1");
@@ -235,16 +227,6 @@ static void pop(struct store *store, struct reader *arguments, bool is_highest, 
     if (result_fits(store, reply)) {
         (void)remove_rank_range(store, &set, &range, reply);
     }
-}
-
-static void execute_zpopmin(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop(store, arguments, false, reply);
-}
-
-static void execute_zpopmax(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop(store, arguments, true, reply);
 }
 
 void execute_zmpop(struct store *store, struct reader *arguments, struct reply *reply)
@@ -276,15 +258,6 @@ void execute_zmpop(struct store *store, struct reader *arguments, struct reply *
 }
 
 /* ---- reading ---- */
-
-static void execute_zcard(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    struct collection set;
-    (void)reply;
-    if (read_collection(store, reader_sized(arguments), TYPE_SORTED_SET, &set)) {
-        reply_put_integer(&store->page, (int64_t)elements_count(&set.elements));
-    }
-}
 
 static void put_score(struct store *store, const struct collection *set, struct slice member)
 {
@@ -331,8 +304,10 @@ static bool parse_rank_option(struct store *store, struct reader *arguments)
            fail_syntax(store);
 }
 
-static void put_rank(struct store *store, struct reader *arguments, bool is_reverse)
+static void execute_rank(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const bool is_reverse = store->row->variant == FROM_HIGHEST;
+    (void)reply;
     const struct slice key = reader_sized(arguments);
     const struct slice member = reader_sized(arguments);
     const bool with_score = arguments->left > 0;
@@ -357,18 +332,6 @@ static void put_rank(struct store *store, struct reader *arguments, bool is_reve
     if (with_score) {
         reply_put_double(&store->page, score);
     }
-}
-
-static void execute_zrank(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    put_rank(store, arguments, false);
-}
-
-static void execute_zrevrank(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    put_rank(store, arguments, true);
 }
 
 static void execute_zrandmember(struct store *store, struct reader *arguments, struct reply *reply)
@@ -425,7 +388,8 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Returns the number of members",
      .syntax = "key",
-     .execute = execute_zcard},
+     .execute = execute_element_count,
+     .variant = TYPE_SORTED_SET},
     {.name = "zincrby",
      .number = 503,
      .level = LEVEL_COLLECTIONS,
@@ -477,7 +441,8 @@ static const struct command_row rows[] = {
      .complexity = "O(m log n) for m removed members",
      .summary = "Removes the members with the highest scores, and returns them",
      .syntax = "key [count]",
-     .execute = execute_zpopmax},
+     .execute = execute_pop,
+     .variant = FROM_HIGHEST},
     {.name = "zpopmin",
      .number = 507,
      .level = LEVEL_COLLECTIONS,
@@ -490,7 +455,8 @@ static const struct command_row rows[] = {
      .complexity = "O(m log n) for m removed members",
      .summary = "Removes the members with the lowest scores, and returns them",
      .syntax = "key [count]",
-     .execute = execute_zpopmin},
+     .execute = execute_pop,
+     .variant = FROM_LOWEST},
     {.name = "zrandmember",
      .number = 508,
      .level = LEVEL_COLLECTIONS,
@@ -513,7 +479,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Returns how many members come before a member",
      .syntax = "key member [WITHSCORE]",
-     .execute = execute_zrank},
+     .execute = execute_rank,
+     .variant = FROM_LOWEST},
     {.name = "zrem",
      .number = 510,
      .level = LEVEL_COLLECTIONS,
@@ -538,7 +505,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Returns how many members come after a member",
      .syntax = "key member [WITHSCORE]",
-     .execute = execute_zrevrank},
+     .execute = execute_rank,
+     .variant = FROM_HIGHEST},
     {.name = "zscore",
      .number = 512,
      .level = LEVEL_COLLECTIONS,

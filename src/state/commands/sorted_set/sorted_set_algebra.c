@@ -15,7 +15,8 @@
 #include "base/number.h"
 #include "base/sorter.h"
 
-enum use { USE_RETURN, USE_STORE, USE_COUNT };
+/* The variant of a row is a set_operation, combined with one of these. */
+enum use { USE_RETURN = 0, USE_STORE = 1 << 2, USE_COUNT = 1 << 3 };
 
 struct algebra {
     struct combination combination;
@@ -113,12 +114,16 @@ static bool parse_options(struct store *store, struct algebra *algebra, struct r
 /* Reads the number of keys, the keys and the options. Returns false after an error, or if the work
  * budget is too small. The caller frees the combination in any case. */
 static bool begin(struct store *store, struct algebra *algebra, struct reader *arguments,
-                  const char *no_keys, struct reply *reply)
+                  struct reply *reply)
 {
     struct combination *combination = &algebra->combination;
     int64_t count = 0;
-    if (!parse_integer_from(store, reader_sized(arguments), 1, no_keys, &count)) {
+    if (!parse_integer(store, reader_sized(arguments), &count)) {
         return false;
+    }
+    if (count < 1) {
+        return fail_with(store, "ERR at least 1 input key is needed for '%s' command",
+                         store->row->name);
     }
     if ((uint64_t)count > reader_count_sized(*arguments)) {
         return fail_syntax(store);
@@ -249,13 +254,14 @@ static void put_result(struct store *store, struct algebra *algebra, struct repl
     sorter_done(&sorter);
 }
 
-/* Executes a command of the group. `no_keys` is the error for a number of keys below 1. */
-static void execute(struct store *store, struct reader *arguments, enum set_operation operation,
-                    enum use use, const char *no_keys, struct reply *reply)
+/* Executes a command of the group. */
+static void execute(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const enum use use = store->row->variant & (USE_STORE | USE_COUNT);
+    const enum set_operation operation = store->row->variant & ~(USE_STORE | USE_COUNT);
     const struct slice destination = use == USE_STORE ? reader_sized(arguments) : slice_of(NULL, 0);
     struct algebra algebra = {.combination.operation = operation, .use = use};
-    if (begin(store, &algebra, arguments, no_keys, reply)) {
+    if (begin(store, &algebra, arguments, reply)) {
         switch (use) {
         case USE_RETURN:
             put_result(store, &algebra, reply);
@@ -271,48 +277,6 @@ static void execute(struct store *store, struct reader *arguments, enum set_oper
     combination_done(&algebra.combination);
 }
 
-static void execute_zdiff(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, SET_DIFFERENCE, USE_RETURN,
-            "ERR at least 1 input key is needed for 'zdiff' command", reply);
-}
-
-static void execute_zdiffstore(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, SET_DIFFERENCE, USE_STORE,
-            "ERR at least 1 input key is needed for 'zdiffstore' command", reply);
-}
-
-static void execute_zinter(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, SET_INTERSECTION, USE_RETURN,
-            "ERR at least 1 input key is needed for 'zinter' command", reply);
-}
-
-static void execute_zintercard(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, SET_INTERSECTION, USE_COUNT,
-            "ERR at least 1 input key is needed for 'zintercard' command", reply);
-}
-
-static void execute_zinterstore(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, SET_INTERSECTION, USE_STORE,
-            "ERR at least 1 input key is needed for 'zinterstore' command", reply);
-}
-
-static void execute_zunion(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, SET_UNION, USE_RETURN,
-            "ERR at least 1 input key is needed for 'zunion' command", reply);
-}
-
-static void execute_zunionstore(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute(store, arguments, SET_UNION, USE_STORE,
-            "ERR at least 1 input key is needed for 'zunionstore' command", reply);
-}
-
 static const struct command_row rows[] = {
     {.name = "zdiff",
      .number = 801,
@@ -326,7 +290,8 @@ static const struct command_row rows[] = {
                    "the result",
      .summary = "Returns the members that are in the first set but in no other",
      .syntax = "numkeys key... [WITHSCORES]",
-     .execute = execute_zdiff},
+     .execute = execute,
+     .variant = SET_DIFFERENCE},
     {.name = "zdiffstore",
      .number = 802,
      .level = LEVEL_COLLECTIONS,
@@ -342,7 +307,8 @@ static const struct command_row rows[] = {
                    "the result",
      .summary = "Stores the members that are in the first set but in no other",
      .syntax = "destination numkeys key...",
-     .execute = execute_zdiffstore},
+     .execute = execute,
+     .variant = SET_DIFFERENCE | USE_STORE},
     {.name = "zinter",
      .number = 803,
      .level = LEVEL_COLLECTIONS,
@@ -357,7 +323,8 @@ static const struct command_row rows[] = {
      .summary = "Returns the members common to all sets",
      .syntax = "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX | COUNT}] "
                "[WITHSCORES]",
-     .execute = execute_zinter},
+     .execute = execute,
+     .variant = SET_INTERSECTION},
     {.name = "zintercard",
      .number = 804,
      .level = LEVEL_COLLECTIONS,
@@ -369,7 +336,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n k log n) for n members of the smallest set and k sets",
      .summary = "Counts the members common to all sets",
      .syntax = "numkeys key... [LIMIT limit:integer]",
-     .execute = execute_zintercard},
+     .execute = execute,
+     .variant = SET_INTERSECTION | USE_COUNT},
     {.name = "zinterstore",
      .number = 805,
      .level = LEVEL_COLLECTIONS,
@@ -387,7 +355,8 @@ static const struct command_row rows[] = {
      .summary = "Stores the members common to all sets",
      .syntax = "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX "
                "| COUNT}]",
-     .execute = execute_zinterstore},
+     .execute = execute,
+     .variant = SET_INTERSECTION | USE_STORE},
     {.name = "zunion",
      .number = 806,
      .level = LEVEL_COLLECTIONS,
@@ -401,7 +370,8 @@ static const struct command_row rows[] = {
      .summary = "Returns the members of the union of the sets",
      .syntax = "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX | COUNT}] "
                "[WITHSCORES]",
-     .execute = execute_zunion},
+     .execute = execute,
+     .variant = SET_UNION},
     {.name = "zunionstore",
      .number = 807,
      .level = LEVEL_COLLECTIONS,
@@ -418,7 +388,8 @@ static const struct command_row rows[] = {
      .summary = "Stores the members of the union of the sets",
      .syntax = "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX "
                "| COUNT}]",
-     .execute = execute_zunionstore},
+     .execute = execute,
+     .variant = SET_UNION | USE_STORE},
 };
 
 const struct command_rows sorted_set_algebra_rows = COMMAND_ROWS(rows);

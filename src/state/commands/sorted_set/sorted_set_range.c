@@ -12,6 +12,7 @@
 #include "state/commands/effects/verbatim.h"
 
 enum range_kind { BY_RANK, BY_SCORE, BY_MEMBER };
+enum { REVERSED = 1 << 2 }; /* The variant of a row is a range_kind, optionally with this bit. */
 
 struct range {
     enum range_kind kind;
@@ -267,43 +268,14 @@ static void execute_zrange(struct store *store, struct reader *arguments, struct
 }
 
 /* Reads a range whose kind and direction the command's name says. */
-static void read_fixed(struct store *store, struct reader *arguments, enum range_kind kind,
-                       bool is_reverse, struct reply *reply)
+static void execute_fixed_range(struct store *store, struct reader *arguments, struct reply *reply)
 {
     read_range(store, arguments,
-               (struct range_options){.kind = kind,
+               (struct range_options){.kind = store->row->variant & ~REVERSED,
                                       .is_kind_fixed = true,
-                                      .is_reverse = is_reverse,
+                                      .is_reverse = (store->row->variant & REVERSED) != 0,
                                       .is_direction_fixed = true},
                reply);
-}
-
-static void execute_zrevrange(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    read_fixed(store, arguments, BY_RANK, true, reply);
-}
-
-static void execute_zrangebyscore(struct store *store, struct reader *arguments,
-                                  struct reply *reply)
-{
-    read_fixed(store, arguments, BY_SCORE, false, reply);
-}
-
-static void execute_zrevrangebyscore(struct store *store, struct reader *arguments,
-                                     struct reply *reply)
-{
-    read_fixed(store, arguments, BY_SCORE, true, reply);
-}
-
-static void execute_zrangebylex(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    read_fixed(store, arguments, BY_MEMBER, false, reply);
-}
-
-static void execute_zrevrangebylex(struct store *store, struct reader *arguments,
-                                   struct reply *reply)
-{
-    read_fixed(store, arguments, BY_MEMBER, true, reply);
 }
 
 static void execute_zrangestore(struct store *store, struct reader *arguments, struct reply *reply)
@@ -343,9 +315,9 @@ static void execute_zrangestore(struct store *store, struct reader *arguments, s
 
 static const struct run_limit no_limit = {.count = UINT64_MAX};
 
-static void count_range(struct store *store, struct reader *arguments, enum range_kind kind,
-                        struct reply *reply)
+static void execute_count(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const enum range_kind kind = store->row->variant;
     const struct slice key = reader_sized(arguments);
     const struct slice min = reader_sized(arguments);
     struct range range;
@@ -362,19 +334,9 @@ static void count_range(struct store *store, struct reader *arguments, enum rang
     }
 }
 
-static void execute_zcount(struct store *store, struct reader *arguments, struct reply *reply)
+static void execute_remove(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    count_range(store, arguments, BY_SCORE, reply);
-}
-
-static void execute_zlexcount(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    count_range(store, arguments, BY_MEMBER, reply);
-}
-
-static void remove_range(struct store *store, struct reader *arguments, enum range_kind kind,
-                         struct reply *reply)
-{
+    const enum range_kind kind = store->row->variant;
     const struct slice key = reader_sized(arguments);
     const struct slice min = reader_sized(arguments);
     struct range range;
@@ -386,24 +348,6 @@ static void remove_range(struct store *store, struct reader *arguments, enum ran
         remove_rank_range(store, &set, &ranks, reply)) {
         reply_put_integer(&store->page, (int64_t)rank_range_count(&ranks));
     }
-}
-
-static void execute_zremrangebyrank(struct store *store, struct reader *arguments,
-                                    struct reply *reply)
-{
-    remove_range(store, arguments, BY_RANK, reply);
-}
-
-static void execute_zremrangebyscore(struct store *store, struct reader *arguments,
-                                     struct reply *reply)
-{
-    remove_range(store, arguments, BY_SCORE, reply);
-}
-
-static void execute_zremrangebylex(struct store *store, struct reader *arguments,
-                                   struct reply *reply)
-{
-    remove_range(store, arguments, BY_MEMBER, reply);
 }
 
 /* ---- for replicas ---- */
@@ -426,7 +370,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Counts the members in a range of scores",
      .syntax = "key min:double max:double",
-     .execute = execute_zcount},
+     .execute = execute_count,
+     .variant = BY_SCORE},
     {.name = "zlexcount",
      .number = 702,
      .level = LEVEL_COLLECTIONS,
@@ -437,7 +382,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Counts the members in a lexicographic range",
      .syntax = "key min max",
-     .execute = execute_zlexcount},
+     .execute = execute_count,
+     .variant = BY_MEMBER},
     {.name = "zrange",
      .number = 703,
      .level = LEVEL_COLLECTIONS,
@@ -459,7 +405,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n + m) for m returned members",
      .summary = "Returns the members in a lexicographic range",
      .syntax = "key min max [LIMIT {offset count}]",
-     .execute = execute_zrangebylex},
+     .execute = execute_fixed_range,
+     .variant = BY_MEMBER},
     {.name = "zrangebyscore",
      .number = 705,
      .level = LEVEL_COLLECTIONS,
@@ -470,7 +417,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n + m) for m returned members",
      .summary = "Returns the members in a range of scores",
      .syntax = "key min:double max:double [WITHSCORES] [LIMIT {offset count}]",
-     .execute = execute_zrangebyscore},
+     .execute = execute_fixed_range,
+     .variant = BY_SCORE},
     {.name = "zrangestore",
      .number = 706,
      .level = LEVEL_COLLECTIONS,
@@ -498,7 +446,8 @@ static const struct command_row rows[] = {
      .complexity = "O(m log n) for m removed members",
      .summary = "Removes the members in a lexicographic range",
      .syntax = "key min max",
-     .execute = execute_zremrangebylex},
+     .execute = execute_remove,
+     .variant = BY_MEMBER},
     {.name = "zremrangebyrank",
      .number = 708,
      .level = LEVEL_COLLECTIONS,
@@ -511,7 +460,8 @@ static const struct command_row rows[] = {
      .complexity = "O(m log n) for m removed members",
      .summary = "Removes the members in a range of ranks",
      .syntax = "key start stop:integer",
-     .execute = execute_zremrangebyrank},
+     .execute = execute_remove,
+     .variant = BY_RANK},
     {.name = "zremrangebyscore",
      .number = 709,
      .level = LEVEL_COLLECTIONS,
@@ -524,7 +474,8 @@ static const struct command_row rows[] = {
      .complexity = "O(m log n) for m removed members",
      .summary = "Removes the members in a range of scores",
      .syntax = "key min:double max:double",
-     .execute = execute_zremrangebyscore},
+     .execute = execute_remove,
+     .variant = BY_SCORE},
     {.name = "zrevrange",
      .number = 710,
      .level = LEVEL_COLLECTIONS,
@@ -535,7 +486,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n + m) for m returned members",
      .summary = "Returns the members in a range of ranks, counted from the highest score",
      .syntax = "key start stop:integer [WITHSCORES]",
-     .execute = execute_zrevrange},
+     .execute = execute_fixed_range,
+     .variant = BY_RANK | REVERSED},
     {.name = "zrevrangebylex",
      .number = 711,
      .level = LEVEL_COLLECTIONS,
@@ -546,7 +498,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n + m) for m returned members",
      .summary = "Returns the members in a lexicographic range, in reverse order",
      .syntax = "key max min [LIMIT {offset count}]",
-     .execute = execute_zrevrangebylex},
+     .execute = execute_fixed_range,
+     .variant = BY_MEMBER | REVERSED},
     {.name = "zrevrangebyscore",
      .number = 712,
      .level = LEVEL_COLLECTIONS,
@@ -557,7 +510,8 @@ static const struct command_row rows[] = {
      .complexity = "O(log n + m) for m returned members",
      .summary = "Returns the members in a range of scores, highest first",
      .syntax = "key max:double min:double [WITHSCORES] [LIMIT {offset count}]",
-     .execute = execute_zrevrangebyscore},
+     .execute = execute_fixed_range,
+     .variant = BY_SCORE | REVERSED},
 };
 
 const struct command_rows sorted_set_range_rows = COMMAND_ROWS(rows);

@@ -260,9 +260,9 @@ static void end_change(struct store *store, struct slice key, struct item_place 
     (void)map_lazy_free_step(&store->map, PATH_NODES);
 }
 
-static void execute_fields(struct store *store, struct reader *arguments, bool may_write,
-                           struct reply *reply)
+static void execute_bitfield(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const bool may_write = (store->row->flags & ROW_WRITES) != 0; /* not BITFIELD_RO */
     const struct slice key = reader_sized(arguments);
     size_t count = 0;
     size_t size = 0;
@@ -306,16 +306,6 @@ static void execute_fields(struct store *store, struct reader *arguments, bool m
     }
 }
 
-static void execute_bitfield(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute_fields(store, arguments, true, reply);
-}
-
-static void execute_bitfield_ro(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute_fields(store, arguments, false, reply);
-}
-
 /* ---- rows ---- */
 
 static const struct command_row rows[] = {
@@ -344,7 +334,7 @@ static const struct command_row rows[] = {
      .complexity = "O(1) for each part",
      .summary = "Returns integers of any width from a value",
      .syntax = "key [GET {encoding offset}]...",
-     .execute = execute_bitfield_ro},
+     .execute = execute_bitfield},
 };
 
 const struct command_rows bitfield_rows = COMMAND_ROWS(rows);
