@@ -402,24 +402,17 @@ void calls_step(struct calls *calls)
     }
 }
 
-void calls_end_streams(struct calls *calls)
+void calls_end(struct calls *calls, enum call_group group, enum etcd_error error)
 {
     for (struct list *at = calls->open.next; at != &calls->open;) {
         struct etcd_call *call = &CONTAINER_OF(at, struct open_call, link)->call;
         at = at->next;
-        if (call->method->returns_stream) {
-            fail(call, ETCD_ERR_STOPPED);
-        }
-    }
-}
-
-void calls_end_without_leader(struct calls *calls)
-{
-    for (struct list *at = calls->open.next; at != &calls->open;) {
-        struct etcd_call *call = &CONTAINER_OF(at, struct open_call, link)->call;
-        at = at->next;
-        if (call->needs_leader && (call->method->returns_stream || call->method->is_lasting)) {
-            fail(call, ETCD_ERR_NO_LEADER);
+        const struct etcd_method *method = call->method;
+        if ((group == CALLS_STREAMS && method->returns_stream) ||
+            (group == CALLS_LASTING && method->is_lasting && open_call_of(call)->has_message) ||
+            (group == CALLS_NEEDING_LEADER && call->needs_leader &&
+             (method->returns_stream || method->is_lasting))) {
+            fail(call, error);
         }
     }
 }

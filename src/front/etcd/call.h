@@ -27,8 +27,11 @@ struct etcd_method {
     bool works_before_replay;
     size_t state_size;  /* bytes of call->state, which begin as zeros */
     unsigned operation; /* tells methods apart that share their functions */
-    bool is_lasting;    /* It waits for changes, and for a leader, without a time limit. */
-    bool is_login;      /* Its transient errors get texts that clients retry: see call.c. */
+    /* It waits for changes without a time limit, such as a stream of watches. It outlasts any
+     * outage, unless its client requires a leader. The server ends it when it stops, and when its
+     * full disk keeps it from getting the changes. */
+    bool is_lasting;
+    bool is_login; /* Its transient errors get texts that clients retry: see call.c. */
     /* Takes a message that has passed protobuf_is_message. Its bytes are borrowed. */
     void (*on_message)(struct etcd_call *call, struct slice message);
     /* takes_stream: the client sends no more messages. NULL: the call goes on. */

@@ -25,7 +25,7 @@ enum { COMPACT_REVISION = 1, COMPACT_PHYSICAL };
 struct range_call {
     struct etcd_range *range;
     bool has_begun;
-    etcd_on_reply *on_room; /* how the call continues when it has room; NULL: it does not wait */
+    etcd_step *on_room; /* how the call continues when it has room; NULL: it does not wait */
 };
 
 static bool has_failed(struct etcd_call *call, struct etcd_progress progress)
@@ -53,7 +53,7 @@ static struct etcd_progress read_piece(struct etcd_call *call, struct slice *ret
     return progress;
 }
 
-static void continue_or_finish(struct etcd_call *call, bool is_done, etcd_on_reply *step)
+static void continue_or_finish(struct etcd_call *call, bool is_done, etcd_step *step)
 {
     if (is_done) {
         etcd_call_finish(call, CALL_OK, NULL);
@@ -63,7 +63,7 @@ static void continue_or_finish(struct etcd_call *call, bool is_done, etcd_on_rep
 }
 
 /* A step asks right before it reads, since other calls of the connection share the room. */
-static bool waits_for_room(struct etcd_call *call, etcd_on_reply *step)
+static bool waits_for_room(struct etcd_call *call, etcd_step *step)
 {
     struct range_call *state = call->state;
     state->on_room = etcd_call_has_room(call) ? NULL : step;
@@ -79,9 +79,8 @@ static void on_range_room(struct etcd_call *call)
     }
 }
 
-static void send_rest(struct etcd_call *call, const struct reply *reply)
+static void send_rest(struct etcd_call *call)
 {
-    (void)reply;
     if (waits_for_room(call, send_rest)) {
         return;
     }
@@ -94,9 +93,8 @@ static void send_rest(struct etcd_call *call, const struct reply *reply)
 }
 
 /* gRPC puts the size of a message before its bytes. */
-static void measure(struct etcd_call *call, const struct reply *reply)
+static void measure(struct etcd_call *call)
 {
-    (void)reply;
     const struct range_call *state = call->state;
     const struct etcd_progress progress =
         etcd_range_measure(state->range, view_map(call->front->node));
@@ -111,9 +109,8 @@ static void measure(struct etcd_call *call, const struct reply *reply)
     }
 }
 
-static void send_first(struct etcd_call *call, const struct reply *reply)
+static void send_first(struct etcd_call *call)
 {
-    (void)reply;
     if (waits_for_room(call, send_first)) {
         return;
     }
@@ -132,9 +129,8 @@ static void send_first(struct etcd_call *call, const struct reply *reply)
     }
 }
 
-static void stream_piece(struct etcd_call *call, const struct reply *reply)
+static void stream_piece(struct etcd_call *call)
 {
-    (void)reply;
     if (waits_for_room(call, stream_piece)) {
         return;
     }
@@ -160,7 +156,7 @@ static void stream_piece(struct etcd_call *call, const struct reply *reply)
 }
 
 /* Most Ranges are small, and are answered at once. But thousands may become ready in one turn. */
-static void begin_answer(struct etcd_call *call, const struct reply *reply)
+static void begin_answer(struct etcd_call *call)
 {
     if (call->method->returns_stream) {
         etcd_await_turn(call, 0, stream_piece);
@@ -168,7 +164,7 @@ static void begin_answer(struct etcd_call *call, const struct reply *reply)
                etcd_services_of(call->front)->range_work >= TURN_WORK) {
         etcd_await_turn(call, 0, send_first);
     } else {
-        send_first(call, reply);
+        send_first(call);
     }
 }
 
@@ -189,7 +185,7 @@ static void on_range(struct etcd_call *call, struct slice request)
     } else if (!summary.is_serializable || !etcd_rights_allow_stale(call->front)) {
         etcd_await_present_users(call, begin_answer);
     } else {
-        begin_answer(call, NULL);
+        begin_answer(call);
     }
 }
 
@@ -199,17 +195,10 @@ static void free_range(struct etcd_call *call)
     etcd_range_free(state->range);
 }
 
-/* ---- writes ---- */
+/* ---- Compact ---- */
 
-static void on_write(struct etcd_call *call, struct slice request)
+static void respond_when_swept(struct etcd_call *call)
 {
-    const enum etcd_kind kind = (enum etcd_kind)call->method->operation;
-    (void)etcd_submit_request(call, kind, request, etcd_pass_reply);
-}
-
-static void respond_when_swept(struct etcd_call *call, const struct reply *reply)
-{
-    (void)reply;
     const struct map *map = view_map(call->front->node);
     if (etcd_is_swept(map, *(const int64_t *)call->state)) {
         etcd_respond(call, etcd_revision(map), slice_of(NULL, 0));
@@ -218,20 +207,18 @@ static void respond_when_swept(struct etcd_call *call, const struct reply *reply
     }
 }
 
-static void await_sweep(struct etcd_call *call, const struct reply *reply)
+static void await_sweep(struct etcd_call *call, const struct etcd_reply *reply)
 {
-    struct etcd_reply decoded;
-    if (etcd_take_reply(call, reply, &decoded)) {
-        etcd_await_turn(call, 0, respond_when_swept);
-    }
+    (void)reply;
+    etcd_await_turn(call, 0, respond_when_swept);
 }
 
 static void on_compact(struct etcd_call *call, struct slice request)
 {
     *(int64_t *)call->state = (int64_t)protobuf_number(request, COMPACT_REVISION);
     const bool is_physical = protobuf_number(request, COMPACT_PHYSICAL) != 0;
-    (void)etcd_submit_request(call, ETCD_COMPACT, request,
-                              is_physical ? await_sweep : etcd_pass_reply);
+    etcd_submit_request(call, ETCD_COMPACT, request, ETCD_OK,
+                        is_physical ? await_sweep : etcd_pass_reply);
 }
 
 #define READS_RANGE                                                                                \
@@ -240,11 +227,11 @@ static void on_compact(struct etcd_call *call, struct slice request)
 
 static const struct etcd_method methods[] = {
     {.path = "/etcdserverpb.KV/Range", READS_RANGE},
-    {.path = "/etcdserverpb.KV/Put", .operation = ETCD_PUT, .on_message = on_write},
-    {.path = "/etcdserverpb.KV/Txn", .operation = ETCD_TXN, .on_message = on_write},
+    {.path = "/etcdserverpb.KV/Put", .operation = ETCD_PUT, .on_message = etcd_pass_request},
+    {.path = "/etcdserverpb.KV/Txn", .operation = ETCD_TXN, .on_message = etcd_pass_request},
     {.path = "/etcdserverpb.KV/DeleteRange",
      .operation = ETCD_DELETE_RANGE,
-     .on_message = on_write},
+     .on_message = etcd_pass_request},
     {.path = "/etcdserverpb.KV/RangeStream", .returns_stream = true, READS_RANGE},
     {.path = "/etcdserverpb.KV/Compact", .state_size = sizeof(int64_t), .on_message = on_compact},
 };

@@ -16,16 +16,10 @@ enum { ASKED_ID = 1, ASKED_KEYS };
 enum { LEFT_ID = 2, LEFT_TTL, LEFT_GRANTED_TTL, LEFT_KEYS };
 enum { LIST_LEASES = 2, STATUS_ID = 1 };
 
-static void on_grant(struct etcd_call *call, struct slice request)
-{
-    (void)etcd_submit_request(call, ETCD_LEASE_GRANT, request, etcd_pass_reply);
-}
-
 /* ---- LeaseRevoke, which responds when all keys of the lease are deleted ---- */
 
-static void respond_if_ended(struct etcd_call *call, const struct reply *reply)
+static void respond_if_ended(struct etcd_call *call)
 {
-    (void)reply;
     const int64_t *id = call->state;
     const struct map *map = view_map(call->front->node);
     struct etcd_lease lease;
@@ -36,23 +30,19 @@ static void respond_if_ended(struct etcd_call *call, const struct reply *reply)
     }
 }
 
-static void on_revoked(struct etcd_call *call, const struct reply *reply)
+static void on_revoked(struct etcd_call *call, const struct etcd_reply *reply)
 {
-    struct etcd_reply decoded;
-    if (!etcd_take_reply(call, reply, &decoded)) {
-        return;
-    }
-    *(int64_t *)call->state = (int64_t)protobuf_number(decoded.fields, ETCD_REVOKE_ENDING_ID);
-    if (decoded.fields.size > 0) {
+    *(int64_t *)call->state = (int64_t)protobuf_number(reply->fields, ETCD_REVOKE_ENDING_ID);
+    if (reply->fields.size > 0) {
         etcd_await_present(call, respond_if_ended);
     } else {
-        etcd_respond(call, decoded.revision, decoded.fields);
+        etcd_respond(call, reply->revision, reply->fields);
     }
 }
 
 static void on_revoke(struct etcd_call *call, struct slice request)
 {
-    (void)etcd_submit_request(call, ETCD_LEASE_REVOKE, request, on_revoked);
+    etcd_submit_request(call, ETCD_LEASE_REVOKE, request, ETCD_OK, on_revoked);
 }
 
 /* ---- LeaseKeepAlive ---- */
@@ -70,22 +60,19 @@ static void finish_if_answered(struct etcd_call *call)
     }
 }
 
-static void on_kept_alive(struct etcd_call *call, const struct reply *reply)
+static void on_kept_alive(struct etcd_call *call, const struct etcd_reply *reply)
 {
     struct keep_alives *state = call->state;
-    struct etcd_reply decoded;
-    if (etcd_take_reply(call, reply, &decoded)) {
-        etcd_send(call, decoded.revision, decoded.fields);
-        state->unanswered--;
-        finish_if_answered(call);
-    }
+    etcd_send(call, reply->revision, reply->fields);
+    state->unanswered--;
+    finish_if_answered(call);
 }
 
 static void on_keep_alive(struct etcd_call *call, struct slice request)
 {
     struct keep_alives *state = call->state;
     state->unanswered++;
-    (void)etcd_submit_request(call, ETCD_LEASE_KEEP_ALIVE, request, on_kept_alive);
+    etcd_submit_request(call, ETCD_LEASE_KEEP_ALIVE, request, ETCD_OK, on_kept_alive);
 }
 
 static void on_last_keep_alive(struct etcd_call *call)
@@ -108,7 +95,7 @@ struct listing {
 /* Checks that the user may read the keys of a lease after `last_key`, and lists them if the call
  * has asked for that. Returns false if the call has failed, or continues with `step` in a later
  * turn. */
-static bool walk_keys(struct etcd_call *call, int64_t id, int *work, etcd_on_reply *step)
+static bool walk_keys(struct etcd_call *call, int64_t id, int *work, etcd_step *step)
 {
     struct listing *state = call->state;
     struct etcd_lease_walk walk;
@@ -131,9 +118,8 @@ static bool walk_keys(struct etcd_call *call, int64_t id, int *work, etcd_on_rep
     return true;
 }
 
-static void list_keys(struct etcd_call *call, const struct reply *reply)
+static void list_keys(struct etcd_call *call)
 {
-    (void)reply;
     const struct listing *state = call->state;
     int work = 0;
     if (!state->with_keys || walk_keys(call, state->id, &work, list_keys)) {
@@ -141,7 +127,7 @@ static void list_keys(struct etcd_call *call, const struct reply *reply)
     }
 }
 
-static void tell_time_left(struct etcd_call *call, const struct reply *reply)
+static void tell_time_left(struct etcd_call *call)
 {
     struct listing *state = call->state;
     struct etcd_lease lease = {0};
@@ -157,7 +143,7 @@ static void tell_time_left(struct etcd_call *call, const struct reply *reply)
     protobuf_put_number(&state->fields, LEFT_ID, (uint64_t)state->id);
     protobuf_put_number(&state->fields, LEFT_TTL, (uint64_t)left);
     protobuf_put_number(&state->fields, LEFT_GRANTED_TTL, (uint64_t)lease.ttl);
-    list_keys(call, reply);
+    list_keys(call);
 }
 
 static void on_time_to_live(struct etcd_call *call, struct slice request)
@@ -171,9 +157,8 @@ static void on_time_to_live(struct etcd_call *call, struct slice request)
 }
 
 /* A user may list the leases only if it may read all their keys. */
-static void list_leases(struct etcd_call *call, const struct reply *reply)
+static void list_leases(struct etcd_call *call)
 {
-    (void)reply;
     struct listing *state = call->state;
     const struct map *map = view_map(call->front->node);
     struct etcd_lease_walk walk;
@@ -219,7 +204,9 @@ static void free_listing(struct etcd_call *call)
 }
 
 static const struct etcd_method methods[] = {
-    {.path = "/etcdserverpb.Lease/LeaseGrant", .on_message = on_grant},
+    {.path = "/etcdserverpb.Lease/LeaseGrant",
+     .operation = ETCD_LEASE_GRANT,
+     .on_message = etcd_pass_request},
     {.path = "/etcdserverpb.Lease/LeaseRevoke",
      .state_size = sizeof(int64_t),
      .on_message = on_revoke},

@@ -22,7 +22,9 @@ enum {
 struct pending {
     struct list link;
     struct etcd_call *call; /* NULL: see etcd_submit_cleanup */
-    etcd_on_reply *on_reply;
+    etcd_step *step;
+    etcd_on_reply *on_reply; /* if there is no `step` */
+    enum etcd_error expected;
     struct pending *next; /* of a part of an upload: what is sent when the part is stored */
     uint64_t upload_id;   /* of the call that follows the parts; 0: it has no upload */
     struct etcd_audited *audited;
@@ -49,12 +51,10 @@ static struct buf pending_begin(size_t size)
 }
 
 /* The buffer becomes the request. */
-static struct pending *pending_end(struct buf bytes, struct etcd_call *call,
-                                   etcd_on_reply *on_reply)
+static struct pending *pending_end(struct buf bytes, struct etcd_call *call)
 {
     struct pending *pending = (void *)bytes.data;
-    *pending = (struct pending){
-        .call = call, .on_reply = on_reply, .size = (uint32_t)(bytes.size - sizeof *pending)};
+    *pending = (struct pending){.call = call, .size = (uint32_t)(bytes.size - sizeof *pending)};
     list_init(&pending->link);
     if (call != NULL) {
         etcd_call_ref(call);
@@ -122,14 +122,14 @@ static void pending_free(struct pending *pending)
 static void send_now(struct front *front, struct pending *pending);
 
 static struct pending *prepare(struct front *front, struct etcd_call *call,
-                               const struct command *command, etcd_on_reply *on_reply);
+                               const struct command *command);
 
 /* Frees the memory of an upload that nothing will use. If this fails too, the upload expires. */
 static void drop_upload(struct front *front, uint64_t id)
 {
     const struct command drop = command_drop_uploads(id);
     if (view_is_serving(front->node)) {
-        send_now(front, prepare(front, NULL, &drop, NULL));
+        send_now(front, prepare(front, NULL, &drop));
     }
 }
 
@@ -165,8 +165,13 @@ static void end(struct pending *pending, const struct result *result)
         call->front->etcd->stats.failed_writes++;
     }
     if (call != NULL && !call->is_over && !(pending->is_read && has_old_rights(pending))) {
-        if (status == 0) {
-            pending->on_reply(call, &result->reply);
+        if (status == 0 && pending->step != NULL) {
+            pending->step(call);
+        } else if (status == 0) {
+            const struct etcd_reply reply = etcd_reply_decode(result->reply.data);
+            if (reply.error == pending->expected || !etcd_fail(call, reply.error)) {
+                pending->on_reply(call, &reply);
+            }
         } else if (!etcd_fail(call, error_of(status))) {
             etcd_call_finish(call, CALL_FAILED_PRECONDITION,
                              result->sentence != NULL ? result->sentence
@@ -253,26 +258,20 @@ static void send_now(struct front *front, struct pending *pending)
 
 /* Makes the request for `command`, whose encoding is in `bytes`. */
 static struct pending *prepare_encoded(struct front *front, struct etcd_call *call,
-                                       const struct command *command, struct buf bytes,
-                                       etcd_on_reply *on_reply)
+                                       const struct command *command, struct buf bytes)
 {
-    struct pending *pending = pending_end(bytes, call, on_reply);
+    struct pending *pending = pending_end(bytes, call);
     pending->is_read = !operation_is_write(command->operation);
     set_deadline(front, pending);
     return pending;
 }
 
 static struct pending *prepare(struct front *front, struct etcd_call *call,
-                               const struct command *command, etcd_on_reply *on_reply)
+                               const struct command *command)
 {
     struct buf bytes = pending_begin(command->value.size + command->arguments.size);
     command_encode(command, &bytes);
-    return prepare_encoded(front, call, command, bytes, on_reply);
-}
-
-void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_reply *on_reply)
-{
-    send_now(call->front, prepare(call->front, call, command, on_reply));
+    return prepare_encoded(front, call, command, bytes);
 }
 
 static void note_rights(struct pending *pending)
@@ -285,8 +284,7 @@ static void note_rights(struct pending *pending)
  * the third argument of an extended call, or NULL. */
 static struct pending *prepare_call(struct front *front, struct etcd_call *call,
                                     const struct etcd_client *client, enum etcd_call_number number,
-                                    struct slice request, const struct slice *upload,
-                                    etcd_on_reply *on_reply)
+                                    struct slice request, const struct slice *upload)
 {
     const uint64_t random = number == ETCD_CALL_LEASE_GRANT ? io_random(front->io) : 0;
     const struct command command = etcd_call_head(number, random);
@@ -300,7 +298,7 @@ static struct pending *prepare_call(struct front *front, struct etcd_call *call,
         buf_put_sized(&bytes, *upload);
     }
     command_end_arguments(&bytes, mark);
-    struct pending *pending = prepare_encoded(front, call, &command, bytes, on_reply);
+    struct pending *pending = prepare_encoded(front, call, &command, bytes);
     if (client != NULL) {
         note_rights(pending);
     }
@@ -311,7 +309,7 @@ static struct pending *prepare_call(struct front *front, struct etcd_call *call,
  * carry an upload, so a Txn that only reads is logged, too. */
 static void submit_in_parts(struct etcd_call *call, const struct etcd_client *client,
                             enum etcd_kind kind, struct etcd_summary summary, struct slice request,
-                            etcd_on_reply *on_reply)
+                            enum etcd_error expected, etcd_on_reply *on_reply)
 {
     struct front *front = call->front;
     if (!etcd_call_count_memory(call, request.size)) {
@@ -325,7 +323,9 @@ static void submit_in_parts(struct etcd_call *call, const struct etcd_client *cl
     const struct slice argument = buf_slice(&reference);
     summary.writes = true;
     struct pending *first = prepare_call(front, call, client, etcd_call_for(kind, &summary),
-                                         slice_of(NULL, 0), &argument, on_reply);
+                                         slice_of(NULL, 0), &argument);
+    first->on_reply = on_reply;
+    first->expected = expected;
     first->upload_id = upload.id;
     first->audited = etcd_audit_begin(call, client, kind, request);
     buf_done(&reference);
@@ -335,7 +335,7 @@ static void submit_in_parts(struct etcd_call *call, const struct etcd_client *cl
         const size_t offset = (end - 1) / part_size * part_size;
         const struct command command =
             upload_part(&upload, offset, slice_of(request.data + offset, end - offset));
-        struct pending *part = prepare(front, call, &command, NULL);
+        struct pending *part = prepare(front, call, &command);
         part->next = first;
         first = part;
         end = offset;
@@ -353,8 +353,8 @@ static bool is_extended(const struct front *front, enum etcd_kind kind, struct s
             etcd_request_check(kind, request, &summary) != ETCD_OK);
 }
 
-bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
-                         etcd_on_reply *on_reply)
+void etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
+                         enum etcd_error expected, etcd_on_reply *on_reply)
 {
     struct etcd_summary summary;
     struct etcd_client client;
@@ -362,31 +362,38 @@ bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct sli
                                        .operations = call->front->options->etcd_max_txn_ops};
     if (etcd_fail(call, etcd_request_check_within(&limits, kind, request, &summary)) ||
         etcd_fail(call, etcd_rights_for_request(call, kind, request, &client))) {
-        return false;
+        return;
     }
     etcd_note_keys(call, kind, request);
     if (request.size > ETCD_REQUEST_SIZE_MAX) {
-        submit_in_parts(call, &client, kind, summary, request, on_reply);
-        return !call->is_over;
+        submit_in_parts(call, &client, kind, summary, request, expected, on_reply);
+        return;
     }
     const struct slice no_upload = {0};
     struct pending *pending =
         prepare_call(call->front, call, &client, etcd_call_for(kind, &summary), request,
-                     is_extended(call->front, kind, request) ? &no_upload : NULL, on_reply);
+                     is_extended(call->front, kind, request) ? &no_upload : NULL);
+    pending->on_reply = on_reply;
+    pending->expected = expected;
     if (summary.is_serializable && etcd_rights_allow_stale(call->front)) {
         pending->is_stale = true;
     } else if (summary.writes) {
         pending->audited = etcd_audit_begin(call, &client, kind, request);
     }
     send_now(call->front, pending);
-    return !call->is_over;
+}
+
+void etcd_pass_request(struct etcd_call *call, struct slice request)
+{
+    etcd_submit_request(call, (enum etcd_kind)call->method->operation, request, ETCD_OK,
+                        etcd_pass_reply);
 }
 
 void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,
                       etcd_on_reply *on_reply)
 {
-    struct pending *pending =
-        prepare_call(call->front, call, client, ETCD_CALL_AUTH, change, NULL, on_reply);
+    struct pending *pending = prepare_call(call->front, call, client, ETCD_CALL_AUTH, change, NULL);
+    pending->on_reply = on_reply;
     pending->audited = client == NULL ? NULL : etcd_audit_begin_auth(call, client, change);
     send_now(call->front, pending);
 }
@@ -395,28 +402,33 @@ void etcd_submit_cleanup(struct front *front, struct slice txn)
 {
     struct etcd_summary summary;
     if (view_is_serving(front->node) && etcd_request_check(ETCD_TXN, txn, &summary) == ETCD_OK) {
-        send_now(front, prepare_call(front, NULL, NULL, etcd_call_for(ETCD_TXN, &summary), txn,
-                                     NULL, NULL));
+        send_now(front,
+                 prepare_call(front, NULL, NULL, etcd_call_for(ETCD_TXN, &summary), txn, NULL));
     }
 }
 
 /* ---- waiting ---- */
 
-void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply)
+void etcd_await_present(struct etcd_call *call, etcd_step *step)
 {
-    etcd_submit(call, &command_barrier, on_reply);
+    struct pending *pending = prepare(call->front, call, &command_barrier);
+    pending->step = step;
+    send_now(call->front, pending);
 }
 
-void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply)
+void etcd_await_present_users(struct etcd_call *call, etcd_step *step)
 {
-    struct pending *pending = prepare(call->front, call, &command_barrier, on_reply);
+    struct pending *pending = prepare(call->front, call, &command_barrier);
+    pending->step = step;
     note_rights(pending);
     send_now(call->front, pending);
 }
 
-void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply)
+void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_step *step)
 {
-    put_off(call->front, pending_end(pending_begin(0), call, on_reply), delay_ms);
+    struct pending *pending = pending_end(pending_begin(0), call);
+    pending->step = step;
+    put_off(call->front, pending, delay_ms);
 }
 
 bool etcd_lacks_leader(const struct front *front)
@@ -546,17 +558,7 @@ bool etcd_fail(struct etcd_call *call, enum etcd_error error)
     return error != ETCD_OK;
 }
 
-bool etcd_take_reply(struct etcd_call *call, const struct reply *reply,
-                     struct etcd_reply *ret_reply)
+void etcd_pass_reply(struct etcd_call *call, const struct etcd_reply *reply)
 {
-    *ret_reply = etcd_reply_decode(reply->data);
-    return !etcd_fail(call, ret_reply->error);
-}
-
-void etcd_pass_reply(struct etcd_call *call, const struct reply *reply)
-{
-    struct etcd_reply decoded;
-    if (etcd_take_reply(call, reply, &decoded)) {
-        etcd_respond(call, decoded.revision, decoded.fields);
-    }
+    etcd_respond(call, reply->revision, reply->fields);
 }

@@ -29,35 +29,32 @@ void etcd_submitter_step(struct etcd_submitter *submitter);
 /* Ends the calls that wait here. */
 void etcd_submitter_stop(struct etcd_submitter *submitter);
 
-/* Gets a reply with status 0. It is not called if the call is over, or ends with an error of the
- * node, such as "no leader". */
-typedef void etcd_on_reply(struct etcd_call *call, const struct reply *reply);
+/* How a call continues: after a wait, or with the reply of the state machine. Neither function is
+ * called if the call is over, or ends with an error such as "no leader". */
+typedef void etcd_step(struct etcd_call *call);
+typedef void etcd_on_reply(struct etcd_call *call, const struct etcd_reply *reply);
 
-/* Submits a read or a write. The command is copied. A call may have several at a time. */
-void etcd_submit(struct etcd_call *call, const struct command *command, etcd_on_reply *on_reply);
-
-/* Checks a request of the keyspace and the caller's rights for it, and submits it. Returns false if
- * it has ended the call instead. */
-bool etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
-                         etcd_on_reply *on_reply);
+/* Checks a request of the keyspace and the caller's rights for it, and submits a copy. A call may
+ * have several at a time. An error in the reply ends the call, unless it is `expected`. */
+void etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
+                         enum etcd_error expected, etcd_on_reply *on_reply);
+/* The on_message of a method that only submits its request. `operation` is the etcd_kind. */
+void etcd_pass_request(struct etcd_call *call, struct slice request);
 /* Submits an ETCD_CALL_AUTH for a client who is root, or with NULL for the server. */
 void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,
                       etcd_on_reply *on_reply);
 /* Submits a Txn that writes, on behalf of no call. Nobody learns whether it takes effect. */
 void etcd_submit_cleanup(struct front *front, struct slice txn);
-/* Decodes the reply to such a request. Returns false if it has ended the call with an error. */
-bool etcd_take_reply(struct etcd_call *call, const struct reply *reply,
-                     struct etcd_reply *ret_reply);
-/* An etcd_on_reply that ends the call with the response or the error. */
-void etcd_pass_reply(struct etcd_call *call, const struct reply *reply);
+/* An etcd_on_reply that ends the call with the response. */
+void etcd_pass_reply(struct etcd_call *call, const struct etcd_reply *reply);
 
-/* These call on_reply with an empty reply, and view_map works in it. The first one waits until this
+/* These call `step`, and view_map works in it. The first one waits until this
  * server has applied all that is committed now. The second one waits for a later turn. */
-void etcd_await_present(struct etcd_call *call, etcd_on_reply *on_reply);
-void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_on_reply *on_reply);
+void etcd_await_present(struct etcd_call *call, etcd_step *step);
+void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_step *step);
 
 /* As etcd_await_present, for a call whose rights were just checked: see etcd_rights_since. */
-void etcd_await_present_users(struct etcd_call *call, etcd_on_reply *on_reply);
+void etcd_await_present_users(struct etcd_call *call, etcd_step *step);
 
 /* Whether this server has known no leader for three election timeouts. */
 bool etcd_lacks_leader(const struct front *front);

@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "front/etcd/call.h"
 #include "front/etcd/status.h"
+#include "state/etcd/errors.h"
 
 /* What a call does with its stream. */
 struct transport {
@@ -63,10 +64,15 @@ void calls_init(struct calls *calls);
 void calls_note_room(struct front *front);
 /* Continues the calls that have room again, and frees those that have ended. */
 void calls_step(struct calls *calls);
-/* Ends the calls that return a stream with "server stopped". Their clients go to another member. */
-void calls_end_streams(struct calls *calls);
-/* Ends the streams and lasting calls that require a leader with "no leader". Other calls may have
- * a write in the log, and wait for its outcome. */
-void calls_end_without_leader(struct calls *calls);
+
+enum call_group {
+    CALLS_STREAMS, /* They return a stream. Their clients can go to another member. */
+    CALLS_LASTING, /* etcd_method.is_lasting, from their first message on */
+    /* Streams and lasting calls that require a leader. Other calls may have a write in the log, and
+     * wait for its outcome. */
+    CALLS_NEEDING_LEADER,
+};
+
+void calls_end(struct calls *calls, enum call_group group, enum etcd_error error);
 
 #endif

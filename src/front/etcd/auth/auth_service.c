@@ -3,6 +3,7 @@
  * of a password and never the password. Logins and questions wait until this server has caught up.
  */
 #include "base/protobuf.h"
+#include "base/secret.h"
 #include "front/etcd/auth/token.h"
 #include "front/etcd/auth/token_expiry.h"
 #include "front/etcd/rights.h"
@@ -181,7 +182,7 @@ static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, 
         struct slice user = {0};
         password_hash(password, hash);
         (void)auth_find(auth, AUTH_USER, name, &user);
-        is_right = token_is_same(slice_of_string(hash), protobuf_bytes(user, AUTH_USER_HASH));
+        is_right = secret_equal(slice_of_string(hash), protobuf_bytes(user, AUTH_USER_HASH));
         claim.stamp = protobuf_number(user, AUTH_USER_STAMP);
     } else {
         is_right = accounts_accept(login_present_accounts(call->front), name, password);
@@ -221,30 +222,27 @@ static enum etcd_error answer(struct etcd_call *call, const struct items *auth, 
     return ETCD_OK;
 }
 
-static void respond(struct etcd_call *call, const struct reply *reply)
+static void respond(struct etcd_call *call)
 {
     const struct map *map = view_map(call->front->node);
     struct buf fields = {0};
-    (void)reply;
     if (!etcd_fail(call, answer(call, auth_items(map), &fields))) {
         etcd_respond(call, etcd_revision(map), buf_slice(&fields));
     }
     buf_done(&fields);
 }
 
-static void begin_login(struct etcd_call *call, const struct reply *reply);
+static void begin_login(struct etcd_call *call);
 
-static void on_secret_set(struct etcd_call *call, const struct reply *reply)
+static void on_secret_set(struct etcd_call *call, const struct etcd_reply *reply)
 {
-    struct etcd_reply decoded;
-    if (etcd_take_reply(call, reply, &decoded)) {
-        etcd_await_present(call, begin_login);
-    }
+    (void)reply;
+    etcd_await_present(call, begin_login);
 }
 
 /* After wrong passwords, the logins of a connection wait one after the other, however many calls it
  * has open. */
-static void begin_login(struct etcd_call *call, const struct reply *reply)
+static void begin_login(struct etcd_call *call)
 {
     struct client_connection *connection = call->connection;
     if (etcd_fail(call, etcd_rights_are_open(call->front) ? ETCD_ERR_AUTH_NOT_ENABLED : ETCD_OK)) {
@@ -257,7 +255,7 @@ static void begin_login(struct etcd_call *call, const struct reply *reply)
     const uint64_t now_ms = front_now_ms(call->front);
     const uint64_t delay_ms = login_delay_ms(connection);
     if (delay_ms == 0) {
-        respond(call, reply);
+        respond(call);
         return;
     }
     uint64_t *due_ms = &connection->login_due_ms;

@@ -1,6 +1,7 @@
 #include "front/etcd/auth/token.h"
 
-#include <openssl/crypto.h>
+#include "base/secret.h"
+
 #include <openssl/hmac.h>
 
 static const char digits[] = "0123456789abcdef";
@@ -74,11 +75,6 @@ uint64_t token_read_time(struct slice token)
     return has_time ? get_u64(time) : 0;
 }
 
-bool token_is_same(struct slice a, struct slice b)
-{
-    return a.size == b.size && CRYPTO_memcmp(a.data, b.data, a.size) == 0;
-}
-
 bool token_is_valid(struct slice token, const struct token_claim *claim)
 {
     if (claim->facts.secret.size == 0) {
@@ -86,7 +82,7 @@ bool token_is_valid(struct slice token, const struct token_claim *claim)
     }
     struct buf expected = {0};
     token_put(claim, &expected);
-    const bool is_valid = token_is_same(token, buf_slice(&expected));
+    const bool is_valid = secret_equal(token, buf_slice(&expected));
     buf_done(&expected);
     return is_valid;
 }

@@ -31,7 +31,4 @@ uint64_t token_read_time(struct slice token);
 /* Checks the signature. token_expiry.h checks the time. */
 bool token_is_valid(struct slice token, const struct token_claim *claim);
 
-/* Compares in a time that does not tell where the bytes differ. */
-bool token_is_same(struct slice a, struct slice b);
-
 #endif

@@ -86,7 +86,7 @@ static void respond(struct etcd_call *call, const struct members *members)
     buf_done(&fields);
 }
 
-static void proceed(struct etcd_call *call, const struct reply *reply);
+static void proceed(struct etcd_call *call);
 
 static void on_changed(struct etcd_call *call, const struct admin_response *response)
 {
@@ -156,10 +156,9 @@ static bool changes_nothing(const struct etcd_call *call)
     return !state->is_change || (address != NULL && strcmp(address, state->edit.address) == 0);
 }
 
-static void proceed(struct etcd_call *call, const struct reply *reply)
+static void proceed(struct etcd_call *call)
 {
     struct member_call *state = call->state;
-    (void)reply;
     if (!client_urls_learn(call) && state->url_tries++ < URLS_TRIES) {
         etcd_await_turn(call, URLS_PAUSE_MS, proceed);
     } else if (changes_nothing(call)) {
@@ -182,7 +181,7 @@ static void on_list(struct etcd_call *call, struct slice request)
     if (protobuf_number(request, LIST_LINEARIZABLE) != 0) {
         etcd_await_present_users(call, proceed);
     } else {
-        proceed(call, NULL);
+        proceed(call);
     }
 }
 

@@ -48,12 +48,11 @@ uint64_t etcd_database_quota(const struct front *front)
     return front->memory->members.nearest.id == 0 || most > INT64_MAX ? 0 : most;
 }
 
-static void send_status(struct etcd_call *call, const struct reply *reply)
+static void send_status(struct etcd_call *call)
 {
     struct front *front = call->front;
     struct buf fields = {0};
     struct health health;
-    (void)reply;
     view_health(front->node, HEALTH_WITH_KEYS, &health);
     protobuf_put_bytes(&fields, STATUS_VERSION, slice_of_string(ETCD_VERSION));
     protobuf_put_number(&fields, STATUS_DB_SIZE, etcd_database_size(front));
@@ -117,10 +116,9 @@ static void send_alarms(struct etcd_call *call, const struct admin_response *res
     buf_done(&fields);
 }
 
-static void ask_for_alarms(struct etcd_call *call, const struct reply *reply)
+static void ask_for_alarms(struct etcd_call *call)
 {
     static const struct admin_request health = {.verb = ADMIN_HEALTH};
-    (void)reply;
     etcd_ask_leader(call, &health, send_alarms);
 }
 
@@ -149,11 +147,10 @@ struct hash_call {
     bool is_brief; /* The response has only the hash. */
 };
 
-static void continue_hash(struct etcd_call *call, const struct reply *reply)
+static void continue_hash(struct etcd_call *call)
 {
     const struct hash_call *state = call->state;
     struct buf fields = {0};
-    (void)reply;
     const struct etcd_progress progress =
         etcd_hash_step(state->hash, view_map(call->front->node), &fields);
     if (state->is_brief) {
@@ -201,11 +198,10 @@ static void on_moved(struct etcd_call *call, const struct admin_response *respon
     }
 }
 
-static void move_leader(struct etcd_call *call, const struct reply *reply)
+static void move_leader(struct etcd_call *call)
 {
     const struct admin_request request = {.verb = ADMIN_TRANSFER,
                                           .target = *(const uint64_t *)call->state};
-    (void)reply;
     if (!etcd_fail(call, request.target == 0 ? ETCD_ERR_BAD_TRANSFEREE : ETCD_OK)) {
         etcd_ask_leader(call, &request, on_moved);
     }

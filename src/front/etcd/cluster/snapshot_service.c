@@ -102,19 +102,17 @@ static void on_file_done(struct snapshot_reader *source, int err, struct slice b
     }
 }
 
-static void wait_for_file(struct etcd_call *call, const struct reply *reply)
+static void wait_for_file(struct etcd_call *call)
 {
     struct snapshot_call *state = call->state;
-    (void)reply;
     if (!snapshot_reader_open(&state->source)) {
         etcd_await_turn(call, PAUSE_MS, wait_for_file);
     }
 }
 
-static void take_snapshot(struct etcd_call *call, const struct reply *reply)
+static void take_snapshot(struct etcd_call *call)
 {
     struct snapshot_call *state = call->state;
-    (void)reply;
     snapshot_reader_begin(&state->source, call->front->node, on_file_done);
     etcd_await_turn(call, PAUSE_MS, wait_for_file);
 }

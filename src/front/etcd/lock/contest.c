@@ -114,18 +114,16 @@ void contest_then_get_winner(struct slice name, int64_t revision, struct buf *tx
     then_get_first(name, ORDER_ASCEND, RANGE_REVISION, revision, txn);
 }
 
-void contest_submit(struct etcd_call *call, struct buf *txn, etcd_on_reply *on_reply)
+void contest_submit(struct etcd_call *call, struct buf *txn, enum etcd_error expected,
+                    etcd_on_reply *on_reply)
 {
-    (void)etcd_submit_request(call, ETCD_TXN, buf_slice(txn), on_reply);
+    etcd_submit_request(call, ETCD_TXN, buf_slice(txn), expected, on_reply);
     buf_done(txn);
 }
 
-void contest_pass_header(struct etcd_call *call, const struct reply *reply)
+void contest_pass_header(struct etcd_call *call, const struct etcd_reply *txn)
 {
-    struct etcd_reply txn;
-    if (etcd_take_reply(call, reply, &txn)) {
-        etcd_respond(call, txn.revision, slice_of(NULL, 0));
-    }
+    etcd_respond(call, txn->revision, slice_of(NULL, 0));
 }
 
 bool contest_has_succeeded(const struct etcd_reply *txn)
@@ -143,24 +141,20 @@ struct slice contest_found(const struct etcd_reply *txn)
 
 static void put_key(struct etcd_call *call);
 
-static void on_predecessor(struct etcd_call *call, const struct reply *reply)
+static void on_predecessor(struct etcd_call *call, const struct etcd_reply *txn)
 {
     struct contender *contender = call->state;
     struct etcd_watches *watches = &etcd_services_of(call->front)->watches;
-    struct etcd_reply txn;
-    if (!etcd_take_reply(call, reply, &txn)) {
-        return;
-    }
-    const struct slice key = protobuf_bytes(contest_found(&txn), PAIR_KEY);
+    const struct slice key = protobuf_bytes(contest_found(txn), PAIR_KEY);
     range_index_remove(&watches->index, &contender->awaited);
     contender->is_asking = false;
     contender->withdraws = key.size > 0;
-    if (!contest_has_succeeded(&txn) && contender->is_repeated) {
+    if (!contest_has_succeeded(txn) && contender->is_repeated) {
         put_key(call); /* The earlier call may have been cancelled, and withdrawn the key. */
-    } else if (!contest_has_succeeded(&txn)) {
+    } else if (!contest_has_succeeded(txn)) {
         etcd_call_finish(call, CALL_UNKNOWN, session_expired);
     } else if (key.size == 0 || MUTATION(lock_without_waiting)) {
-        contender->on_won(call, txn.revision);
+        contender->on_won(call, txn->revision);
     } else {
         buf_clear(&contender->predecessor);
         buf_append_slice(&contender->predecessor, key);
@@ -176,7 +170,7 @@ static void find_predecessor(struct contender *contender)
     contest_if_created(buf_slice(&contender->key), contender->created, &txn);
     then_get_first(buf_slice(&contender->name), ORDER_DESCEND, RANGE_MAX_CREATE_REVISION,
                    contender->created - 1, &txn);
-    contest_submit(contender->lasting.call, &txn, on_predecessor);
+    contest_submit(contender->call, &txn, ETCD_OK, on_predecessor);
 }
 
 /* If the contender is asking already, its read is yet to be executed, and will see this change. */
@@ -185,17 +179,15 @@ static void on_change(struct indexed_range *range, int64_t first, int64_t last)
     (void)first;
     (void)last;
     struct contender *contender = CONTAINER_OF(range, struct contender, awaited);
-    if (!contender->is_asking && !contender->lasting.call->is_over) {
+    if (!contender->is_asking && !contender->call->is_over) {
         find_predecessor(contender);
     }
 }
 
-static void on_value_replaced(struct etcd_call *call, const struct reply *reply)
+static void on_value_replaced(struct etcd_call *call, const struct etcd_reply *txn)
 {
-    struct etcd_reply txn;
-    if (etcd_take_reply(call, reply, &txn)) {
-        find_predecessor(call->state);
-    }
+    (void)txn;
+    find_predecessor(call->state);
 }
 
 /* A Campaign that is repeated with another value proclaims that value. */
@@ -206,24 +198,19 @@ static void replace_value(struct etcd_call *call)
     contest_if_created(buf_slice(&contender->key), contender->created, &txn);
     contest_then_put(buf_slice(&contender->key), buf_slice(&contender->value), contender->lease,
                      &txn);
-    contest_submit(call, &txn, on_value_replaced);
+    contest_submit(call, &txn, ETCD_OK, on_value_replaced);
 }
 
-static void on_entered(struct etcd_call *call, const struct reply *reply)
+static void on_entered(struct etcd_call *call, const struct etcd_reply *txn)
 {
     struct contender *contender = call->state;
-    struct etcd_reply txn;
-    if (contender->is_repeated &&
-        etcd_reply_decode(reply->data).error == ETCD_ERR_LEASE_NOT_FOUND) {
+    if (txn->error == ETCD_ERR_LEASE_NOT_FOUND) {
         etcd_call_finish(call, CALL_UNKNOWN, session_expired);
         return;
     }
-    if (!etcd_take_reply(call, reply, &txn)) {
-        return;
-    }
-    const struct slice pair = contest_found(&txn);
+    const struct slice pair = contest_found(txn);
     contender->created = (int64_t)protobuf_number(pair, PAIR_CREATE_REVISION);
-    contender->is_repeated = !contest_has_succeeded(&txn);
+    contender->is_repeated = !contest_has_succeeded(txn);
     contender->withdraws = !contender->is_repeated;
     if (contender->has_value &&
         !slice_equal(protobuf_bytes(pair, PAIR_VALUE), buf_slice(&contender->value))) {
@@ -246,24 +233,21 @@ static void put_key(struct etcd_call *call)
     contest_then_put(key, buf_slice(&contender->value), contender->lease, &txn);
     use_key(TXN_SUCCESS, TXN_OP_RANGE, key, &txn);
     use_key(TXN_FAILURE, TXN_OP_RANGE, key, &txn);
-    contest_submit(call, &txn, on_entered);
+    contest_submit(call, &txn, contender->is_repeated ? ETCD_ERR_LEASE_NOT_FOUND : ETCD_OK,
+                   on_entered);
 }
 
-static void on_granted(struct etcd_call *call, const struct reply *reply)
+static void on_granted(struct etcd_call *call, const struct etcd_reply *grant)
 {
-    struct etcd_reply grant;
-    if (etcd_take_reply(call, reply, &grant)) {
-        ((struct contender *)call->state)->lease =
-            (int64_t)protobuf_number(grant.fields, GRANTED_ID);
-        put_key(call);
-    }
+    ((struct contender *)call->state)->lease = (int64_t)protobuf_number(grant->fields, GRANTED_ID);
+    put_key(call);
 }
 
 void contest_enter(struct etcd_call *call, struct slice request,
                    void (*on_won)(struct etcd_call *call, int64_t revision))
 {
     struct contender *contender = call->state;
-    (void)etcd_lasting_begin(&contender->lasting, call);
+    contender->call = call;
     contender->on_won = on_won;
     contender->awaited.on_change = on_change;
     contender->lease = (int64_t)protobuf_number(request, ENTER_LEASE);
@@ -275,7 +259,7 @@ void contest_enter(struct etcd_call *call, struct slice request,
     }
     struct buf grant = {0};
     protobuf_put_number(&grant, GRANT_TTL, DEFAULT_TTL);
-    (void)etcd_submit_request(call, ETCD_LEASE_GRANT, buf_slice(&grant), on_granted);
+    etcd_submit_request(call, ETCD_LEASE_GRANT, buf_slice(&grant), ETCD_OK, on_granted);
     buf_done(&grant);
 }
 
@@ -304,7 +288,6 @@ void contest_leave(struct etcd_call *call)
         withdraw(contender, call->front);
     }
     range_index_remove(&etcd_services_of(call->front)->watches.index, &contender->awaited);
-    etcd_lasting_end(&contender->lasting);
     buf_done(&contender->name);
     buf_done(&contender->key);
     buf_done(&contender->value);

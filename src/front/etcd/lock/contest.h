@@ -10,7 +10,7 @@
 
 /* The state of a call that waits until it has won. */
 struct contender {
-    struct etcd_lasting lasting;
+    struct etcd_call *call;
     struct buf name;
     struct buf key;
     struct buf value;
@@ -42,10 +42,11 @@ void contest_then_delete(struct slice key, struct buf *txn);
 void contest_then_get_winner(struct slice name, int64_t revision, struct buf *txn);
 
 /* Submits the Txn, and frees it. */
-void contest_submit(struct etcd_call *call, struct buf *txn, etcd_on_reply *on_reply);
+void contest_submit(struct etcd_call *call, struct buf *txn, enum etcd_error expected,
+                    etcd_on_reply *on_reply);
 
 /* An etcd_on_reply that ends the call with a response without fields, or with the error. */
-void contest_pass_header(struct etcd_call *call, const struct reply *reply);
+void contest_pass_header(struct etcd_call *call, const struct etcd_reply *txn);
 
 bool contest_has_succeeded(const struct etcd_reply *txn);
 /* Returns the KeyValue that the Txn's last operation has read; empty: none. */

@@ -46,13 +46,12 @@ static struct slice if_still_there(struct etcd_call *call, struct slice leader, 
     return key;
 }
 
-static void on_proclaimed(struct etcd_call *call, const struct reply *reply)
+static void on_proclaimed(struct etcd_call *call, const struct etcd_reply *txn)
 {
-    const struct etcd_reply txn = etcd_reply_decode(reply->data);
-    if (txn.error == ETCD_OK && !contest_has_succeeded(&txn)) {
+    if (!contest_has_succeeded(txn)) {
         etcd_call_finish(call, CALL_UNKNOWN, "election: not leader");
     } else {
-        contest_pass_header(call, reply);
+        contest_pass_header(call, txn);
     }
 }
 
@@ -64,7 +63,7 @@ static void on_proclaim(struct etcd_call *call, struct slice request)
     if (key.size > 0) {
         contest_then_put(key, protobuf_bytes(request, REQUEST_VALUE),
                          (int64_t)protobuf_number(leader, LEADER_LEASE), &txn);
-        contest_submit(call, &txn, on_proclaimed);
+        contest_submit(call, &txn, ETCD_OK, on_proclaimed);
     }
 }
 
@@ -74,7 +73,7 @@ static void on_resign(struct etcd_call *call, struct slice request)
     const struct slice key = if_still_there(call, protobuf_bytes(request, REQUEST_LEADER), &txn);
     if (key.size > 0) {
         contest_then_delete(key, &txn);
-        contest_submit(call, &txn, contest_pass_header);
+        contest_submit(call, &txn, ETCD_OK, contest_pass_header);
     }
 }
 
@@ -88,16 +87,12 @@ static void send_leader(struct etcd_call *call, const struct etcd_reply *txn)
     buf_done(&fields);
 }
 
-static void on_leader_read(struct etcd_call *call, const struct reply *reply)
+static void on_leader_read(struct etcd_call *call, const struct etcd_reply *txn)
 {
-    struct etcd_reply txn;
-    if (!etcd_take_reply(call, reply, &txn)) {
-        return;
-    }
-    if (contest_found(&txn).size == 0) {
+    if (contest_found(txn).size == 0) {
         etcd_call_finish(call, CALL_UNKNOWN, "election: no leader");
     } else {
-        send_leader(call, &txn);
+        send_leader(call, txn);
         etcd_call_finish(call, CALL_OK, NULL);
     }
 }
@@ -106,11 +101,11 @@ static void on_leader(struct etcd_call *call, struct slice request)
 {
     struct buf txn = {0};
     contest_then_get_winner(protobuf_bytes(request, REQUEST_NAME), 0, &txn);
-    contest_submit(call, &txn, on_leader_read);
+    contest_submit(call, &txn, ETCD_OK, on_leader_read);
 }
 
 struct observation {
-    struct etcd_lasting lasting;
+    struct etcd_call *call;
     struct buf range_bytes;
     struct indexed_range range;
     struct buf unseen; /* the revisions at which to read the leader, u64 each; 0: the newest one */
@@ -119,7 +114,7 @@ struct observation {
     int64_t sent[2]; /* the revisions of the last pair that was sent: creation and change */
 };
 
-static void on_observed(struct etcd_call *call, const struct reply *reply);
+static void on_observed(struct etcd_call *call, const struct etcd_reply *txn);
 
 static void observe_next(struct etcd_call *call)
 {
@@ -133,33 +128,30 @@ static void observe_next(struct etcd_call *call)
                             (int64_t)get_u64(observer->unseen.data), &txn);
     buf_consume(&observer->unseen, sizeof(uint64_t));
     observer->is_asking = true;
-    contest_submit(call, &txn, on_observed);
+    contest_submit(call, &txn, ETCD_ERR_COMPACTED, on_observed);
 }
 
-static void on_observed(struct etcd_call *call, const struct reply *reply)
+static void on_observed(struct etcd_call *call, const struct etcd_reply *txn)
 {
     struct observation *observer = call->state;
-    const struct etcd_reply txn = etcd_reply_decode(reply->data);
     observer->is_asking = false;
-    if (txn.error == ETCD_ERR_COMPACTED) {
+    if (txn->error == ETCD_ERR_COMPACTED) {
         buf_clear(&observer->unseen);
         buf_put_u64(&observer->unseen, 0);
-    } else if (etcd_fail(call, txn.error)) {
-        return;
     }
     if (observer->range.group == NULL) {
-        observer->known = txn.revision;
+        observer->known = txn->revision;
         etcd_watches_add(&etcd_services_of(call->front)->watches, view_map(call->front->node),
                          &observer->range);
     }
     /* Leaders follow each other by their age, so a pair that is not newer was sent or skipped. */
-    const int64_t created = (int64_t)protobuf_number(contest_found(&txn), PAIR_CREATE_REVISION);
-    const int64_t changed = (int64_t)protobuf_number(contest_found(&txn), PAIR_MOD_REVISION);
+    const int64_t created = (int64_t)protobuf_number(contest_found(txn), PAIR_CREATE_REVISION);
+    const int64_t changed = (int64_t)protobuf_number(contest_found(txn), PAIR_MOD_REVISION);
     if (created > observer->sent[0] ||
         (created == observer->sent[0] && changed > observer->sent[1])) {
         observer->sent[0] = created;
         observer->sent[1] = changed;
-        send_leader(call, &txn);
+        send_leader(call, txn);
     }
     observe_next(call);
 }
@@ -176,14 +168,14 @@ static void on_change(struct indexed_range *range, int64_t first, int64_t last)
         buf_clear(&observer->unseen);
     }
     buf_put_u64(&observer->unseen, (uint64_t)last);
-    observe_next(observer->lasting.call);
+    observe_next(observer->call);
 }
 
 static void on_observe(struct etcd_call *call, struct slice request)
 {
     struct observation *observer = call->state;
     const struct slice name = protobuf_bytes(request, REQUEST_NAME);
-    (void)etcd_lasting_begin(&observer->lasting, call);
+    observer->call = call;
     contest_set_range(name, &observer->range_bytes, &observer->range);
     observer->range.on_change = on_change;
     buf_put_u64(&observer->unseen, 0);
@@ -194,7 +186,6 @@ static void free_observer(struct etcd_call *call)
 {
     struct observation *observer = call->state;
     range_index_remove(&etcd_services_of(call->front)->watches.index, &observer->range);
-    etcd_lasting_end(&observer->lasting);
     buf_done(&observer->range_bytes);
     buf_done(&observer->unseen);
 }

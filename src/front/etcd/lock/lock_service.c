@@ -23,7 +23,7 @@ static void on_unlock(struct etcd_call *call, struct slice request)
 {
     struct buf txn = {0};
     contest_then_delete(protobuf_bytes(request, UNLOCK_KEY), &txn);
-    contest_submit(call, &txn, contest_pass_header);
+    contest_submit(call, &txn, ETCD_OK, contest_pass_header);
 }
 
 static const struct etcd_method methods[] = {

@@ -95,7 +95,7 @@ static void continue_long_revision(struct watch_stream *stream, const struct map
 {
     struct long_revision *state = &stream->long_revision;
     struct watch *watch = state->watch;
-    struct etcd_call *call = stream->lasting.call;
+    struct etcd_call *call = stream->call;
     const int64_t revision = watch->next;
     const size_t head_size = fields->size;
     const struct piece piece = read_piece(watch, map, state->sub, revision, NULL, fields);
@@ -140,7 +140,7 @@ bool watch_send_events(struct watch_stream *stream, const struct map *map)
     protobuf_put_number(fields, WATCH_ID, (uint64_t)watch->id);
     if (stream->long_revision.watch != NULL) {
         if (compacted >= watch->next && compacted != stream->long_revision.compacted) {
-            etcd_call_finish(stream->lasting.call, CALL_UNAVAILABLE,
+            etcd_call_finish(stream->call, CALL_UNAVAILABLE,
                              "the revision was compacted while its events were sent");
         } else {
             continue_long_revision(stream, map, fields);
@@ -164,7 +164,7 @@ bool watch_send_events(struct watch_stream *stream, const struct map *map)
     advance(watch, piece.whole);
     if (piece.whole_size > head_size) {
         watch->has_sent = true;
-        etcd_send(stream->lasting.call, watch->next == 0 ? told : piece.whole,
+        etcd_send(stream->call, watch->next == 0 ? told : piece.whole,
                   slice_of(fields->data, piece.whole_size));
     }
     return true;

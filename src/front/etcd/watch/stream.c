@@ -144,7 +144,7 @@ void watch_cancel(struct watch *watch, int64_t revision, int64_t compacted)
     struct buf *fields = begin_response(watch->stream, watch->id);
     protobuf_put_number(fields, WATCH_CANCELED, true);
     protobuf_put_number(fields, WATCH_COMPACT_REVISION, (uint64_t)compacted);
-    etcd_send(watch->stream->lasting.call, revision, buf_slice(fields));
+    etcd_send(watch->stream->call, revision, buf_slice(fields));
     watch_free(watch);
 }
 
@@ -155,7 +155,7 @@ void watch_cancel(struct watch *watch, int64_t revision, int64_t compacted)
 bool watch_check_rights(struct watch *watch)
 {
     struct etcd_watches *watches = watch->stream->watches;
-    struct etcd_call *call = watch->stream->lasting.call;
+    struct etcd_call *call = watch->stream->call;
     if (watch->rights_version == watches->rights_version || MUTATION(watch_keeps_permission)) {
         return true;
     }
@@ -179,8 +179,7 @@ static void continue_recheck(struct watch_stream *stream)
 {
     enum { STEP_WATCHES = 256 };
     for (int count = 0;
-         stream->unchecked > 0 && !list_empty(&stream->all) && !stream->lasting.call->is_over;
-         count++) {
+         stream->unchecked > 0 && !list_empty(&stream->all) && !stream->call->is_over; count++) {
         if (count == STEP_WATCHES) {
             mark_ready(stream);
             return;
@@ -202,7 +201,7 @@ static const char *refusal(const struct watch_stream *stream, struct slice reque
 {
     const enum etcd_error error = (int64_t)protobuf_number(request, CREATE_START_REVISION) < 0
                                       ? ETCD_ERR_COMPACTED
-                                      : etcd_rights_to_read(stream->lasting.call, key, end);
+                                      : etcd_rights_to_read(stream->call, key, end);
     if (error == ETCD_ERR_COMPACTED) {
         return etcd_error_text(error);
     }
@@ -253,12 +252,11 @@ static void create(struct watch_stream *stream, const struct map *map, struct sl
                 front_now_ms(watches->front) + watches->front->options->etcd_progress_interval_ms;
         }
     }
-    etcd_send(stream->lasting.call, revision, buf_slice(fields));
+    etcd_send(stream->call, revision, buf_slice(fields));
 }
 
-static void on_confirmed(struct etcd_call *call, const struct reply *reply)
+static void on_confirmed(struct etcd_call *call)
 {
-    (void)reply;
     struct watch_stream *stream = call->state;
     stream->confirmed = stream->confirming;
     stream->confirming = 0;
@@ -307,7 +305,7 @@ static void take_requests(struct watch_stream *stream, const struct map *map)
     stream->confirming -= stream->confirming > 0 ? taken : 0;
     if (needs_present && stream->confirming == 0) {
         stream->confirming = stream->requests.size;
-        etcd_await_present(stream->lasting.call, on_confirmed);
+        etcd_await_present(stream->call, on_confirmed);
     } else if (!needs_present && stream->requests.size > 0) {
         mark_ready(stream);
     }
@@ -323,7 +321,7 @@ static bool is_up_to_date(const struct watch *watch)
 
 static void send_progress(const struct watch_stream *stream, int64_t id)
 {
-    etcd_send(stream->lasting.call, stream->watches->told, buf_slice(begin_response(stream, id)));
+    etcd_send(stream->call, stream->watches->told, buf_slice(begin_response(stream, id)));
 }
 
 static void answer_progress(struct watch_stream *stream)
@@ -341,7 +339,7 @@ static void answer_progress(struct watch_stream *stream)
 
 void watch_stream_notify_progress(struct watch_stream *stream)
 {
-    if (stream->long_revision.watch != NULL || !etcd_call_has_room(stream->lasting.call)) {
+    if (stream->long_revision.watch != NULL || !etcd_call_has_room(stream->call)) {
         return;
     }
     for (struct list *at = stream->all.next; at != &stream->all; at = at->next) {
@@ -357,7 +355,7 @@ void watch_stream_notify_progress(struct watch_stream *stream)
 
 void watch_stream_step(struct watch_stream *stream, const struct map *map)
 {
-    struct etcd_call *call = stream->lasting.call;
+    struct etcd_call *call = stream->call;
     continue_recheck(stream);
     if (stream->long_revision.watch == NULL && stream->requests.size > 0 && !call->is_over) {
         take_requests(stream, map);
@@ -382,7 +380,8 @@ void watch_stream_step(struct watch_stream *stream, const struct map *map)
 static void on_request(struct etcd_call *call, struct slice request)
 {
     struct watch_stream *stream = call->state;
-    if (etcd_lasting_begin(&stream->lasting, call)) {
+    if (stream->call == NULL) {
+        stream->call = call;
         stream->watches = &etcd_services_of(call->front)->watches;
         list_init(&stream->link);
         list_init(&stream->ready_link);
@@ -428,7 +427,6 @@ static void on_free(struct etcd_call *call)
     }
     hash_table_done(&stream->by_id);
     buf_done(&stream->requests);
-    etcd_lasting_end(&stream->lasting);
 }
 
 static const struct etcd_method watch_method = {

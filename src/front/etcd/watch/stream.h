@@ -50,7 +50,7 @@ struct long_revision {
 };
 
 struct watch_stream {
-    struct etcd_lasting lasting;
+    struct etcd_call *call; /* NULL before the first request */
     struct etcd_watches *watches;
     struct list link;       /* in watches->streams */
     struct list ready_link; /* in watches->ready */
