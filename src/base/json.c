@@ -10,6 +10,31 @@ void json_put_name(struct buf *out, const char *name)
     buf_print(out, "%s\"%s\":", is_first ? "" : ",", name);
 }
 
+void json_begin_object(struct buf *out, const char *name)
+{
+    json_put_name(out, name);
+    buf_put_u8(out, '{');
+}
+
+void json_begin_array(struct buf *out, const char *name)
+{
+    json_put_name(out, name);
+    buf_put_u8(out, '[');
+}
+
+void json_next_element(struct buf *out)
+{
+    if (out->data[out->size - 1] != '[') {
+        buf_put_u8(out, ',');
+    }
+}
+
+void json_next_object(struct buf *out)
+{
+    json_next_element(out);
+    buf_put_u8(out, '{');
+}
+
 void json_put_text(struct buf *out, const char *name, const char *text)
 {
     json_put_name(out, name);

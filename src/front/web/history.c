@@ -135,8 +135,7 @@ void history_write(struct front *front, struct buf *out)
 {
     buf_put_u8(out, '{');
     json_put_number(out, "period_ms", HISTORY_PERIOD_MS);
-    json_put_name(out, "members");
-    buf_put_u8(out, '[');
+    json_begin_array(out, "members");
     history_write_own(front, out);
     for (size_t i = 0; i < front->histories->count; i++) {
         const struct buf *report = &front->histories->members[i].text;

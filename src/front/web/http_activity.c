@@ -19,7 +19,7 @@ STATIC_CHECK(sizeof kinds / sizeof kinds[0] == ACTIVITY_KINDS, "each kind has a 
 
 static void put_entry(const struct activity_entry *entry, struct buf *out)
 {
-    buf_put_u8(out, '{');
+    json_next_object(out);
     json_put_text(out, "kind", kinds[entry->kind]);
     json_put_name(out, "name");
     utf8_put_json_string(entry->name, out);
@@ -42,12 +42,8 @@ void http_activity_write(struct front *front, struct buf *out)
     json_put_number(out, "writes", activity.writes);
     json_put_number(out, "keys", activity.keys);
     json_put_number(out, "visited", activity.visited);
-    json_put_name(out, "entries");
-    buf_put_u8(out, '[');
-    for (bool is_first = true; activity_entry_next(&reader, &entry); is_first = false) {
-        if (!is_first) {
-            buf_put_u8(out, ',');
-        }
+    json_begin_array(out, "entries");
+    while (activity_entry_next(&reader, &entry)) {
         put_entry(&entry, out);
     }
     buf_print(out, "]}\n");

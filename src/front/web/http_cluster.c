@@ -63,11 +63,10 @@ static void put_writes(const struct histogram *writes, struct buf *out)
     uint64_t end_us;
     uint64_t count;
     json_put_number(out, "writes", writes == NULL ? 0 : writes->count);
-    json_put_name(out, "write_us");
-    buf_put_u8(out, '[');
-    for (bool is_first = true; writes != NULL && histogram_next(writes, &position, &end_us, &count);
-         is_first = false) {
-        buf_print(out, "%s[%" PRIu64 ",%" PRIu64 "]", is_first ? "" : ",", end_us, count);
+    json_begin_array(out, "write_us");
+    while (writes != NULL && histogram_next(writes, &position, &end_us, &count)) {
+        json_next_element(out);
+        buf_print(out, "[%" PRIu64 ",%" PRIu64 "]", end_us, count);
     }
     buf_put_u8(out, ']');
 }
@@ -125,8 +124,7 @@ static void put_backup(struct front *front, struct buf *out)
         json_put_null(out, "backup");
         return;
     }
-    json_put_name(out, "backup");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "backup");
     json_put_number(out, "age_seconds", health.backup.age_ms / 1000);
     json_put_text(out, "by", health.backup.by);
     buf_put_u8(out, '}');
@@ -136,13 +134,11 @@ static void put_backup(struct front *front, struct buf *out)
  * one. */
 static void put_voters(const struct members *members, struct buf *out)
 {
-    const char *separator = "";
-    json_put_name(out, "voters");
-    buf_put_u8(out, '[');
+    json_begin_array(out, "voters");
     for (size_t i = 0; i < members->count; i++) {
         if (members->at[i].is_voter) {
-            buf_print(out, "%s%" PRIu64, separator, members->at[i].id);
-            separator = ",";
+            json_next_element(out);
+            buf_print(out, "%" PRIu64, members->at[i].id);
         }
     }
     buf_put_u8(out, ']');
@@ -155,15 +151,12 @@ void http_cluster_write(struct front *front, struct buf *out)
     json_put_number(out, "id", front->config->id);
     put_backup(front, out);
     put_voters(&members, out);
-    json_put_name(out, "members");
-    buf_put_u8(out, '[');
+    json_begin_array(out, "members");
     if (view_of_member(front->node, front->config->id).address == NULL) {
         http_cluster_write_own(front, out); /* It still starts, or is no member yet. */
     }
     for (size_t i = 0; i < members.count; i++) {
-        if (out->data[out->size - 1] == '}') {
-            buf_put_u8(out, ',');
-        }
+        json_next_element(out);
         put_member(front, &members.at[i], out);
     }
     buf_put_u8(out, ']');

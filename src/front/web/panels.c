@@ -18,8 +18,7 @@ static void put_cache(const struct front *front, struct buf *out)
         json_put_null(out, "cache");
         return;
     }
-    json_put_name(out, "cache");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "cache");
     json_put_text(out, "policy", policy->text);
     json_put_number(out, "hits", keys.hits);
     json_put_number(out, "misses", keys.misses);
@@ -30,8 +29,7 @@ static void put_cache(const struct front *front, struct buf *out)
 static void put_memory(const struct front *front, struct buf *out)
 {
     const struct memory_usage usage = view_memory_usage(front->node);
-    json_put_name(out, "memory");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "memory");
     json_put_number(out, "limit_bytes", view_memory(front->node).max);
     json_put_number(out, "keys_bytes", usage.bytes[MEMORY_KEYS]);
     json_put_number(out, "etcd_history_bytes", usage.bytes[MEMORY_ETCD_HISTORY]);
@@ -54,8 +52,7 @@ static uint64_t count_connections(const struct port *port, const struct protocol
 
 static void put_connections(const struct port *port, struct buf *out)
 {
-    json_put_name(out, "connections");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "connections");
     for (size_t i = 0; port->protocols[i] != NULL; i++) {
         json_put_number(out, port->protocols[i]->name, count_connections(port, port->protocols[i]));
     }
@@ -71,8 +68,7 @@ static void put_quarantine(const struct front *front, struct buf *out)
         json_put_null(out, "quarantine");
         return;
     }
-    json_put_name(out, "quarantine");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "quarantine");
     json_put_number(out, "held_index", counts.held_index);
     json_put_number(out, "crashes", counts.crashes);
     json_put_number(out, "voided", counts.voided);
@@ -101,7 +97,7 @@ void panels_put_own(struct front *front, struct buf *out)
 
 static void put_link(const struct source_link *link, uint64_t now_ms, struct buf *out)
 {
-    buf_put_u8(out, '{');
+    json_next_object(out);
     json_put_text(out, "source", link->source);
     json_put_text(out, "keyspace", link->keyspace == FOLLOWED_ETCD ? "etcd" : "redis");
     json_put_text(out, "phase", link->phase);
@@ -122,20 +118,17 @@ void panels_put_migration(struct front *front, struct buf *out)
         return;
     }
     const uint64_t now_ms = view_time_ms(front->node);
-    json_put_name(out, "migration");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "migration");
     json_put_number(out, "links", migration.links);
     json_put_number(out, "broken_links", migration.broken);
     json_put_number(out, "lag", migration.lag);
     json_put_number(out, "silence_ms_max", MIGRATION_SILENT_MS_MAX);
-    json_put_name(out, "sources");
-    buf_put_u8(out, '[');
+    json_begin_array(out, "sources");
     /* A long list is truncated, so the link in the worst condition comes first. */
     put_link(&migration.worst, now_ms, out);
     struct source_link link = {0};
     for (size_t shown = 1; shown < LINKS_SHOWN_MAX && view_next_link(front->node, &link);) {
         if (strcmp(link.name, migration.worst.name) != 0) {
-            buf_put_u8(out, ',');
             put_link(&link, now_ms, out);
             shown++;
         }

@@ -71,8 +71,8 @@ bool etcd_range_is_plain(const struct etcd_range *range)
 }
 
 /* Without `out`, it is a step of measuring. */
-static struct etcd_progress step_range(struct etcd_range *range, const struct map *map,
-                                       size_t size_max, struct buf *out)
+struct etcd_progress etcd_range_step(struct etcd_range *range, const struct map *map,
+                                     size_t size_max, struct buf *out)
 {
     const struct keyspace keyspace = keyspace_of(map);
     struct listing *listing = out != NULL ? &range->answer : &range->measure;
@@ -89,12 +89,6 @@ static struct etcd_progress step_range(struct etcd_range *range, const struct ma
     return progress;
 }
 
-struct etcd_progress etcd_range_step(struct etcd_range *range, const struct map *map,
-                                     size_t size_max, struct buf *out)
-{
-    return step_range(range, map, size_max, out);
-}
-
 void etcd_range_rewind(struct etcd_range *range)
 {
     listing_done(&range->answer);
@@ -103,7 +97,7 @@ void etcd_range_rewind(struct etcd_range *range)
 
 struct etcd_progress etcd_range_measure(struct etcd_range *range, const struct map *map)
 {
-    return step_range(range, map, SIZE_MAX, NULL);
+    return etcd_range_step(range, map, SIZE_MAX, NULL);
 }
 
 /* ---- HashKV ---- */

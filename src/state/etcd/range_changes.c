@@ -34,26 +34,19 @@ struct stretch {
 
 /* ---- stretches ---- */
 
-static uint64_t rank_of(const struct items *items, struct slice key)
-{
-    struct elements_place place;
-    items_seek(items, key, &place);
-    return elements_rank(&items->elements, &place);
-}
-
 static struct stretch changes_between(const struct map *map, int64_t first, int64_t last)
 {
     const struct items *items = layout_items(map, ETCD_CHANGES_DATABASE);
     uint8_t room[CHANGE_KEY_SIZE_MAX];
-    const uint64_t rank = rank_of(items, change_key(first, 0, room));
+    const uint64_t rank = items_rank(items, change_key(first, 0, room));
     return (struct stretch){items, rank,
-                            minus(rank_of(items, change_key(last + 1, 0, room)), rank)};
+                            minus(items_rank(items, change_key(last + 1, 0, room)), rank)};
 }
 
 static struct stretch current_versions(const struct map *map, struct span span)
 {
     const struct items *items = layout_items(map, ETCD_KEYS_DATABASE);
-    return (struct stretch){items, rank_of(items, span.key), view_count_newest(map, span)};
+    return (struct stretch){items, items_rank(items, span.key), view_count_newest(map, span)};
 }
 
 /* Leaves out the versions of the first key that ended before revision `first`. */
@@ -61,12 +54,12 @@ static struct stretch older_versions(const struct map *map, struct span span, in
 {
     const struct items *items = layout_items(map, ETCD_HISTORY_DATABASE);
     struct key_room room;
-    const uint64_t rank = rank_of(items, history_key(span.key, first, &room));
+    const uint64_t rank = items_rank(items, history_key(span.key, first, &room));
     uint64_t end = items_count(items);
     if (span_is_one_key(span)) {
-        end = rank_of(items, history_key(span.key, INT64_MAX, &room));
+        end = items_rank(items, history_key(span.key, INT64_MAX, &room));
     } else if (!span_is_endless(span)) {
-        end = rank_of(items, history_key(span.range_end, 0, &room));
+        end = items_rank(items, history_key(span.range_end, 0, &room));
     }
     return (struct stretch){items, rank, minus(end, rank)};
 }

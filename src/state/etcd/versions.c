@@ -45,13 +45,11 @@ bool etcd_version_find(const struct map *map, struct slice key, int64_t revision
     }
     const struct items *history = layout_items(map, ETCD_HISTORY_DATABASE);
     const int64_t newest = etcd_revision(map);
-    struct elements_place place;
     struct key_room key_room;
     struct etcd_version older;
-    items_seek(history, history_key(key, (revision < newest ? revision : newest) + 1, &key_room),
-               &place);
-    /* The version at the place outlived the revision. If it is too new, the key was absent then. */
-    const uint64_t rank = elements_rank(&history->elements, &place);
+    /* The version at this rank outlived the revision. If it is too new, the key was absent then. */
+    const uint64_t rank = items_rank(
+        history, history_key(key, (revision < newest ? revision : newest) + 1, &key_room));
     const bool is_found = (read_older(history, rank, key, &older) && older.modify <= revision) ||
                           (rank > 0 && read_older(history, rank - 1, key, &older));
     if (!is_found || older.until <= etcd_compacted(map)) {

@@ -74,6 +74,13 @@ void items_seek(const struct items *items, struct slice key, struct elements_pla
     (void)elements_find(&items->elements, key, ret_place);
 }
 
+uint64_t items_rank(const struct items *items, struct slice key)
+{
+    struct elements_place place;
+    items_seek(items, key, &place);
+    return elements_rank(&items->elements, &place);
+}
+
 uint64_t items_earliest(const struct items *items)
 {
     const bool has_any = items->expiring + items->of_fields > 0;

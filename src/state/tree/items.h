@@ -58,6 +58,8 @@ struct item_place *items_find_known(struct items *items, struct slice key);
 
 /* Moves the place to the first item whose key is not less than `key`, which may have any size. */
 void items_seek(const struct items *items, struct slice key, struct elements_place *ret_place);
+/* Returns how many items have a key that is less than `key`. */
+uint64_t items_rank(const struct items *items, struct slice key);
 
 /* Returns the item at a place, or NULL behind the last one. */
 const struct item *items_at(const struct items *items, struct elements_place *place,

@@ -34,8 +34,7 @@ void etcd_put_panels(struct front *front, struct buf *out)
         json_put_null(out, "etcd");
         return;
     }
-    json_put_name(out, "etcd");
-    buf_put_u8(out, '{');
+    json_begin_object(out, "etcd");
     json_put_number(out, "keys", etcd_sizes(map).keys);
     json_put_number(out, "revision", (uint64_t)etcd_revision(map));
     json_put_number(out, "compacted_revision", etcd_compacted_revision(map));

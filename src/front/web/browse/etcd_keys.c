@@ -38,7 +38,7 @@ void etcd_keys_put_entry(struct query *query, struct slice key)
 {
     struct etcd_version version;
     if (etcd_version_find(query->map, key, INT64_MAX, &version)) {
-        reply_begin_object(&query->out);
+        json_next_object(&query->out);
         reply_put_bytes(&query->out, "key", key);
         put_version(query, &version);
         buf_put_u8(&query->out, '}');
@@ -49,9 +49,9 @@ static void put_history(struct query *query, struct slice key, struct etcd_versi
 {
     struct buf *out = &query->out;
     bool has_more = true;
-    reply_begin_array(out, "versions");
+    json_begin_array(out, "versions");
     for (size_t count = 0; has_more && count < VERSIONS_MAX; count++) {
-        reply_begin_object(out);
+        json_next_object(out);
         put_version(query, &version);
         reply_put_preview(out, "value", string_value_of_bytes(version.value));
         buf_put_u8(out, '}');

@@ -32,7 +32,7 @@ static const struct items *database_items(const struct map *map, unsigned databa
 static void put_keyspace(struct buf *out, const char *name, bool may_count,
                          const struct items *items)
 {
-    reply_begin_object(out);
+    json_next_object(out);
     json_put_text(out, "db", name);
     if (may_count) {
         json_put_number(out, "keys", items_count(items));
@@ -64,7 +64,7 @@ enum route_step route_keyspaces(struct query *query)
     const bool etcd_has_users = auth_facts(viewer->auth).enabled != 0;
     json_put_text(&query->out, "user", viewer->name);
     json_put_bool(&query->out, "etcd_has_users", etcd_has_users);
-    reply_begin_array(&query->out, "keyspaces");
+    json_begin_array(&query->out, "keyspaces");
     if (viewer->has_etcd_login) {
         put_keyspace(&query->out, "etcd", viewer_may_read_all(viewer, slice_of(NULL, 0)),
                      etcd_keys);
@@ -90,19 +90,12 @@ struct walk {
     struct buf bound; /* scratch space */
 };
 
-static uint64_t rank_of(const struct items *items, struct slice key)
-{
-    struct elements_place place;
-    items_seek(items, key, &place);
-    return elements_rank(&items->elements, &place);
-}
-
 /* Returns the rank of the first key after all that have the prefix. */
 static uint64_t rank_after(struct walk *walk, struct slice prefix)
 {
     buf_clear(&walk->bound);
     buf_append_slice(&walk->bound, prefix);
-    return prefix_to_end(&walk->bound) ? rank_of(walk->items, buf_slice(&walk->bound))
+    return prefix_to_end(&walk->bound) ? items_rank(walk->items, buf_slice(&walk->bound))
                                        : items_count(walk->items);
 }
 
@@ -148,7 +141,7 @@ static void put_folder(struct walk *walk, struct slice folder, const struct item
 {
     struct query *query = walk->query;
     const uint64_t end = rank_after(walk, folder);
-    const uint64_t count = end - rank_of(walk->items, first->key);
+    const uint64_t count = end - items_rank(walk->items, first->key);
     if (!walk->sees_all && !viewer_may_read_all(&query->viewer, folder)) {
         reply_put_bytes(&query->out, "prefix", folder);
     } else if (count == 1) {
@@ -173,7 +166,7 @@ static bool visit(struct walk *walk, const struct item *item)
     }
     const struct slice folder =
         glob == NULL ? folder_of(item->key, walk->prefix.size) : slice_of(NULL, 0);
-    reply_begin_object(&query->out);
+    json_next_object(&query->out);
     if (folder.size > 0) {
         put_folder(walk, folder, item);
     } else {
@@ -206,11 +199,11 @@ static enum route_step finish(struct walk *walk, const struct item *next)
             slice_of(next->key.data + walk->prefix.size, next->key.size - walk->prefix.size));
     }
     if (walk->sees_all) {
-        const uint64_t first = rank_of(walk->items, walk->prefix);
+        const uint64_t first = items_rank(walk->items, walk->prefix);
         const uint64_t end = rank_after(walk, walk->prefix);
         json_put_number(out, "total", end - first);
         json_put_number(out, "visited",
-                        (next == NULL ? end : rank_of(walk->items, next->key)) - first);
+                        (next == NULL ? end : items_rank(walk->items, next->key)) - first);
     }
     return ROUTE_DONE;
 }
@@ -253,7 +246,7 @@ static void put_redis_entry(struct query *query, struct slice key)
     struct item room;
     const struct item *item = map_find_stored(query->map, query->viewer.database, key, &room);
     if (item != NULL && !map_is_expired(query->map, item)) {
-        reply_begin_object(&query->out);
+        json_next_object(&query->out);
         put_key(query, item);
         buf_put_u8(&query->out, '}');
     }
@@ -262,7 +255,7 @@ static void put_redis_entry(struct query *query, struct slice key)
 /* Lists the key with exactly this name, which needs no SCAN. A hidden key appears to be missing. */
 static enum route_step list_one(struct query *query, struct slice key)
 {
-    reply_begin_array(&query->out, "entries");
+    json_begin_array(&query->out, "entries");
     if (viewer_may_read(&query->viewer, key)) {
         (query->viewer.is_etcd ? etcd_keys_put_entry : put_redis_entry)(query, key);
     }
@@ -296,7 +289,7 @@ enum route_step route_keys(struct query *query)
         query->scan.glob = match.size > 0 ? glob_new(match) : NULL;
         buf_append_slice(&query->scan.position, walk.prefix);
         buf_append_slice(&query->scan.position, query_text(query, PARAMETER_FROM));
-        reply_begin_array(&query->out, "entries");
+        json_begin_array(&query->out, "entries");
     }
     walk.sees_all = viewer_may_read_all(&query->viewer, walk.prefix);
     const enum route_step result = walk_on(&walk);

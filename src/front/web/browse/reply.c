@@ -53,20 +53,6 @@ bool reply_needs_number(struct query *query, enum parameter parameter, uint64_t 
     return true;
 }
 
-void reply_begin_array(struct buf *out, const char *name)
-{
-    json_put_name(out, name);
-    buf_put_u8(out, '[');
-}
-
-void reply_begin_object(struct buf *out)
-{
-    if (out->data[out->size - 1] != '[') {
-        buf_put_u8(out, ',');
-    }
-    buf_put_u8(out, '{');
-}
-
 bool reply_has_room(const struct query *query, size_t count)
 {
     return count < PAGE_ITEMS_MAX && query->out.size < PAGE_SIZE_MAX;

@@ -21,10 +21,6 @@ bool reply_needs(struct query *query, const char *command, struct slice key);
 bool reply_needs_number(struct query *query, enum parameter parameter, uint64_t absent,
                         uint64_t *ret_number);
 
-/* An array that is a member of the current object, and an object in it. */
-void reply_begin_array(struct buf *out, const char *name);
-void reply_begin_object(struct buf *out);
-
 /* Whether a page with so many items has room for another one. */
 bool reply_has_room(const struct query *query, size_t count);
 

@@ -48,11 +48,11 @@ static struct string_value next_field(const struct stream *stream, struct stream
 static void put_fields(struct buf *out, const struct stream *stream, struct stream_entry *entry)
 {
     json_put_number(out, "field_count", entry->field_count);
-    reply_begin_array(out, "fields");
+    json_begin_array(out, "fields");
     for (uint64_t i = 0; i < entry->field_count && i < FIELDS_MAX; i++) {
         struct slice name;
         const struct string_value value = next_field(stream, entry, &name);
-        reply_begin_object(out);
+        json_next_object(out);
         reply_put_preview(out, "name", string_value_of_bytes(name));
         reply_put_preview(out, "value", value);
         buf_put_u8(out, '}');
@@ -65,10 +65,10 @@ static void put_entries(struct query *query, const struct stream *stream, struct
     struct stream_walk walk;
     struct stream_entry entry;
     stream_walk_begin(stream, from, true, &walk);
-    reply_begin_array(&query->out, "items");
+    json_begin_array(&query->out, "items");
     bool has_more = stream_walk_next(&walk, &entry);
     for (size_t count = 0; has_more && reply_has_room(query, count); count++) {
-        reply_begin_object(&query->out);
+        json_next_object(&query->out);
         put_id(&query->out, "item", entry.id);
         put_fields(&query->out, stream, &entry);
         buf_put_u8(&query->out, '}');
@@ -148,11 +148,11 @@ enum route_step route_groups(struct query *query)
     groups.count -= rank;
     struct slice name;
     struct stream_group group;
-    reply_begin_array(out, "groups");
+    json_begin_array(out, "groups");
     for (size_t count = 0; reply_has_room(query, count) && next_group(&groups, &name, &group);
          count++, rank++) {
         int64_t lag;
-        reply_begin_object(out);
+        json_next_object(out);
         reply_put_name(out, "name", name);
         json_put_number(out, "consumers", consumers_of(&stream, &group).count);
         json_put_number(out, "pending", pending_of(&stream, &group, 0, STREAM_ID_ZERO).count);
@@ -175,7 +175,7 @@ static void put_pending(struct query *query, const struct stream *stream,
 {
     struct buf *out = &query->out;
     struct stream_entry entry;
-    reply_begin_object(out);
+    json_next_object(out);
     put_id(out, "item", pending->id);
     const struct slice consumer = consumer_name(stream, group, pending->consumer);
     const bool is_released = consumer.size == 0 && pending->delivered_ms == 0; /* by XNACK */
@@ -205,7 +205,7 @@ enum route_step route_pending(struct query *query)
     }
     struct record_range range = pending_of(&stream, &group, 0, from);
     struct stream_pending pending;
-    reply_begin_array(&query->out, "items");
+    json_begin_array(&query->out, "items");
     bool has_more = next_pending(&stream, &group, &range, &pending);
     for (size_t count = 0; has_more && reply_has_room(query, count); count++) {
         put_pending(query, &stream, &group, &pending);

@@ -114,12 +114,12 @@ static void put_page(struct query *query, const struct collection *collection, u
     struct elements_place place;
     struct element element;
     elements_seek(&collection->elements, rank < length ? rank : length, &place);
-    reply_begin_array(&query->out, "items");
+    json_begin_array(&query->out, "items");
     for (size_t count = 0;
          reply_has_room(query, count) && elements_next(&collection->elements, &place, &element);
          count++, rank++) {
         if (collection->type != TYPE_HASH || hash_has(collection, &element)) {
-            reply_begin_object(&query->out);
+            json_next_object(&query->out);
             json_put_number(&query->out, "item", rank);
             put_label(query, collection, &element);
             put_ttl(query, shows_ttl ? element.expires_ms : 0);
