@@ -305,7 +305,7 @@ void activity_step(struct kvapp_node *node)
     activity->step_us = now_us + 1000 * pause_ms;
 }
 
-uint64_t activity_next_us(const struct kvapp_node *node)
+uint64_t activity_next_us(struct kvapp_node *node)
 {
     const struct front *front = front_of(node);
     return front->activity == NULL ? UINT64_MAX : front->activity->step_us;

@@ -38,7 +38,7 @@ struct activity_response activity_look(struct front *front, struct buf *entries)
  * in each turn. */
 void activity_step(struct kvapp_node *node);
 /* Returns when the next step is due, or UINT64_MAX. */
-uint64_t activity_next_us(const struct kvapp_node *node);
+uint64_t activity_next_us(struct kvapp_node *node);
 
 void activity_free(struct activity *activity);
 

@@ -200,7 +200,7 @@ void client_buffers_step(struct kvapp_node *node)
     }
 }
 
-uint64_t client_buffers_next_us(const struct kvapp_node *node)
+uint64_t client_buffers_next_us(struct kvapp_node *node)
 {
     const struct front *front = front_of(node);
     return memory_is_needed(front->node) ? front->buffers.check_us : UINT64_MAX;

@@ -49,6 +49,6 @@ void client_buffers_evict(struct client_connection *connection);
 void client_buffers_step(struct kvapp_node *node);
 
 /* Returns when the next turn is due because of memory pressure, or UINT64_MAX. */
-uint64_t client_buffers_next_us(const struct kvapp_node *node);
+uint64_t client_buffers_next_us(struct kvapp_node *node);
 
 #endif

@@ -141,7 +141,7 @@ bool front_is_drained(const struct kvapp_node *node)
     return true;
 }
 
-uint64_t front_next_us(const struct kvapp_node *node)
+uint64_t front_next_us(struct kvapp_node *node)
 {
     const struct front *front = front_of(node);
     uint64_t next_us =

@@ -154,6 +154,6 @@ void front_resume(struct kvapp_node *node);
 /* Whether every reply has been sent. */
 bool front_is_drained(const struct kvapp_node *node);
 /* The earliest time at which a delayed reply may be sent. */
-uint64_t front_next_us(const struct kvapp_node *node);
+uint64_t front_next_us(struct kvapp_node *node);
 
 #endif

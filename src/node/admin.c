@@ -24,29 +24,28 @@ STATIC_CHECK((int)HEALTH_FINDINGS_MAX <= (int)ADMIN_FINDINGS_MAX, "a reply holds
 
 /* ---- replies ---- */
 
-static void fill_members(const struct admin *admin, struct admin_response *response)
+static void fill_members(const struct kvapp_node *node, struct admin_response *response)
 {
-    const struct raft_logged_membership *newest = raft_membership(admin->core->raft);
+    const struct raft_logged_membership *newest = raft_membership(node->core.raft);
     response->has_membership = true;
     response->index = newest->index;
     response->membership = newest->membership;
     for (size_t i = 0; i < newest->membership.count; i++) {
         uint64_t id = newest->membership.members[i].id;
         response->members[i] = (struct admin_member){
-            .connected = peer_is_reachable(admin->core, id),
-            .priority = peer_priority(admin->shared, id),
-            .match = raft_match_index(admin->core->raft, id),
+            .connected = peer_is_reachable(node, id),
+            .priority = peer_priority(&node->shared, id),
+            .match = raft_match_index(node->core.raft, id),
         };
     }
 }
 
-static void fill_levels(const struct admin *admin, struct admin_response *response)
+static void fill_levels(const struct kvapp_node *node, struct admin_response *response)
 {
-    fill_members(admin, response);
+    fill_members(node, response);
     response->index = level_of(&response->membership);
     for (size_t i = 0; i < response->membership.count; i++) {
-        response->members[i].match =
-            level_of_peer(admin->level, response->membership.members[i].id);
+        response->members[i].match = level_of_peer(node, response->membership.members[i].id);
     }
 }
 
@@ -57,22 +56,22 @@ static void finish(struct admin_wait *wait, const struct admin_response *respons
     request_finish(&wait->from, &result);
 }
 
-static void answer(struct admin *admin, struct admin_wait *wait, int status, const char *sentence,
-                   const struct admin_plan *plan)
+static void answer(struct kvapp_node *node, struct admin_wait *wait, int status,
+                   const char *sentence, const struct admin_plan *plan)
 {
     struct admin_response response = {
         .request_id = wait->from.id,
-        .id = admin->shared->config->id,
+        .id = node->config.id,
         .status = status,
-        .leader = admin->core->leader,
+        .leader = node->core.leader,
         .text = slice_of_string(status == 0 ? "" : sentence),
     };
     if (wait->request.verb == ADMIN_SNAPSHOT) {
-        response.index = storage_snapshot_newest(admin->core->storage);
+        response.index = storage_snapshot_newest(node->core.storage);
     } else if (wait->request.verb == ADMIN_UPGRADE) {
-        fill_levels(admin, &response);
+        fill_levels(node, &response);
     } else if (wait->request.verb != ADMIN_TRANSFER && wait->request.verb != ADMIN_HEALTH) {
-        fill_members(admin, &response);
+        fill_members(node, &response);
     }
     if (plan != NULL) {
         response.has_plan = true;
@@ -134,11 +133,11 @@ static void follow_proposal(struct kvapp_node *node, struct admin_wait *wait, in
     } else if (err == KV_ERR_NOT_LEADER) {
         redirect(wait);
     } else if (err == KV_ERR_BUSY) {
-        answer(&node->admin, wait, err,
+        answer(node, wait, err,
                "a change of the members or of the leader is under way: try again when it is done",
                NULL);
     } else {
-        answer(&node->admin, wait, err,
+        answer(node, wait, err,
                err == KV_ERR_INVALID ? "the change changes nothing" : kvapp_err_sentence(err),
                NULL);
     }
@@ -148,7 +147,7 @@ static void change(struct kvapp_node *node, struct admin_wait *wait)
 {
     const struct raft_membership *present = &raft_membership(node->core.raft)->membership;
     if (present->joint) {
-        answer(&node->admin, wait, KV_ERR_BUSY,
+        answer(node, wait, KV_ERR_BUSY,
                "a change of the members is under way: try again when it is done", NULL);
         return;
     }
@@ -161,8 +160,8 @@ static void change(struct kvapp_node *node, struct admin_wait *wait)
     };
     for (size_t i = 0; i < present->count; i++) {
         question.views[i] = (struct plan_view){
-            .reachable = peer_is_reachable(&node->core, present->members[i].id),
-            .caught_up = leadership_transfer_is_caught_up(&node->transfer, present->members[i].id),
+            .reachable = peer_is_reachable(node, present->members[i].id),
+            .caught_up = leadership_transfer_is_caught_up(node, present->members[i].id),
             .address = present->members[i].id == node->config.id ? node->config.address : NULL,
         };
     }
@@ -170,7 +169,7 @@ static void change(struct kvapp_node *node, struct admin_wait *wait)
     char sentence[PLAN_SENTENCE_SIZE];
     int err = membership_plan_make(&question, &plan, sentence);
     if (err != 0 || wait->request.dry_run) {
-        answer(&node->admin, wait, err, sentence, err == KV_ERR_INVALID ? NULL : &plan);
+        answer(node, wait, err, sentence, err == KV_ERR_INVALID ? NULL : &plan);
     } else {
         follow_proposal(node, wait, step_change_members(node, &plan.wanted));
     }
@@ -181,7 +180,7 @@ static void upgrade(struct kvapp_node *node, struct admin_wait *wait)
     const struct raft_logged_membership *newest = raft_membership(node->core.raft);
     char sentence[512] = "";
     if (wait->request.dry_run) {
-        answer(&node->admin, wait, 0, "", NULL);
+        answer(node, wait, 0, "", NULL);
     } else if (level_of(&newest->membership) >= LEVEL_NEWEST) {
         begin(&node->core, wait, ADMIN_CHANGING, newest->index);
         /* An earlier leader may have logged it. */
@@ -189,7 +188,7 @@ static void upgrade(struct kvapp_node *node, struct admin_wait *wait)
     } else {
         int err = level_raise(node, LEVEL_NEWEST, sentence, sizeof sentence);
         if (err == KV_ERR_REFUSED) {
-            answer(&node->admin, wait, err, sentence, NULL);
+            answer(node, wait, err, sentence, NULL);
         } else {
             follow_proposal(node, wait, err);
         }
@@ -213,15 +212,15 @@ static bool is_changed(const struct core *core, const struct admin_wait *wait)
     return newest->membership.joint || newest->index <= core->commit_index;
 }
 
-static void follow_change(struct admin *admin, struct admin_wait *wait)
+static void follow_change(struct kvapp_node *node, struct admin_wait *wait)
 {
-    if (is_changed(admin->core, wait)) {
-        answer(admin, wait, 0, "", NULL);
-    } else if (admin->core->role != RAFT_LEADER || raft_term(admin->core->raft) != wait->term) {
-        answer(admin, wait, KV_ERR_OUTCOME_UNKNOWN,
+    if (is_changed(&node->core, wait)) {
+        answer(node, wait, 0, "", NULL);
+    } else if (node->core.role != RAFT_LEADER || raft_term(node->core.raft) != wait->term) {
+        answer(node, wait, KV_ERR_OUTCOME_UNKNOWN,
                "leadership was lost, outcome unknown: list the members to see", NULL);
-    } else if (shared_now_ms(admin->shared) >= wait->from.deadline_ms) {
-        answer(admin, wait, KV_ERR_OUTCOME_UNKNOWN,
+    } else if (shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
+        answer(node, wait, KV_ERR_OUTCOME_UNKNOWN,
                "no majority stored the change within 30 s, outcome unknown: list the members to "
                "see",
                NULL);
@@ -234,7 +233,7 @@ static void transfer(struct kvapp_node *node, struct admin_wait *wait)
 {
     uint64_t target = wait->request.target;
     if (target == node->config.id) {
-        answer(&node->admin, wait, 0, "", NULL);
+        answer(node, wait, 0, "", NULL);
         return;
     }
     int err = step_transfer(node, target);
@@ -243,24 +242,24 @@ static void transfer(struct kvapp_node *node, struct admin_wait *wait)
     } else if (err == KV_ERR_NOT_LEADER) {
         redirect(wait);
     } else if (err == KV_ERR_BUSY) {
-        answer(&node->admin, wait, err, "leadership is being transferred already", NULL);
+        answer(node, wait, err, "leadership is being transferred already", NULL);
     } else {
         char sentence[64] = "there is no other voter";
         if (target != 0) {
             (void)snprintf(sentence, sizeof sentence, "node %" PRIu64 " is no voter", target);
         }
-        answer(&node->admin, wait, err, sentence, NULL);
+        answer(node, wait, err, sentence, NULL);
     }
 }
 
-static void follow_transfer(struct admin *admin, struct admin_wait *wait)
+static void follow_transfer(struct kvapp_node *node, struct admin_wait *wait)
 {
-    bool leads = admin->core->role == RAFT_LEADER;
-    if (!leads && admin->core->leader != 0) {
-        answer(admin, wait, 0, "", NULL);
-    } else if ((leads && raft_transfer_target(admin->core->raft) == 0) ||
-               shared_now_ms(admin->shared) >= wait->from.deadline_ms) {
-        answer(admin, wait, KV_ERR_TIMEOUT,
+    bool leads = node->core.role == RAFT_LEADER;
+    if (!leads && node->core.leader != 0) {
+        answer(node, wait, 0, "", NULL);
+    } else if ((leads && raft_transfer_target(node->core.raft) == 0) ||
+               shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
+        answer(node, wait, KV_ERR_TIMEOUT,
                leads ? "the other server did not take over in time: this one leads on"
                      : "no leader was elected in time",
                NULL);
@@ -271,25 +270,25 @@ static void follow_transfer(struct admin *admin, struct admin_wait *wait)
 
 static void take_snapshot(struct kvapp_node *node, struct admin_wait *wait)
 {
-    begin(&node->core, wait, ADMIN_SNAPPING, snapshot_ask(&node->snapshot));
+    begin(&node->core, wait, ADMIN_SNAPPING, snapshot_ask(node));
 }
 
-static void follow_snapshot(struct admin *admin, struct admin_wait *wait)
+static void follow_snapshot(struct kvapp_node *node, struct admin_wait *wait)
 {
-    if (storage_snapshot_newest(admin->core->storage) >= wait->index) {
-        answer(admin, wait, 0, "", NULL);
-    } else if (shared_now_ms(admin->shared) >= wait->from.deadline_ms) {
-        answer(admin, wait, KV_ERR_TIMEOUT,
+    if (storage_snapshot_newest(node->core.storage) >= wait->index) {
+        answer(node, wait, 0, "", NULL);
+    } else if (shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
+        answer(node, wait, KV_ERR_TIMEOUT,
                "the snapshot is not on the disk yet; it goes on: ask again", NULL);
     }
 }
 
-void admin_snapshot_failed(struct admin *admin, int err, const char *sentence)
+void admin_snapshot_failed(struct kvapp_node *node, int err, const char *sentence)
 {
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        struct admin_wait *wait = &admin->waits[i];
+        struct admin_wait *wait = &node->admin.waits[i];
         if (wait->state == ADMIN_SNAPPING) {
-            answer(admin, wait, err, sentence, NULL);
+            answer(node, wait, err, sentence, NULL);
         }
     }
 }
@@ -309,7 +308,7 @@ static void follow_void(struct kvapp_node *node, struct admin_wait *wait)
         response.text = buf_slice(&text);
         finish(wait, &response);
     } else if (shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
-        answer(&node->admin, wait, KV_ERR_TIMEOUT,
+        answer(node, wait, KV_ERR_TIMEOUT,
                "the members did not confirm the decision within 30 s: try again", NULL);
     }
     buf_done(&text);
@@ -317,18 +316,18 @@ static void follow_void(struct kvapp_node *node, struct admin_wait *wait)
 
 /* ---- requests ---- */
 
-void admin_submit(struct admin *admin, const struct request *request,
+void admin_submit(struct kvapp_node *node, const struct request *request,
                   const struct admin_request *asked)
 {
     struct admin_wait taken = {.state = ADMIN_ASKED, .from = *request, .request = *asked};
-    taken.from.deadline_ms = shared_now_ms(admin->shared) + REQUEST_TIMEOUT_MS;
+    taken.from.deadline_ms = shared_now_ms(&node->shared) + REQUEST_TIMEOUT_MS;
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        if (admin->waits[i].state == ADMIN_NONE) {
-            admin->waits[i] = taken;
+        if (node->admin.waits[i].state == ADMIN_NONE) {
+            node->admin.waits[i] = taken;
             return;
         }
     }
-    answer(admin, &taken, KV_ERR_BUSY, "too many such requests wait already: try again", NULL);
+    answer(node, &taken, KV_ERR_BUSY, "too many such requests wait already: try again", NULL);
 }
 
 static void execute(struct kvapp_node *node, struct admin_wait *wait)
@@ -359,7 +358,7 @@ static void execute(struct kvapp_node *node, struct admin_wait *wait)
         answer_health(node, wait);
         break;
     default:
-        answer(&node->admin, wait, 0, "", NULL);
+        answer(node, wait, 0, "", NULL);
         break;
     }
 }
@@ -373,11 +372,11 @@ void admin_step(struct kvapp_node *node)
             execute(node, wait);
         }
         if (wait->state == ADMIN_CHANGING) {
-            follow_change(&node->admin, wait);
+            follow_change(node, wait);
         } else if (wait->state == ADMIN_TRANSFERRING) {
-            follow_transfer(&node->admin, wait);
+            follow_transfer(node, wait);
         } else if (wait->state == ADMIN_SNAPPING) {
-            follow_snapshot(&node->admin, wait);
+            follow_snapshot(node, wait);
         } else if (wait->state == ADMIN_VOIDING) {
             follow_void(node, wait);
         }
@@ -394,12 +393,12 @@ bool admin_is_drained(const struct kvapp_node *node)
     return true;
 }
 
-void admin_stop(struct admin *admin)
+void admin_stop(struct kvapp_node *node)
 {
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
-        struct admin_wait *wait = &admin->waits[i];
+        struct admin_wait *wait = &node->admin.waits[i];
         if (wait->state != ADMIN_NONE) {
-            answer(admin, wait, KV_ERR_STOPPED, "this server stops", NULL);
+            answer(node, wait, KV_ERR_STOPPED, "this server stops", NULL);
         }
     }
 }

@@ -5,9 +5,7 @@
 #include "node/request.h"
 #include "protocol/native/admin.h"
 
-struct core;
-struct level;
-struct shared;
+struct kvapp_node;
 
 enum { ADMIN_WAITING_MAX = 8 };
 
@@ -29,19 +27,16 @@ struct admin_wait {
 };
 
 struct admin {
-    const struct shared *shared;
-    const struct core *core;
-    const struct level *level;
     struct admin_wait waits[ADMIN_WAITING_MAX];
 };
 
 /* Takes an operator's request, which was accepted (request.h). */
-void admin_submit(struct admin *admin, const struct request *request,
+void admin_submit(struct kvapp_node *node, const struct request *request,
                   const struct admin_request *asked);
 void admin_step(struct kvapp_node *node);
-void admin_snapshot_failed(struct admin *admin, int err, const char *sentence);
+void admin_snapshot_failed(struct kvapp_node *node, int err, const char *sentence);
 bool admin_is_drained(const struct kvapp_node *node);
 /* The node stops: ends the requests that still wait. */
-void admin_stop(struct admin *admin);
+void admin_stop(struct kvapp_node *node);
 
 #endif

@@ -27,9 +27,9 @@ enum {
     AGAIN_MS = 3600 * 1000,
 };
 
-static uint64_t limit_ms(const struct alarms *alarms, uint64_t least_ms)
+static uint64_t limit_ms(const struct kvapp_node *node, uint64_t least_ms)
 {
-    uint64_t elections_ms = ELECTIONS * (uint64_t)alarms->shared->config->timing.election_max_ms;
+    uint64_t elections_ms = ELECTIONS * (uint64_t)node->config.timing.election_max_ms;
     return elections_ms < least_ms ? least_ms : elections_ms;
 }
 
@@ -51,18 +51,18 @@ static bool is_due(struct alarm *alarm, uint64_t now_ms)
 
 /* ---- no leader ---- */
 
-static void warn_leaderless(struct alarms *alarms, uint64_t seconds)
+static void warn_leaderless(struct kvapp_node *node, uint64_t seconds)
 {
     char absent[600] = "";
-    if (health_list_absent(alarms->core, alarms->tls, absent, sizeof absent) > 0) {
-        TRACE(alarms->shared->trace, TRACE_WARN,
+    if (health_list_absent(node, absent, sizeof absent) > 0) {
+        TRACE(&node->trace, TRACE_WARN,
               "no leader for %" PRIu64
               " s: writes fail, and only stale reads are served. This server cannot reach %s. "
               "Start them, or fix the network; if a majority is permanently lost, `kvapp recover` "
               "rebuilds the cluster from the remaining data",
               seconds, absent);
     } else {
-        TRACE(alarms->shared->trace, TRACE_WARN,
+        TRACE(&node->trace, TRACE_WARN,
               "no leader for %" PRIu64
               " s, although all voters are reachable: writes fail, and only stale reads are "
               "served. Check the other servers' logs for warnings, and whether disk or network "
@@ -71,25 +71,23 @@ static void warn_leaderless(struct alarms *alarms, uint64_t seconds)
     }
 }
 
-static void watch_leader(struct alarms *alarms, uint64_t now_ms)
+static void watch_leader(struct kvapp_node *node, uint64_t now_ms)
 {
-    struct alarm *alarm = &alarms->leaderless;
-    const bool is_member = node_member(alarms->core, alarms->shared->config->id) != NULL;
+    struct alarm *alarm = &node->alarms.leaderless;
+    const bool is_member = node_member(&node->core, node->config.id) != NULL;
     /* An empty server that must not begin a new cluster needs no second warning: it has already
      * logged why there is no leader, and what to do. */
     const bool is_explained =
-        alarms->new_cluster_refused && raft_last_index(alarms->core->raft) == 0;
-    if (alarms->core->leader == 0 && is_member && !is_explained) {
-        if (alarm->since_ms != alarms->core->leaderless_ms) {
-            begin(alarm, alarms->shared->config->id, alarms->core->leaderless_ms,
-                  limit_ms(alarms, LEADERLESS_MS));
+        node->alarms.new_cluster_refused && raft_last_index(node->core.raft) == 0;
+    if (node->core.leader == 0 && is_member && !is_explained) {
+        if (alarm->since_ms != node->core.leaderless_ms) {
+            begin(alarm, node->config.id, node->core.leaderless_ms, limit_ms(node, LEADERLESS_MS));
         }
         if (is_due(alarm, now_ms)) {
-            warn_leaderless(alarms, (now_ms - alarm->since_ms) / 1000);
+            warn_leaderless(node, (now_ms - alarm->since_ms) / 1000);
         }
-    } else if (alarm->is_logged && alarms->core->leader != 0) {
-        TRACE(alarms->shared->trace, TRACE_INFO,
-              "there is a leader again, after %" PRIu64 " s without one",
+    } else if (alarm->is_logged && node->core.leader != 0) {
+        TRACE(&node->trace, TRACE_INFO, "there is a leader again, after %" PRIu64 " s without one",
               (now_ms - alarm->since_ms) / 1000);
         alarm->is_logged = false;
     }
@@ -97,33 +95,32 @@ static void watch_leader(struct alarms *alarms, uint64_t now_ms)
 
 /* ---- members that are away ---- */
 
-static void warn_silent(const struct alarms *alarms, const struct raft_member *member,
+static void warn_silent(const struct kvapp_node *node, const struct raft_member *member,
                         uint64_t seconds)
 {
-    TRACE(alarms->shared->trace, TRACE_WARN,
+    TRACE(&node->trace, TRACE_WARN,
           "node %" PRIu64 " at %s has taken no part for %" PRIu64
           " s, so the cluster tolerates fewer failures: start it, or, if its disk is lost, replace "
           "it: `kvapp client member replace %" PRIu64 " NEW=HOST:PORT`",
           member->id, member->address, seconds, member->id);
 }
 
-static void watch_members(struct alarms *alarms, uint64_t now_ms)
+static void watch_members(struct kvapp_node *node, uint64_t now_ms)
 {
-    const struct raft_membership *membership = &raft_membership(alarms->core->raft)->membership;
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
-        struct alarm *alarm = &alarms->silent[i];
-        bool well = alarms->core->role != RAFT_LEADER || member->id == alarms->shared->config->id ||
-                    health_takes_part(alarms->shared, member->id);
+        struct alarm *alarm = &node->alarms.silent[i];
+        bool well = node->core.role != RAFT_LEADER || member->id == node->config.id ||
+                    health_takes_part(&node->shared, member->id);
         if (!well && alarm->id != member->id) {
-            begin(alarm, member->id, now_ms, limit_ms(alarms, SILENT_MS));
+            begin(alarm, member->id, now_ms, limit_ms(node, SILENT_MS));
         }
         if (!well && is_due(alarm, now_ms)) {
-            warn_silent(alarms, member, (now_ms - alarm->since_ms) / 1000);
+            warn_silent(node, member, (now_ms - alarm->since_ms) / 1000);
         }
-        if (well && alarm->is_logged && alarm->id == member->id &&
-            alarms->core->role == RAFT_LEADER) {
-            TRACE(alarms->shared->trace, TRACE_INFO,
+        if (well && alarm->is_logged && alarm->id == member->id && node->core.role == RAFT_LEADER) {
+            TRACE(&node->trace, TRACE_INFO,
                   "node %" PRIu64 " is available again after %" PRIu64 " s", member->id,
                   (now_ms - alarm->since_ms) / 1000);
         }
@@ -135,27 +132,28 @@ static void watch_members(struct alarms *alarms, uint64_t now_ms)
 
 /* ---- the record of who did what ---- */
 
-static void watch_audit(struct alarms *alarms, uint64_t now_ms)
+static void watch_audit(struct kvapp_node *node, uint64_t now_ms)
 {
+    struct alarms *alarms = &node->alarms;
     struct kvapp_unwritten unwritten;
-    const bool waits = health_audit_waits(alarms->shared->options, &unwritten);
+    const bool waits = health_audit_waits(&node->options, &unwritten);
     if (waits && alarms->audit.since_ms == 0) {
-        begin(&alarms->audit, alarms->shared->config->id, now_ms, 0);
+        begin(&alarms->audit, node->config.id, now_ms, 0);
     }
     if (waits && is_due(&alarms->audit, now_ms)) {
-        TRACE(alarms->shared->trace, TRACE_WARN,
+        TRACE(&node->trace, TRACE_WARN,
               "the audit log (--audit) cannot be written: %s; this server keeps running and "
               "buffers up to 1 MiB in memory",
               unwritten.cause);
     }
     if (!waits && alarms->audit.is_logged) {
-        TRACE(alarms->shared->trace, TRACE_INFO, "the audit log is being written again");
+        TRACE(&node->trace, TRACE_INFO, "the audit log is being written again");
     }
     if (!waits) {
         alarms->audit = (struct alarm){0};
     }
     if (unwritten.waiting_ms == 0 && unwritten.missing > alarms->audit_missing) {
-        TRACE(alarms->shared->trace, TRACE_WARN,
+        TRACE(&node->trace, TRACE_WARN,
               "since startup, %" PRIu64 " lines have been dropped from the audit log (--audit)",
               unwritten.missing);
         alarms->audit_missing = unwritten.missing;
@@ -165,40 +163,39 @@ static void watch_audit(struct alarms *alarms, uint64_t now_ms)
 /* ---- open to everybody ---- */
 
 /* The server knows its users once it has applied everything that was committed before its start. */
-static void warn_of_openness(struct alarms *alarms)
+static void warn_of_openness(struct kvapp_node *node)
 {
     char text[HEALTH_SENTENCE_SIZE];
-    if (alarms->openness_checked || alarms->core->leader == 0 ||
-        kv_applied_index(alarms->machine->kv) < alarms->core->commit_index) {
+    if (node->alarms.openness_checked || node->core.leader == 0 ||
+        kv_applied_index(node->machine.kv) < node->core.commit_index) {
         return;
     }
-    alarms->openness_checked = true;
-    if (health_is_open(alarms->tls, alarms->machine, text)) {
-        TRACE(alarms->shared->trace, TRACE_WARN, "%s", text);
+    node->alarms.openness_checked = true;
+    if (health_is_open(&node->tls, &node->machine, text)) {
+        TRACE(&node->trace, TRACE_WARN, "%s", text);
     }
 }
 
 /* Sets the entry that every member should have by now. */
-static void mark_commit(struct alarms *alarms, uint64_t now_ms)
+static void mark_commit(struct kvapp_node *node, uint64_t now_ms)
 {
-    if (now_ms >= alarms->mark_ms) {
-        alarms->mark_ms =
-            now_ms + MARK_MS + MARK_ELECTIONS * alarms->shared->config->timing.election_max_ms;
-        alarms->overdue_index = alarms->mark_index;
-        alarms->mark_index = alarms->core->commit_index;
+    if (now_ms >= node->alarms.mark_ms) {
+        node->alarms.mark_ms =
+            now_ms + MARK_MS + MARK_ELECTIONS * node->config.timing.election_max_ms;
+        node->alarms.overdue_index = node->alarms.mark_index;
+        node->alarms.mark_index = node->core.commit_index;
     }
 }
 
 void alarm_step(struct kvapp_node *node)
 {
-    struct alarms *alarms = &node->alarms;
-    const uint64_t now_ms = shared_now_ms(alarms->shared);
-    if (now_ms >= alarms->look_ms) {
-        alarms->look_ms = now_ms + LOOK_MS;
-        mark_commit(alarms, now_ms);
-        watch_leader(alarms, now_ms);
-        watch_members(alarms, now_ms);
-        watch_audit(alarms, now_ms);
-        warn_of_openness(alarms);
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (now_ms >= node->alarms.look_ms) {
+        node->alarms.look_ms = now_ms + LOOK_MS;
+        mark_commit(node, now_ms);
+        watch_leader(node, now_ms);
+        watch_members(node, now_ms);
+        watch_audit(node, now_ms);
+        warn_of_openness(node);
     }
 }

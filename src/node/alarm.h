@@ -7,11 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct core;
-struct node_tls;
 struct kvapp_node;
-struct shared;
-struct state_machine;
 
 struct alarm {
     uint64_t id;       /* the member that the alarm is about; 0: none */
@@ -21,10 +17,6 @@ struct alarm {
 };
 
 struct alarms {
-    const struct shared *shared;
-    const struct core *core;
-    const struct node_tls *tls;
-    const struct state_machine *machine;
     bool openness_checked;    /* The check at the start is over. */
     bool new_cluster_refused; /* src/peers has logged that this server begins no new cluster. */
     uint64_t look_ms;         /* when to check all conditions next */

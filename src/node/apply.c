@@ -33,33 +33,33 @@ static struct slice first_command(struct slice encoded)
 }
 
 /* Loads the keys of the next entries into the processor's cache. */
-static void prefetch(struct apply *apply)
+static void prefetch(struct kvapp_node *node)
 {
-    const uint64_t first = kv_applied_index(apply->machine->kv) + 1;
+    const uint64_t first = kv_applied_index(node->machine.kv) + 1;
     struct slice commands[PREFETCH_ENTRIES];
     size_t count = 0;
     struct slice encoded;
-    while (count < PREFETCH_ENTRIES && first + count <= apply->core->commit_index &&
-           storage_get(apply->core->storage, first + count, &encoded) == 0) {
+    while (count < PREFETCH_ENTRIES && first + count <= node->core.commit_index &&
+           storage_get(node->core.storage, first + count, &encoded) == 0) {
         commands[count++] = first_command(encoded);
     }
     CHECK(count > 0);
-    apply->prefetched_index = first + kv_prefetch(apply->machine->kv, commands, count) - 1;
+    node->apply.prefetched_index = first + kv_prefetch(node->machine.kv, commands, count) - 1;
 }
 
 /* A restarted server applies entries again that it had applied before. Their expired keys were
  * counted then. */
-void apply_count_keys(struct apply *apply, bool is_client)
+void apply_count_keys(struct kvapp_node *node, bool is_client)
 {
-    const struct map_counts *counts = kv_last_counts(apply->machine->kv);
+    const struct map_counts *counts = kv_last_counts(node->machine.kv);
     if ((counts->hits | counts->misses | counts->expired | counts->expired_fields |
          counts->evicted) == 0) {
         return;
     }
-    struct key_counts *keys = &apply->keys;
+    struct key_counts *keys = &node->apply.keys;
     keys->hits += is_client ? counts->hits : 0;
     keys->misses += is_client ? counts->misses : 0;
-    if (kv_applied_index(apply->machine->kv) > apply->recovered_index) {
+    if (kv_applied_index(node->machine.kv) > node->apply.recovered_index) {
         keys->expired += counts->expired;
         keys->evicted += counts->evicted;
         keys->expired_fields += counts->expired_fields;
@@ -84,24 +84,23 @@ static void skip_applied(struct apply *apply, size_t size)
 }
 
 /* Begins with the first of the encoded entries. Returns false if it has paused. */
-static bool begin_entry(struct apply *apply, struct slice encoded, struct reply *ret_reply)
+static bool begin_entry(struct kvapp_node *node, struct slice encoded, struct reply *ret_reply)
 {
-    struct quarantine *quarantine = apply->quarantine;
-    struct entry *entry = &apply->entry;
-    CHECK(entry_decode(encoded, entry, &apply->entry_size) == 0);
-    CHECK(entry->index == kv_applied_index(apply->machine->kv) + 1);
-    CHECK(entry->index <= apply->core->commit_index);
+    struct entry *entry = &node->apply.entry;
+    CHECK(entry_decode(encoded, entry, &node->apply.entry_size) == 0);
+    CHECK(entry->index == kv_applied_index(node->machine.kv) + 1);
+    CHECK(entry->index <= node->core.commit_index);
     if (entry->kind == ENTRY_MEMBERSHIP) {
-        quarantine_note_membership(quarantine, entry->index);
+        quarantine_note_membership(node, entry->index);
     }
-    apply->is_void = quarantine->decisions.count > 0 && quarantine_skips(quarantine, entry);
+    node->apply.is_void = node->quarantine.decisions.count > 0 && quarantine_skips(node, entry);
     const struct slice command =
-        apply->is_void ? slice_of(NULL, 0) : entry_command(entry->kind, entry->payload);
-    if (state_machine_apply(apply->machine, entry->index, entry->time_ms, command, ret_reply)) {
+        node->apply.is_void ? slice_of(NULL, 0) : entry_command(entry->kind, entry->payload);
+    if (state_machine_apply(&node->machine, entry->index, entry->time_ms, command, ret_reply)) {
         return true;
     }
-    if (apply->piece.size == 0) {
-        storage_hold(apply->core->storage, entry->index);
+    if (node->apply.piece.size == 0) {
+        storage_hold(node->core.storage, entry->index);
     }
     return false;
 }
@@ -164,11 +163,11 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     const bool is_client = pending_writes_take(&node->pending_writes, entry->index, &request);
     const bool has_orphans = !orphaned_writes_none(&node->orphaned_writes);
     if (has_orphans) {
-        orphaned_writes_applied(&node->orphaned_writes, entry, reply);
+        orphaned_writes_applied(node, entry, reply);
     }
-    apply_count_keys(&node->apply, is_client);
+    apply_count_keys(node, is_client);
     const bool changes_users = user_changes_applied(node, entry->index);
-    const uint64_t served_for = waits_applied(&node->waits, entry->index, reply);
+    const uint64_t served_for = waits_applied(node, entry->index, reply);
     const struct caller *writer = is_client ? request.caller : NULL;
     if (entry_is_forwarded(entry->kind)) {
         const struct caller *forwarder = node->shared.callbacks->on_forwarded_applied(
@@ -181,7 +180,7 @@ static const struct caller *reply_to_writer(struct kvapp_node *node, const struc
     node->apply.term = entry->term;
     if (is_client && changes_users) {
         held_replies_hold(&node->user_changes.held, entry->index, &request, reply);
-    } else if (is_client && !held_replies_add(&node->waits.queue, served_for, &request, reply)) {
+    } else if (is_client && !held_replies_add(node, served_for, &request, reply)) {
         request_finish(&request, &(struct result){.reply = *reply});
     }
     return writer;
@@ -212,7 +211,7 @@ static void end_entry(struct kvapp_node *node, struct reply reply)
     }
     if (applied.events.size > 0 || applied.messages.size > 0 || kv_has_new_changes(kv) ||
         command_call_number(applied.command) >= INTERNAL_CALL_FIRST) {
-        reads_announce_commit(&node->reads, entry.index); /* Clients of followers may wait. */
+        reads_announce_commit(node, entry.index); /* Clients of followers may wait. */
     }
     if (applied.messages.size > 0) {
         held_replies_release_scripts(&node->waits.queue);
@@ -254,25 +253,26 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
 
 /* Finds the next entry to apply; encoded entries may follow it in *ret_encoded. Returns false while
  * the entry is being read from the disk. */
-static bool next_entry(struct apply *apply, struct slice *ret_encoded)
+static bool next_entry(struct kvapp_node *node, struct slice *ret_encoded)
 {
-    const uint64_t index = kv_applied_index(apply->machine->kv) + 1;
+    struct apply *apply = &node->apply;
+    const uint64_t index = kv_applied_index(node->machine.kv) + 1;
     if (apply->piece.size > 0) {
         *ret_encoded =
             slice_of(apply->piece.data + apply->piece_used, apply->piece.size - apply->piece_used);
         return true;
     }
-    int err = storage_get(apply->core->storage, index, ret_encoded);
+    int err = storage_get(node->core.storage, index, ret_encoded);
     if (err == KV_ERR_NOT_CACHED) {
         apply->is_reading = true;
         apply->read.on_done = on_read;
-        storage_read_start(apply->core->storage, &apply->read, index, apply->core->commit_index,
+        storage_read_start(node->core.storage, &apply->read, index, node->core.commit_index,
                            READ_BYTES);
         return false;
     }
     CHECK(err == 0);
     if (index > apply->prefetched_index) {
-        prefetch(apply);
+        prefetch(node);
     }
     return true;
 }
@@ -285,12 +285,12 @@ static void on_loaded(struct kvapp_node *node)
 /* A turn first applies only a few entries, so that their clients get replies and can go on while
  * the rest is applied. In the timing modes for demonstrations the rest would wait for the next
  * period, so there only bytes and work limit a turn. */
-static int entries_max(const struct apply *apply)
+static int entries_max(const struct kvapp_node *node)
 {
-    if (apply->shared->config->timing.paced) {
+    if (node->config.timing.paced) {
         return INT_MAX;
     }
-    return apply->has_more ? MORE_ENTRIES : FIRST_ENTRIES;
+    return node->apply.has_more ? MORE_ENTRIES : FIRST_ENTRIES;
 }
 
 /* Goes on with the entry that has paused, if there is one. Returns false if it pauses again. */
@@ -319,7 +319,7 @@ void apply_committed(struct kvapp_node *node)
         snapshot_load_again(node, on_loaded);
         return;
     }
-    const int count = entries_max(&node->apply);
+    const int count = entries_max(node);
     size_t bytes = 0;
     node->apply.has_more = false;
     for (int n = 0;
@@ -330,13 +330,13 @@ void apply_committed(struct kvapp_node *node)
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
             memory_delays_apply(&node->memory) ||
             (quarantine_is_active(&node->quarantine) && !quarantine_admits(node)) ||
-            !next_entry(&node->apply, &encoded)) {
+            !next_entry(node, &encoded)) {
             return;
         }
         if (n > 0 && must_begin_turn(first_command(encoded))) {
             break;
         }
-        if (!begin_entry(&node->apply, encoded, &reply)) {
+        if (!begin_entry(node, encoded, &reply)) {
             return;
         }
         end_entry(node, reply);

@@ -6,12 +6,8 @@
 #include "node/interface/view.h"
 #include "storage/storage.h"
 
-struct core;
 struct kvapp_node;
 struct loans;
-struct quarantine;
-struct shared;
-struct state_machine;
 
 /* A leader that applies nothing although entries are committed (apply_stall.c). */
 struct apply_stall {
@@ -22,10 +18,6 @@ struct apply_stall {
 };
 
 struct apply {
-    struct shared *shared;
-    const struct core *core;
-    struct state_machine *machine;
-    struct quarantine *quarantine;
     struct storage_read read;
     bool is_reading;
     struct buf piece;          /* entries that were read from the disk and are applied next */
@@ -49,7 +41,7 @@ void apply_committed(struct kvapp_node *node);
 bool apply_has_client(struct loans *loans);
 /* Counts the keys that the last command has read or that have expired. `is_client` is whether a
  * client of this server sent the command. */
-void apply_count_keys(struct apply *apply, bool is_client);
+void apply_count_keys(struct kvapp_node *node, bool is_client);
 /* Transfers leadership when this leader has applied no committed entry for too long, although there
  * are some. */
 void apply_stall_check(struct kvapp_node *node);

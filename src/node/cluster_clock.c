@@ -166,51 +166,50 @@ void cluster_clock_correct(struct cluster_clock *clock, uint64_t now_us, uint64_
 
 /* ---- of a node ---- */
 
-static uint64_t fresh_us(const struct cluster_clock *clock)
+static uint64_t fresh_us(const struct kvapp_node *node)
 {
-    return FRESH_ELECTIONS * 1000 * (uint64_t)clock->shared->config->timing.election_max_ms;
+    return FRESH_ELECTIONS * 1000 * (uint64_t)node->config.timing.election_max_ms;
 }
 
 /* Reads the role from the Raft core, because a new leader creates its first entry before
  * core->role is set. */
-uint64_t cluster_clock_now_ms(struct cluster_clock *clock)
+uint64_t cluster_clock_now_ms(struct kvapp_node *node)
 {
-    const uint64_t now_us = io_now_us(clock->shared->io);
+    struct cluster_clock *clock = &node->clock;
+    const uint64_t now_us = io_now_us(node->io);
     if (MUTATION(raw_clock)) {
-        return io_wall_ms(clock->shared->io);
+        return io_wall_ms(node->io);
     }
-    if (core_role(clock->core) == RAFT_LEADER) {
-        cluster_clock_reach(clock, now_us, kv_time_ms(clock->machine->kv));
+    if (core_role(&node->core) == RAFT_LEADER) {
+        cluster_clock_reach(clock, now_us, kv_time_ms(node->machine.kv));
         /* This function runs for many replies of a turn; one correction is enough for all of
          * them. */
         if (clock->asked_us != now_us) {
             clock->asked_us = now_us;
-            cluster_clock_add_sample(clock, now_us, clock->shared->config->id,
-                                     io_wall_ms(clock->shared->io));
-            cluster_clock_correct(clock, now_us, fresh_us(clock),
-                                  &raft_membership(clock->core->raft)->membership);
+            cluster_clock_add_sample(clock, now_us, node->config.id, io_wall_ms(node->io));
+            cluster_clock_correct(clock, now_us, fresh_us(node),
+                                  &raft_membership(node->core.raft)->membership);
         }
     }
     return cluster_clock_time_us(clock, now_us) / 1000;
 }
 
-void cluster_clock_start(struct cluster_clock *clock)
+void cluster_clock_start(struct kvapp_node *node)
 {
-    const uint64_t now_us = io_now_us(clock->shared->io);
+    const uint64_t now_us = io_now_us(node->io);
     struct slice newest;
-    cluster_clock_set(clock, now_us, kv_time_ms(clock->machine->kv));
-    if (storage_get(clock->core->storage, storage_last_index(clock->core->storage), &newest) == 0) {
-        cluster_clock_reach(clock, now_us, get_u64(newest.data + ENTRY_TIME_OFFSET));
+    cluster_clock_set(&node->clock, now_us, kv_time_ms(node->machine.kv));
+    if (storage_get(node->core.storage, storage_last_index(node->core.storage), &newest) == 0) {
+        cluster_clock_reach(&node->clock, now_us, get_u64(newest.data + ENTRY_TIME_OFFSET));
     }
 }
 
 void cluster_clock_step(struct kvapp_node *node)
 {
-    struct cluster_clock *clock = &node->clock;
-    if (core_role(clock->core) == RAFT_LEADER) {
-        (void)cluster_clock_now_ms(clock); /* Corrects the time even when nothing is written. */
+    if (core_role(&node->core) == RAFT_LEADER) {
+        (void)cluster_clock_now_ms(node); /* Corrects the time even when nothing is written. */
     } else {
-        cluster_clock_follow(clock, io_now_us(clock->shared->io));
+        cluster_clock_follow(&node->clock, io_now_us(node->io));
     }
 }
 
@@ -229,12 +228,12 @@ void cluster_clock_tell(struct shared *shared, const struct raft_message *messag
     }
 }
 
-int cluster_clock_received(struct cluster_clock *clock, uint64_t from, struct slice payload)
+int cluster_clock_received(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     uint64_t wall_ms = 0;
     int err = peer_clock_decode(payload, &wall_ms);
     if (err == 0) {
-        cluster_clock_add_sample(clock, io_now_us(clock->shared->io), from, wall_ms);
+        cluster_clock_add_sample(&node->clock, io_now_us(node->io), from, wall_ms);
     }
     return err;
 }

@@ -27,11 +27,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct core;
 struct send_buffer;
 struct kvapp_node;
 struct shared;
-struct state_machine;
 
 /* What a server's wall clock showed. */
 struct clock_sample {
@@ -42,9 +40,6 @@ struct clock_sample {
 
 /* The time is zero at first. cluster_clock_set gives the first one. */
 struct cluster_clock {
-    const struct shared *shared;
-    const struct core *core;
-    const struct state_machine *machine;
     uint64_t time_us;  /* the cluster time at the moment `since_us` */
     uint64_t since_us; /* on the monotonic clock */
     bool slow; /* Since `since_us`, the cluster time runs slower than the monotonic clock. */
@@ -83,10 +78,10 @@ void cluster_clock_correct(struct cluster_clock *clock, uint64_t now_us, uint64_
  * Returns the cluster time. On a leader it never goes back, and is never before the time of an
  * earlier entry. On a follower it lags by the time that messages take, and is only for showing.
  */
-uint64_t cluster_clock_now_ms(struct cluster_clock *clock);
+uint64_t cluster_clock_now_ms(struct kvapp_node *node);
 
 /* Takes the first time from the recovered log and state machine. */
-void cluster_clock_start(struct cluster_clock *clock);
+void cluster_clock_start(struct kvapp_node *node);
 
 /* Call it once a turn. */
 void cluster_clock_step(struct kvapp_node *node);
@@ -97,6 +92,6 @@ void cluster_clock_tell(struct shared *shared, const struct raft_message *messag
                         uint64_t *told_us, struct send_buffer *out);
 
 /* Handles the wall clock that a peer has sent. Returns 0 or KV_ERR_MALFORMED. */
-int cluster_clock_received(struct cluster_clock *clock, uint64_t from, struct slice payload);
+int cluster_clock_received(struct kvapp_node *node, uint64_t from, struct slice payload);
 
 #endif

@@ -51,35 +51,36 @@ enum {
 
 /* ---- room ---- */
 
-static uint64_t reserve_of(const struct disk_full *full)
+static uint64_t reserve_of(const struct kvapp_node *node)
 {
-    return full->shared->options->segment_size / RESERVE_SHARE;
+    return node->options.segment_size / RESERVE_SHARE;
 }
 
 /* Whether the log must take no writes for a moment: a snapshot needs the disk's space, or the
  * entries that a slow disk has not synced yet would use up the memory. */
-static bool must_pause(const struct disk_full *full)
+static bool must_pause(const struct kvapp_node *node)
 {
-    if (full->small_disk->pauses_log) {
+    if (node->small_disk.pauses_log) {
         return true;
     }
-    if (full->memory->free >= 2 * full->memory->kept) {
+    if (node->memory.free >= 2 * node->memory.kept) {
         return false;
     }
     struct storage_stats stats;
-    storage_stats(full->core->storage, &stats);
-    return stats.cache_bytes > full->shared->options->cache_size + UNSYNCED_EXTRA &&
-           stats.durable_index < storage_last_index(full->core->storage);
+    storage_stats(node->core.storage, &stats);
+    return stats.cache_bytes > node->options.cache_size + UNSYNCED_EXTRA &&
+           stats.durable_index < storage_last_index(node->core.storage);
 }
 
-static void measure(struct disk_full *full)
+static void measure(struct kvapp_node *node)
 {
-    full->is_paused = !storage_is_full(full->core->storage) && !full->is_full && must_pause(full);
-    const uint64_t room = storage_room(full->core->storage);
-    const uint64_t reserve = reserve_of(full);
+    struct disk_full *full = &node->disk_full;
+    full->is_paused = !storage_is_full(node->core.storage) && !full->is_full && must_pause(node);
+    const uint64_t room = storage_room(node->core.storage);
+    const uint64_t reserve = reserve_of(node);
     full->room = room > reserve ? room - reserve : 0;
     /* A free segment takes any entry, even one that is larger than a segment minus the reserve. */
-    full->has_free_segment = room >= full->shared->options->segment_size;
+    full->has_free_segment = room >= node->options.segment_size;
 }
 
 bool disk_full_has_room(const struct disk_full *full, size_t size)
@@ -93,29 +94,31 @@ void disk_full_staged(struct disk_full *full, size_t size)
     full->room -= size < full->room ? size : full->room;
 }
 
-uint64_t disk_full_expiry_us(const struct disk_full *full)
+uint64_t disk_full_expiry_us(const struct kvapp_node *node)
 {
-    if (!full->is_full) {
+    if (!node->disk_full.is_full) {
         return 0;
     }
-    return storage_room(full->core->storage) < reserve_of(full) / 2 ? UINT64_MAX : full->expiry_us;
+    return storage_room(node->core.storage) < reserve_of(node) / 2 ? UINT64_MAX
+                                                                   : node->disk_full.expiry_us;
 }
 
-void disk_full_note_expiry(struct disk_full *full)
+void disk_full_note_expiry(struct kvapp_node *node)
 {
-    full->expiry_us = io_now_us(full->shared->io) + EXPIRY_PAUSE_US;
+    node->disk_full.expiry_us = io_now_us(node->io) + EXPIRY_PAUSE_US;
 }
 
-bool disk_full_ignores(struct disk_full *full, size_t size)
+bool disk_full_ignores(struct kvapp_node *node, size_t size)
 {
-    const uint64_t reserve = size <= SMALL_ENTRY ? reserve_of(full) / 2 : reserve_of(full);
-    if (full->is_paused && size > SMALL_ENTRY) {
+    const uint64_t reserve = size <= SMALL_ENTRY ? reserve_of(node) / 2 : reserve_of(node);
+    if (node->disk_full.is_paused && size > SMALL_ENTRY) {
         return true;
     }
-    if (!full->is_full || size == 0 || storage_room(full->core->storage) >= size + reserve) {
+    if (!node->disk_full.is_full || size == 0 ||
+        storage_room(node->core.storage) >= size + reserve) {
         return false;
     }
-    full->has_ignored_entries = true;
+    node->disk_full.has_ignored_entries = true;
     return true;
 }
 
@@ -128,26 +131,26 @@ enum peer_disk disk_full_report(const struct disk_full *full)
                                                                      : PEER_DISK_FULL;
 }
 
-static enum peer_disk report_of(const struct disk_full *full, uint64_t id)
+static enum peer_disk report_of(const struct kvapp_node *node, uint64_t id)
 {
-    for (size_t i = 0; i < MEMBERS_MAX && id != full->shared->config->id; i++) {
-        const struct memory_report *report = &full->memory->members.all[i];
-        if (report->id == id && io_now_us(full->shared->io) - report->heard_us < REPORT_US_MAX) {
+    for (size_t i = 0; i < MEMBERS_MAX && id != node->config.id; i++) {
+        const struct memory_report *report = &node->memory.members.all[i];
+        if (report->id == id && io_now_us(node->io) - report->heard_us < REPORT_US_MAX) {
             return report->memory.disk;
         }
     }
-    return id == full->shared->config->id ? disk_full_report(full) : PEER_DISK_HAS_SPACE;
+    return id == node->config.id ? disk_full_report(&node->disk_full) : PEER_DISK_HAS_SPACE;
 }
 
 /* Returns the best state that the disks of a majority have. */
-static enum peer_disk look_at_quorum(const struct disk_full *full)
+static enum peer_disk look_at_quorum(const struct kvapp_node *node)
 {
-    const struct raft_membership *membership = &raft_membership(full->core->raft)->membership;
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     size_t voters = 0;
     size_t counts[PEER_DISK_COUNT] = {0};
     for (size_t i = 0; i < membership->count; i++) {
         if (membership->members[i].voter) {
-            counts[report_of(full, membership->members[i].id)]++;
+            counts[report_of(node, membership->members[i].id)]++;
             voters++;
         }
     }
@@ -178,7 +181,7 @@ void disk_full_step(struct kvapp_node *node)
     const bool is_full =
         storage_is_full(node->core.storage) ||
         (node->disk_full.is_full && now_us - node->disk_full.since_us < FULL_MIN_US);
-    measure(&node->disk_full);
+    measure(node);
     if (is_full && !node->disk_full.is_full) {
         node->disk_full.since_us = now_us;
         node->disk_full.pause_us = PAUSE_MIN_US;
@@ -193,7 +196,7 @@ void disk_full_step(struct kvapp_node *node)
     node->disk_full.is_full = is_full;
     node->disk_full.has_ignored_entries = node->disk_full.has_ignored_entries && is_full;
     node->disk_full.quorum =
-        node->core.role == RAFT_LEADER ? look_at_quorum(&node->disk_full) : PEER_DISK_HAS_SPACE;
+        node->core.role == RAFT_LEADER ? look_at_quorum(node) : PEER_DISK_HAS_SPACE;
     if (is_full && node->core.role == RAFT_LEADER && disk_full_has_room(&node->disk_full, 0) &&
         now_us >= node->disk_full.transfer_us) {
         transfer(node);
@@ -218,31 +221,31 @@ void disk_full_refuse(struct disk_full *full, const struct request *request)
                        "deletes: free some space on one of them; reads go on");
 }
 
-static bool disk_is_full(const struct disk_full *full)
+static bool disk_is_full(const struct kvapp_node *node)
 {
-    return (full->is_full || full->quorum != PEER_DISK_HAS_SPACE) &&
-           raft_transfer_target(full->core->raft) == 0;
+    return (node->disk_full.is_full || node->disk_full.quorum != PEER_DISK_HAS_SPACE) &&
+           raft_transfer_target(node->core.raft) == 0;
 }
 
-bool disk_full_is_reached(const struct disk_full *full)
+bool disk_full_is_reached(const struct kvapp_node *node)
 {
-    return disk_is_full(full) || memory_is_full(full->memory);
+    return disk_is_full(node) || memory_is_full(&node->memory);
 }
 
-bool disk_full_rejects_script(struct disk_full *full, const struct request *request,
+bool disk_full_rejects_script(struct kvapp_node *node, const struct request *request,
                               struct slice bytes)
 {
-    return disk_is_full(full) && disk_full_rejects(full, request, bytes);
+    return disk_is_full(node) && disk_full_rejects(node, request, bytes);
 }
 
-bool disk_full_rejects(struct disk_full *full, const struct request *request, struct slice bytes)
+bool disk_full_rejects(struct kvapp_node *node, const struct request *request, struct slice bytes)
 {
-    const bool is_full = disk_is_full(full);
-    if (!is_full && !memory_is_full(full->memory)) {
+    const bool is_full = disk_is_full(node);
+    if (!is_full && !memory_is_full(&node->memory)) {
         return false;
     }
-    if (is_full && takes_nothing(full, bytes.size)) {
-        disk_full_refuse(full, request);
+    if (is_full && takes_nothing(&node->disk_full, bytes.size)) {
+        disk_full_refuse(&node->disk_full, request);
         return true;
     }
     /* The room that is left in the log is for deletes, and notes of backups would use it up. */
@@ -250,15 +253,15 @@ bool disk_full_rejects(struct disk_full *full, const struct request *request, st
         return false;
     }
     if (!is_full) {
-        if (memory_spares(full->memory, bytes)) {
+        if (memory_spares(&node->memory, bytes)) {
             return false;
         }
-        memory_refuse(full->memory, request);
+        memory_refuse(&node->memory, request);
         return true;
     }
     request_fail(
         request, KV_ERR_FULL,
-        !full->is_full
+        !node->disk_full.is_full
             ? "the disks of a majority are full: puts are refused until one has "
               "space again; reads and deletes go on"
             : "the leader's disk is full: puts are refused until it has space again; reads and "

@@ -5,18 +5,10 @@
 #include "base/bytes.h"
 #include "protocol/peer/peer.h"
 
-struct core;
 struct kvapp_node;
-struct memory_account;
 struct request;
-struct shared;
-struct small_disk;
 
 struct disk_full {
-    const struct shared *shared;
-    const struct core *core;
-    struct memory_account *memory;
-    const struct small_disk *small_disk;
     bool is_paused;           /* The log takes no writes for a moment: see must_pause. */
     bool is_full;             /* The log cannot get its next segment. */
     bool has_ignored_entries; /* This server had to ignore entries of the leader. */
@@ -38,11 +30,11 @@ bool disk_full_has_room(const struct disk_full *full, size_t size);
 void disk_full_staged(struct disk_full *full, size_t size);
 /* Returns the time from which an entry may be logged only to let keys expire; UINT64_MAX: not
  * before the disk has space. */
-uint64_t disk_full_expiry_us(const struct disk_full *full);
+uint64_t disk_full_expiry_us(const struct kvapp_node *node);
 /* Notes that an entry was logged only to let keys expire. */
-void disk_full_note_expiry(struct disk_full *full);
+void disk_full_note_expiry(struct kvapp_node *node);
 /* Follower: whether to ignore a message, because its entries, of this size, have no room. */
-bool disk_full_ignores(struct disk_full *full, size_t size);
+bool disk_full_ignores(struct kvapp_node *node, size_t size);
 
 /* Returns what the leader is told of this server's disk. */
 enum peer_disk disk_full_report(const struct disk_full *full);
@@ -51,14 +43,15 @@ enum peer_disk disk_full_report(const struct disk_full *full);
 void disk_full_refuse(struct disk_full *full, const struct request *request);
 /* Rejects a write if it needs disk space or memory that is not available. Returns false if the
  * write may continue. */
-bool disk_full_rejects(struct disk_full *full, const struct request *request, struct slice command);
+bool disk_full_rejects(struct kvapp_node *node, const struct request *request,
+                       struct slice command);
 
 /* The same for a command that a script has written. Memory does not matter here: without memory,
  * the script's own call has already failed. */
-bool disk_full_rejects_script(struct disk_full *full, const struct request *request,
+bool disk_full_rejects_script(struct kvapp_node *node, const struct request *request,
                               struct slice command);
 
 /* Leader: whether writes that need space are rejected now. */
-bool disk_full_is_reached(const struct disk_full *full);
+bool disk_full_is_reached(const struct kvapp_node *node);
 
 #endif

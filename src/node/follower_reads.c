@@ -28,60 +28,62 @@ static void take_question(struct reads *reads, uint64_t from, uint64_t tag)
 }
 
 /* Gives the read index to all batches up to the tag. */
-static void release(struct reads *reads, uint64_t tag, uint64_t index)
+static void release(struct kvapp_node *node, uint64_t tag, uint64_t index)
 {
-    for (struct list *at = reads->waiting.next; at != &reads->waiting; at = at->next) {
+    for (struct list *at = node->reads.waiting.next; at != &node->reads.waiting; at = at->next) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         if (batch->tag > tag) {
             break;
         }
         if (batch->kind == READ_LINEARIZABLE && batch->index == 0) {
             batch->index = index;
-            batch->confirmed_us = io_now_us(reads->shared->io);
+            batch->confirmed_us = io_now_us(node->io);
         }
     }
 }
 
-static void take_answer(struct reads *reads, const struct read_index_response *response)
+static void take_answer(struct kvapp_node *node, const struct read_index_response *response)
 {
+    struct reads *reads = &node->reads;
     if (response->tag < reads->first_tag || response->tag >= reads->next_tag) {
         return; /* The question came from an earlier process of this server. */
     }
     if (response->index != 0) {
-        release(reads, response->tag, response->index);
+        release(node, response->tag, response->index);
     } else if (response->tag == reads->sent_tag) {
         /* The asked server does not lead. */
-        reads->retry_ms = shared_now_ms(reads->shared) + reads->shared->config->timing.heartbeat_ms;
+        reads->retry_ms = shared_now_ms(&node->shared) + node->config.timing.heartbeat_ms;
     }
 }
 
-int read_index_frame(struct reads *reads, uint64_t from, const struct frame *frame)
+int read_index_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame)
 {
     int err;
     if (frame->type == FRAME_READ_INDEX_REQUEST) {
         struct read_index_request request;
         err = read_index_request_decode(frame->payload, &request);
         if (err == 0) {
-            take_question(reads, from, request.tag);
+            take_question(&node->reads, from, request.tag);
         }
         return err;
     }
     struct read_index_response response;
     err = read_index_response_decode(frame->payload, &response);
     if (err == 0) {
-        take_answer(reads, &response);
+        take_answer(node, &response);
     }
     return err;
 }
 
-void read_index_ask(struct reads *reads, uint64_t tag)
+void read_index_ask(struct kvapp_node *node, uint64_t tag)
 {
-    uint64_t now_ms = shared_now_ms(reads->shared);
-    bool asked = reads->sent_tag == tag && reads->sent_to == reads->core->leader;
-    if (reads->core->leader == 0 || (asked && now_ms < reads->retry_ms)) {
+    struct reads *reads = &node->reads;
+    uint64_t now_ms = shared_now_ms(&node->shared);
+    bool asked = reads->sent_tag == tag && reads->sent_to == node->core.leader;
+    if (node->core.leader == 0 || (asked && now_ms < reads->retry_ms)) {
         return;
     }
-    struct send_buffer *out = shared_send_buffer(reads->shared, reads->core->leader);
+    struct send_buffer *out = shared_send_buffer(&node->shared, node->core.leader);
     if (out == NULL) {
         return;
     }
@@ -89,18 +91,18 @@ void read_index_ask(struct reads *reads, uint64_t tag)
     read_index_request_encode(&request, send_buffer_begin(out));
     send_buffer_end(out);
     reads->sent_tag = tag;
-    reads->sent_to = reads->core->leader;
-    reads->retry_ms = now_ms + reads->shared->config->timing.election_min_ms;
+    reads->sent_to = node->core.leader;
+    reads->retry_ms = now_ms + node->config.timing.election_min_ms;
 }
 
-void read_index_answer(struct reads *reads, const struct buf *questions, uint64_t index)
+void read_index_answer(struct kvapp_node *node, const struct buf *questions, uint64_t index)
 {
     struct reader reader = reader_of(buf_slice(questions));
     while (reader.left > 0) {
         uint64_t from = reader_u64(&reader);
         const struct read_index_response response = {.tag = reader_u64(&reader), .index = index};
         CHECK(!reader.failed);
-        struct send_buffer *out = shared_send_buffer(reads->shared, from);
+        struct send_buffer *out = shared_send_buffer(&node->shared, from);
         if (out != NULL) {
             read_index_response_encode(&response, send_buffer_begin(out));
             send_buffer_end(out);
@@ -108,10 +110,10 @@ void read_index_answer(struct reads *reads, const struct buf *questions, uint64_
     }
 }
 
-void reads_announce_commit(struct reads *reads, uint64_t index)
+void reads_announce_commit(struct kvapp_node *node, uint64_t index)
 {
-    if (reads->core->role == RAFT_LEADER && index > reads->announced_index) {
-        reads->urgent_index = index;
-        reads->shared->more_work = true;
+    if (node->core.role == RAFT_LEADER && index > node->reads.announced_index) {
+        node->reads.urgent_index = index;
+        node->shared.more_work = true;
     }
 }

@@ -57,17 +57,16 @@ static bool votes(const struct raft_member *member)
     return member->voter || member->voter_old;
 }
 
-size_t health_list_absent(const struct core *core, const struct node_tls *tls, char *text,
-                          size_t size)
+size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size)
 {
-    const struct raft_membership *membership = &raft_membership(core->raft)->membership;
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     size_t used = 0;
     size_t count = 0;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
-        if (votes(member) && member->id != core->shared->config->id &&
-            !health_takes_part(core->shared, member->id)) {
-            const char *error = tls_error(tls, member->id);
+        if (votes(member) && member->id != node->config.id &&
+            !health_takes_part(&node->shared, member->id)) {
+            const char *error = tls_error(&node->tls, member->id);
             int more = snprintf(text + used, size - used, "%snode %" PRIu64 " at %s%s%s%s",
                                 count == 0 ? "" : ", ", member->id, member->address,
                                 error == NULL ? "" : " (TLS fails: ", error == NULL ? "" : error,
@@ -127,30 +126,31 @@ static void check_members(const struct kvapp_node *node, struct health *health)
 /* ---- this server ---- */
 
 /* Returns why another server has refused this one since it lost its leader; NULL: none has. */
-static const char *refusal(const struct membership_state *state)
+static const char *refusal(const struct kvapp_node *node)
 {
-    return state->refusal[0] != '\0' && state->refused_ms >= state->core->leaderless_ms
-               ? state->refusal
+    return node->membership.refusal[0] != '\0' &&
+                   node->membership.refused_ms >= node->core.leaderless_ms
+               ? node->membership.refusal
                : NULL;
 }
 
 /* Whether this server leads, or can ask the leader. A server that the leader refuses knows the
  * leader, but cannot ask it. */
-static bool reaches_leader(const struct core *core)
+static bool reaches_leader(const struct kvapp_node *node)
 {
-    return core->leader != 0 && (core->leader == core->shared->config->id ||
-                                 health_takes_part(core->shared, core->leader));
+    return node->core.leader != 0 && (node->core.leader == node->config.id ||
+                                      health_takes_part(&node->shared, node->core.leader));
 }
 
 static void check_leader(const struct kvapp_node *node, struct health *health)
 {
     char absent[500] = "";
-    if (reaches_leader(&node->core) || raft_membership(node->core.raft)->membership.count == 0) {
+    if (reaches_leader(node) || raft_membership(node->core.raft)->membership.count == 0) {
         return;
     }
-    if (refusal(&node->membership) != NULL) {
+    if (refusal(node) != NULL) {
         add(health, HEALTH_NO_LEADER, node->config.id, "another server rejects this server: \"%s\"",
-            refusal(&node->membership));
+            refusal(node));
     } else if (node->core.leader != 0 && tls_error(&node->tls, node->core.leader) != NULL) {
         add(health, HEALTH_NO_LEADER, node->config.id,
             "node %" PRIu64
@@ -161,7 +161,7 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
             "node %" PRIu64 " is the leader, but is not connected to this server: check the "
             "network between them if this persists",
             node->core.leader);
-    } else if (health_list_absent(&node->core, &node->tls, absent, sizeof absent) == 0) {
+    } else if (health_list_absent(node, absent, sizeof absent) == 0) {
         add(health, HEALTH_NO_LEADER, node->config.id,
             "no leader is known, although all voters are connected: an election is under way");
     } else {
@@ -197,16 +197,16 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
     }
 }
 
-static void add_no_member(const struct membership_state *state, struct health *health)
+static void add_no_member(const struct kvapp_node *node, struct health *health)
 {
-    if (refusal(state) != NULL) {
-        add(health, HEALTH_NO_MEMBER, state->shared->config->id,
-            "another server rejects this server: \"%s\"", refusal(state));
+    if (refusal(node) != NULL) {
+        add(health, HEALTH_NO_MEMBER, node->config.id, "another server rejects this server: \"%s\"",
+            refusal(node));
     } else {
-        add(health, HEALTH_NO_MEMBER, state->shared->config->id,
+        add(health, HEALTH_NO_MEMBER, node->config.id,
             "node %" PRIu64
             " is not a member of the cluster: add it with `kvapp client member add`",
-            state->shared->config->id);
+            node->config.id);
     }
 }
 
@@ -286,7 +286,7 @@ static void find_last_backup(struct kvapp_node *node, struct last_backup *ret_ba
     if (!exists && summary.every_ms == 0) {
         return;
     }
-    const uint64_t now_ms = cluster_clock_now_ms(&node->clock);
+    const uint64_t now_ms = cluster_clock_now_ms(node);
     const uint64_t expected_for_ms = time_since(summary.expected_ms, now_ms);
     const uint64_t limit_ms = 2 * summary.every_ms;
     memcpy(ret_backup->by, summary.by, sizeof summary.by);
@@ -348,12 +348,12 @@ static void check_migration(struct kvapp_node *node, struct health *health)
 static void check_serving(struct kvapp_node *node, struct health *health)
 {
     char sentence[HEALTH_SENTENCE_SIZE];
-    if (other_cluster_explain(&node->other_cluster, sentence)) {
+    if (other_cluster_explain(node, sentence)) {
         add(health, HEALTH_OTHER_CLUSTER, node->config.id, "%s", sentence);
     }
     check_leader(node, health);
     if (node_member(&node->core, node->config.id) == NULL) {
-        add_no_member(&node->membership, health);
+        add_no_member(node, health);
     }
     if (raft_is_repairing(node->core.raft)) {
         add(health, HEALTH_REPAIRING, node->config.id,
@@ -367,7 +367,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
             " is full: free some space, and the server resumes automatically",
             node->config.id);
     }
-    if (quarantine_explain_held(&node->quarantine, sentence)) {
+    if (quarantine_explain_held(node, sentence)) {
         add(health, HEALTH_HELD, node->config.id, "%s", sentence);
     }
     if (quarantine_explain_suspects(&node->quarantine, sentence)) {
@@ -408,7 +408,7 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
             "is not a voter yet: it is still catching up, or has not been added to the cluster";
     } else if (raft_is_repairing(node->core.raft)) {
         reason = "has lost log entries and cannot vote until it has recovered them";
-    } else if (!reaches_leader(&node->core)) {
+    } else if (!reaches_leader(node)) {
         reason = "is not connected to a leader";
     } else if (!health_is_caught_up(node)) {
         reason = "has not caught up with the leader";
@@ -451,11 +451,10 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
             node->config.id);
     }
     const bool leads = node->core.role == RAFT_LEADER;
-    health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(&node->core) &&
+    health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(node) &&
                            !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
                            !state_machine_lacks_memory(&node->machine);
-    health->takes_clients =
-        health->serves_reads && !other_cluster_refuses_writes(&node->other_cluster);
+    health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
     health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
                             !quarantine_blocks_maintenance(&node->quarantine) &&
                             !(leads && (health->has[HEALTH_DISK_FULL] ||

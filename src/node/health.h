@@ -4,7 +4,6 @@
 
 #include "node/interface/health.h"
 
-struct core;
 struct kvapp_node;
 struct kvapp_node_options;
 struct kvapp_unwritten;
@@ -24,8 +23,7 @@ bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_
 bool health_takes_part(const struct shared *shared, uint64_t id);
 /* Writes "node 2 at 10.0.0.2:8080, node 3 at ..." of the voters that do not take part, and returns
  * their number. */
-size_t health_list_absent(const struct core *core, const struct node_tls *tls, char *text,
-                          size_t size);
+size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size);
 
 /* Writes what other machines can do without being known, and the cure. Returns false if they cannot
  * do anything: only this machine reaches the server, or TLS and a password are required. */

@@ -22,20 +22,20 @@ enum {
 
 /* ---- what is known of a member ---- */
 
-bool peer_is_reachable(const struct core *core, uint64_t id)
+bool peer_is_reachable(const struct kvapp_node *node, uint64_t id)
 {
-    if (id == core->shared->config->id) {
+    if (id == node->config.id) {
         return true;
     }
     struct peer_view peer;
-    if (!shared_find_peer(core->shared, id, &peer) || !peer.is_reached) {
+    if (!shared_find_peer(&node->shared, id, &peer) || !peer.is_reached) {
         return false;
     }
-    if (core->role != RAFT_LEADER) {
+    if (node->core.role != RAFT_LEADER) {
         return true; /* Followers do not send to each other, so silence means nothing. */
     }
-    const uint64_t silence_us = 1000 * (uint64_t)core->shared->config->timing.election_max_ms;
-    return peer.is_connected && io_now_us(core->shared->io) - peer.heard_us <= silence_us;
+    const uint64_t silence_us = 1000 * (uint64_t)node->config.timing.election_max_ms;
+    return peer.is_connected && io_now_us(node->io) - peer.heard_us <= silence_us;
 }
 
 uint32_t peer_priority(const struct shared *shared, uint64_t id)
@@ -47,35 +47,33 @@ uint32_t peer_priority(const struct shared *shared, uint64_t id)
     return shared_find_peer(shared, id, &peer) ? peer.priority : 0;
 }
 
-bool leadership_transfer_is_caught_up(const struct leadership_transfer *transfer, uint64_t id)
+bool leadership_transfer_is_caught_up(const struct kvapp_node *node, uint64_t id)
 {
-    return id == transfer->shared->config->id ||
-           raft_match_index(transfer->core->raft, id) >= transfer->caught_up_index;
+    return id == node->config.id ||
+           raft_match_index(node->core.raft, id) >= node->transfer.caught_up_index;
 }
 
 /* ---- the next leader ---- */
 
-static bool is_better(const struct leadership_transfer *transfer, uint64_t id, uint64_t than)
+static bool is_better(const struct kvapp_node *node, uint64_t id, uint64_t than)
 {
-    uint32_t priority = peer_priority(transfer->shared, id);
-    uint32_t other = peer_priority(transfer->shared, than);
-    return priority > other ||
-           (priority == other && raft_match_index(transfer->core->raft, id) >
-                                     raft_match_index(transfer->core->raft, than));
+    uint32_t priority = peer_priority(&node->shared, id);
+    uint32_t other = peer_priority(&node->shared, than);
+    return priority > other || (priority == other && raft_match_index(node->core.raft, id) >
+                                                         raft_match_index(node->core.raft, than));
 }
 
 /* Returns the voter that should lead next: the one with the highest priority, then with the longest
  * log. Returns 0 if no other voter is ready. */
-static uint64_t successor(const struct leadership_transfer *transfer)
+static uint64_t successor(const struct kvapp_node *node)
 {
-    const struct raft_membership *membership = &raft_membership(transfer->core->raft)->membership;
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     uint64_t best = 0;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
-        if (member->voter && member->id != transfer->shared->config->id &&
-            peer_is_reachable(transfer->core, member->id) &&
-            leadership_transfer_is_caught_up(transfer, member->id) &&
-            (best == 0 || is_better(transfer, member->id, best))) {
+        if (member->voter && member->id != node->config.id && peer_is_reachable(node, member->id) &&
+            leadership_transfer_is_caught_up(node, member->id) &&
+            (best == 0 || is_better(node, member->id, best))) {
             best = member->id;
         }
     }
@@ -91,42 +89,42 @@ static void start_transfer(struct kvapp_node *node, uint64_t to)
 
 static void transfer_to_higher_priority(struct kvapp_node *node)
 {
-    struct leadership_transfer *transfer = &node->transfer;
     const struct kvapp_timing *timing = &node->config.timing;
     uint64_t now_ms = shared_now_ms(&node->shared);
     uint64_t led_ms = LED_MS + LED_ELECTIONS * (uint64_t)timing->election_max_ms;
-    if (now_ms - node->membership.led_since_ms < led_ms || now_ms < transfer->retry_ms) {
+    if (now_ms - node->membership.led_since_ms < led_ms || now_ms < node->transfer.retry_ms) {
         return;
     }
-    transfer->retry_ms = now_ms + timing->heartbeat_ms;
-    uint64_t to = successor(&node->transfer);
+    node->transfer.retry_ms = now_ms + timing->heartbeat_ms;
+    uint64_t to = successor(node);
     if (to != 0 && peer_priority(&node->shared, to) > node->options.priority) {
         TRACE(&node->trace, TRACE_INFO,
               "transfers leadership to node %" PRIu64 ", whose priority is %" PRIu32
               ", not %" PRIu32,
               to, peer_priority(&node->shared, to), node->options.priority);
-        transfer->retry_ms = now_ms + RETRY_MS;
+        node->transfer.retry_ms = now_ms + RETRY_MS;
         start_transfer(node, to);
     }
 }
 
 /* ---- the stage ---- */
 
-static void note_progress(struct leadership_transfer *transfer)
+static void note_progress(struct kvapp_node *node)
 {
-    uint64_t now_ms = shared_now_ms(transfer->shared);
-    if (transfer->term != raft_term(transfer->core->raft)) {
-        transfer->term = raft_term(transfer->core->raft);
+    struct leadership_transfer *transfer = &node->transfer;
+    uint64_t now_ms = shared_now_ms(&node->shared);
+    if (transfer->term != raft_term(node->core.raft)) {
+        transfer->term = raft_term(node->core.raft);
         transfer->marked_ms = now_ms;
         /* A new leader may not know yet which of its entries are committed. */
-        transfer->caught_up_index = raft_last_index(transfer->core->raft);
+        transfer->caught_up_index = raft_last_index(node->core.raft);
         transfer->mark_index = transfer->caught_up_index;
     }
-    if (now_ms - transfer->marked_ms >= transfer->shared->config->timing.heartbeat_ms) {
+    if (now_ms - transfer->marked_ms >= node->config.timing.heartbeat_ms) {
         transfer->marked_ms = now_ms;
         transfer->caught_up_index = transfer->mark_index;
-        if (transfer->mark_index < transfer->core->commit_index) {
-            transfer->mark_index = transfer->core->commit_index;
+        if (transfer->mark_index < node->core.commit_index) {
+            transfer->mark_index = node->core.commit_index;
         }
     }
 }
@@ -136,7 +134,7 @@ void leadership_transfer_step(struct kvapp_node *node)
     if (node->core.role != RAFT_LEADER) {
         return;
     }
-    note_progress(&node->transfer);
+    note_progress(node);
     node->transfer.leave_ms = shared_now_ms(&node->shared) + LEAVE_MS;
     if (raft_transfer_target(node->core.raft) != 0) {
         return;
@@ -145,7 +143,7 @@ void leadership_transfer_step(struct kvapp_node *node)
         transfer_to_higher_priority(node);
         return;
     }
-    uint64_t to = successor(&node->transfer);
+    uint64_t to = successor(node);
     if (to != 0) {
         node->transfer.begun = true;
         start_transfer(node, to);
@@ -154,21 +152,20 @@ void leadership_transfer_step(struct kvapp_node *node)
 
 bool leadership_transfer_is_over(const struct kvapp_node *node)
 {
-    const struct leadership_transfer *transfer = &node->transfer;
-    if (transfer->core->role == RAFT_LEADER) {
-        return raft_transfer_target(transfer->core->raft) == 0 && successor(transfer) == 0;
+    if (node->core.role == RAFT_LEADER) {
+        return raft_transfer_target(node->core.raft) == 0 && successor(node) == 0;
     }
     /* Servers that do not know the new leader yet still forward writes here. While this server
      * runs, it rejects them, and they can go to the new leader. A closed connection would leave
      * their outcome unknown. */
-    return !transfer->begun ||
-           (transfer->core->leader != 0 && shared_now_ms(transfer->shared) >= transfer->leave_ms);
+    return !node->transfer.begun ||
+           (node->core.leader != 0 && shared_now_ms(&node->shared) >= node->transfer.leave_ms);
 }
 
-uint64_t leadership_transfer_wake_us(const struct leadership_transfer *transfer)
+uint64_t leadership_transfer_wake_us(const struct kvapp_node *node)
 {
-    bool leaves = transfer->begun && transfer->core->role != RAFT_LEADER;
-    return leaves && shared_now_ms(transfer->shared) < transfer->leave_ms
-               ? transfer->leave_ms * 1000
+    bool leaves = node->transfer.begun && node->core.role != RAFT_LEADER;
+    return leaves && shared_now_ms(&node->shared) < node->transfer.leave_ms
+               ? node->transfer.leave_ms * 1000
                : UINT64_MAX;
 }

@@ -2,14 +2,11 @@
 #ifndef NODE_LEADERSHIP_TRANSFER_H
 #define NODE_LEADERSHIP_TRANSFER_H
 
-struct core;
 struct kvapp_node;
 struct shared;
 
 /* What this server knows about possible successors, in the term in which it led last. */
 struct leadership_transfer {
-    const struct shared *shared;
-    const struct core *core;
     uint64_t term;
     uint64_t marked_ms; /* when mark_index was set */
     uint64_t mark_index;
@@ -25,11 +22,11 @@ void leadership_transfer_step(struct kvapp_node *node);
 bool leadership_transfer_is_over(const struct kvapp_node *node);
 /* Returns the time at which leadership_transfer_is_over has to be checked again, even if nothing
  * else happens. UINT64_MAX: there is none. */
-uint64_t leadership_transfer_wake_us(const struct leadership_transfer *transfer);
+uint64_t leadership_transfer_wake_us(const struct kvapp_node *node);
 /* Whether this server can reach the given server, which may be itself. */
-bool peer_is_reachable(const struct core *core, uint64_t id);
+bool peer_is_reachable(const struct kvapp_node *node, uint64_t id);
 uint32_t peer_priority(const struct shared *shared, uint64_t id);
 /* Leader: whether the member has stored everything that was committed one heartbeat ago. */
-bool leadership_transfer_is_caught_up(const struct leadership_transfer *transfer, uint64_t id);
+bool leadership_transfer_is_caught_up(const struct kvapp_node *node, uint64_t id);
 
 #endif

@@ -13,13 +13,13 @@ uint32_t level_of(const struct raft_membership *membership)
     return membership->level == 0 ? LEVEL_FIRST : membership->level;
 }
 
-uint32_t level_of_peer(const struct level *level, uint64_t id)
+uint32_t level_of_peer(const struct kvapp_node *node, uint64_t id)
 {
     struct peer_view peer;
-    if (id == level->shared->config->id) {
-        return level->understood;
+    if (id == node->config.id) {
+        return node->level.understood;
     }
-    return shared_find_peer(level->shared, id, &peer) ? peer.level : 0;
+    return shared_find_peer(&node->shared, id, &peer) ? peer.level : 0;
 }
 
 bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level)
@@ -28,20 +28,20 @@ bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level
     return shared_find_peer(shared, id, &peer) && peer.is_reached && peer.protocol >= level;
 }
 
-uint32_t level_understood(const struct level *level, const struct raft_membership *membership)
+uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership)
 {
     uint32_t lowest = LEVEL_NEWEST;
     for (size_t i = 0; i < membership->count; i++) {
-        const uint32_t known = level_of_peer(level, membership->members[i].id);
+        const uint32_t known = level_of_peer(node, membership->members[i].id);
         lowest = known < lowest ? known : lowest;
     }
     return MUTATION(raise_unasked) ? LEVEL_NEWEST : lowest;
 }
 
-bool level_explain(const struct level *level, const struct raft_member *member, uint32_t needed,
+bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,
                    char *sentence, size_t sentence_size)
 {
-    uint32_t known = level_of_peer(level, member->id);
+    uint32_t known = level_of_peer(node, member->id);
     if (known >= needed) {
         return false;
     }
@@ -65,10 +65,10 @@ int level_raise(struct kvapp_node *node, uint32_t level, char *sentence, size_t 
     if (wanted.joint) {
         return KV_ERR_BUSY;
     }
-    if (level_understood(&node->level, &wanted) < level) {
+    if (level_understood(node, &wanted) < level) {
         size_t i = 0;
         while (i < wanted.count &&
-               !level_explain(&node->level, &wanted.members[i], level, sentence, sentence_size)) {
+               !level_explain(node, &wanted.members[i], level, sentence, sentence_size)) {
             i++;
         }
         return KV_ERR_REFUSED;
@@ -96,11 +96,11 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
                : level_raise(node, level, sentence, sentence_size);
 }
 
-bool level_allows(const struct level *level, struct slice command)
+bool level_allows(const struct kvapp_node *node, struct slice command)
 {
-    return level->used == LEVEL_NEWEST ||
+    return node->level.used == LEVEL_NEWEST ||
            encoded_command_level(command) <=
-               level_of(&raft_membership(level->core->raft)->membership);
+               level_of(&raft_membership(node->core.raft)->membership);
 }
 
 /* Whether a new cluster has not yet logged the membership that also gives it the newest level. */
@@ -121,7 +121,7 @@ bool level_rejects(struct kvapp_node *node, const struct request *request, uint3
         return false;
     }
     /* A client must not find a new cluster at a level that it is about to leave. */
-    const uint32_t understood = level_understood(&node->level, membership);
+    const uint32_t understood = level_understood(node, membership);
     level = is_being_founded(node) && understood > level ? understood : level;
     char sentence[512];
     const int err = level > LEVEL_AUTOMATIC_MAX && !is_being_founded(node)
@@ -146,24 +146,22 @@ bool level_rejects_write(struct kvapp_node *node, const struct request *request,
 
 void level_step(struct kvapp_node *node)
 {
-    struct level *level = &node->level;
-    if (!level->stale) {
+    if (!node->level.stale) {
         return;
     }
-    const struct raft_logged_membership *newest = raft_membership(level->core->raft);
-    if (newest->index > level->core->commit_index) {
+    const struct raft_logged_membership *newest = raft_membership(node->core.raft);
+    if (newest->index > node->core.commit_index) {
         return; /* The membership is not committed, so another leader may still replace it. */
     }
-    level->stale = false;
+    node->level.stale = false;
     const uint32_t committed = level_of(&newest->membership);
-    if (committed == level->used) {
+    if (committed == node->level.used) {
         return;
     }
-    CHECK(committed > level->used);
-    level->used = committed;
+    CHECK(committed > node->level.used);
+    node->level.used = committed;
     if (committed >= LEVEL_SECTORS) {
-        storage_use_sector_layout(level->core->storage);
+        storage_use_sector_layout(node->core.storage);
     }
-    TRACE(level->shared->trace, TRACE_INFO, "the cluster works at feature level %" PRIu32,
-          committed);
+    TRACE(&node->trace, TRACE_INFO, "the cluster works at feature level %" PRIu32, committed);
 }

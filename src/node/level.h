@@ -15,14 +15,11 @@
 #include "kvapp/raft.h"
 #include "node/interface/feature_level.h"
 
-struct core;
 struct kvapp_node;
 struct request;
 struct shared;
 
 struct level {
-    const struct shared *shared;
-    const struct core *core;
     uint32_t understood; /* the newest level that this server understands: LEVEL_NEWEST, except in
                             the simulator */
     uint32_t used;       /* the level that the cluster uses, which is committed */
@@ -35,13 +32,13 @@ uint32_t level_of(const struct raft_membership *membership);
 
 /* Returns the level that a server named in its last handshake; 0: it has not connected since this
  * server started. */
-uint32_t level_of_peer(const struct level *level, uint64_t id);
+uint32_t level_of_peer(const struct kvapp_node *node, uint64_t id);
 
 /* Whether messages of this level may be sent on the present connection to the server. */
 bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level);
 
 /* Returns the highest level that all members understand; 0 if one member's level is not known. */
-uint32_t level_understood(const struct level *level, const struct raft_membership *membership);
+uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership);
 
 /*
  * Leader: proposes a membership of this level. Returns 0; KV_ERR_REFUSED with a sentence that names
@@ -60,7 +57,7 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
  */
 
 /* Whether the log already has the level that a write needs. */
-bool level_allows(const struct level *level, struct slice command);
+bool level_allows(const struct kvapp_node *node, struct slice command);
 
 /*
  * Leader: logs a level that a write needs, unless the log has it. If that is not possible or not
@@ -74,7 +71,7 @@ bool level_rejects_write(struct kvapp_node *node, const struct request *request,
                          struct slice command);
 
 /* Says why a member keeps the cluster below the level `needed`; returns false if it does not. */
-bool level_explain(const struct level *level, const struct raft_member *member, uint32_t needed,
+bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,
                    char *sentence, size_t sentence_size);
 
 /* Puts a level into use once it is committed. */

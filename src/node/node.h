@@ -2,9 +2,9 @@
  * The core of a server: requests in, results out. Each part of the struct belongs to the file of
  * its name, and the others reach it through the functions of that file's header.
  *
- * A part's struct begins with pointers to the parts that it uses, and most functions take one part.
- * Functions that hand an event to Raft or stop the server take the whole node, because the effects
- * can reach every part.
+ * A part has only its own state. A function that needs other parts takes the whole node, and one
+ * that does not takes only its part. The state machine, TLS and the latency monitor point to
+ * `shared`, and the memory account to the node, because fronts and tests use them without a node.
  *
  * Fronts do not see this struct: they use the headers in interface/.
  */

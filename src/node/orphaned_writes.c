@@ -8,17 +8,15 @@ struct orphaned_write {
     struct request request;
 };
 
-void orphaned_writes_add(struct orphaned_writes *orphans, uint64_t index,
-                         const struct request *request)
+void orphaned_writes_add(struct kvapp_node *node, uint64_t index, const struct request *request)
 {
     struct orphaned_write write = {.index = index, .request = *request};
     write.request.deadline_ms =
-        leader_deadline_ms(orphans->core, shared_now_ms(orphans->core->shared)) -
-        orphans->apply->machine->busy_ms;
-    if (orphaned_writes_none(orphans)) {
-        orphans->skips = orphans->apply->skips;
+        leader_deadline_ms(node, shared_now_ms(&node->shared)) - node->machine.busy_ms;
+    if (orphaned_writes_none(&node->orphaned_writes)) {
+        node->orphaned_writes.skips = node->apply.skips;
     }
-    buf_append(&orphans->writes, &write, sizeof write);
+    buf_append(&node->orphaned_writes.writes, &write, sizeof write);
 }
 
 static struct orphaned_write first_of(const struct orphaned_writes *orphans)
@@ -44,12 +42,13 @@ static void end_unknown(struct orphaned_writes *orphans)
     request_fail(&first.request, KV_ERR_OUTCOME_UNKNOWN, leadership_lost_sentence);
 }
 
-void orphaned_writes_applied(struct orphaned_writes *orphans, const struct entry *entry,
+void orphaned_writes_applied(struct kvapp_node *node, const struct entry *entry,
                              const struct reply *reply)
 {
+    struct orphaned_writes *orphans = &node->orphaned_writes;
     while (!orphaned_writes_none(orphans)) {
         const struct orphaned_write first = first_of(orphans);
-        if (orphans->skips != orphans->apply->skips) {
+        if (orphans->skips != node->apply.skips) {
             /* Its entry may have been among those that a snapshot replaced. */
             end_unknown(orphans);
         } else if (first.request.term == entry->term && first.index == entry->index) {

@@ -12,24 +12,20 @@
 
 #include "node/request.h"
 
-struct apply;
-struct core;
 struct entry;
+struct kvapp_node;
 
 struct orphaned_writes {
-    const struct core *core;
-    const struct apply *apply;
     struct buf writes; /* struct orphaned_write, by term and index */
     size_t ended;      /* bytes of the writes at the front that have ended */
     uint64_t skips;    /* apply->skips when the first was added */
 };
 
-void orphaned_writes_add(struct orphaned_writes *orphans, uint64_t index,
-                         const struct request *request);
+void orphaned_writes_add(struct kvapp_node *node, uint64_t index, const struct request *request);
 
 /* An entry is applied: ends the orphaned writes whose outcome this decides. Call it only while
  * there are orphaned writes. */
-void orphaned_writes_applied(struct orphaned_writes *orphans, const struct entry *entry,
+void orphaned_writes_applied(struct kvapp_node *node, const struct entry *entry,
                              const struct reply *reply);
 
 /* Ends the writes whose deadline has passed. Their outcome stays unknown. */

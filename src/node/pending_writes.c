@@ -148,7 +148,7 @@ void pending_writes_lose_leadership(struct kvapp_node *node, uint64_t first)
         } else if (MUTATION(repeat_orphans)) {
             request_fail(&request, KV_ERR_NOT_LEADER, NULL);
         } else {
-            orphaned_writes_add(&node->orphaned_writes, i, &request);
+            orphaned_writes_add(node, i, &request);
         }
     }
     pending_writes_truncate(writes, first);

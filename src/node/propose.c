@@ -34,10 +34,11 @@ static const struct entry_budget no_budget;
 void submit_here(const struct request *request, struct slice command)
 {
     struct caller *caller = request->caller;
-    struct proposer *proposer = &caller->node->proposer;
+    struct kvapp_node *node = caller->node;
+    struct proposer *proposer = &node->proposer;
     if (request->is_read &&
         (request->reads == KVAPP_READS_STALE || caller->write_queued <= proposer->writes_taken)) {
-        reads_queue(&caller->node->reads, request, command);
+        reads_queue(caller->node, request, command);
         return;
     }
     if (request->is_script && script_runner_kill(request, command)) {
@@ -82,7 +83,7 @@ static void reject_writes(struct kvapp_node *node, int err, const char *sentence
     while (request_queue_peek(&node->proposer.writes, &request, &command)) {
         take_first(&node->proposer);
         if (request.is_read) {
-            reads_queue(&node->reads, &request, command);
+            reads_queue(node, &request, command);
         } else {
             request_fail(&request, err, sentence);
         }
@@ -114,12 +115,12 @@ void propose_stop(struct kvapp_node *node)
 /* Stages a command with its budget, if it has one, and with what other servers need to know of its
  * request: the tag and the answer of a script if it was forwarded, and the messages that a script
  * has published. The command is copied only once, into the log cache. */
-static void stage(struct proposer *proposer, struct entry entry, struct slice messages,
+static void stage(struct kvapp_node *node, struct entry entry, struct slice messages,
                   const struct request *request, const struct entry_budget *budget)
 {
-    struct buf *around = &proposer->scratch;
+    struct buf *around = &node->proposer.scratch;
     struct slice command = entry.payload;
-    entry.term = raft_term(proposer->core->raft);
+    entry.term = raft_term(node->core.raft);
     entry.kind = ENTRY_COMMAND;
     if (request != NULL && (request->tag != 0 || messages.size > 0)) {
         struct forwarded_command forwarded = {.tag = request->tag};
@@ -142,7 +143,7 @@ static void stage(struct proposer *proposer, struct entry entry, struct slice me
     const struct slice parts[] = {
         slice_of(around->data, before), command,
         slice_of(before == 0 ? NULL : around->data + before, around->size - before)};
-    storage_append_parts(proposer->core->storage, entry, parts, sizeof parts / sizeof parts[0]);
+    storage_append_parts(node->core.storage, entry, parts, sizeof parts / sizeof parts[0]);
     buf_clear(around);
     buf_shrink(around, SCRATCH_KEPT);
 }
@@ -153,38 +154,37 @@ static void stage(struct proposer *proposer, struct entry entry, struct slice me
  * otherwise this function stages a PURGE, which also frees expired keys. Returns the number of
  * entries that it staged.
  */
-static uint64_t stage_purge(struct proposer *proposer, uint64_t first, uint64_t count,
+static uint64_t stage_purge(struct kvapp_node *node, uint64_t first, uint64_t count,
                             uint64_t time_ms)
 {
-    uint64_t expires_ms = kv_next_expiry(proposer->machine->kv);
-    if (expires_ms > time_ms ||
-        disk_full_expiry_us(proposer->disk_full) > io_now_us(proposer->shared->io) ||
-        proposer->purge_index > kv_applied_index(proposer->machine->kv)) {
+    uint64_t expires_ms = kv_next_expiry(node->machine.kv);
+    if (expires_ms > time_ms || disk_full_expiry_us(node) > io_now_us(node->io) ||
+        node->proposer.purge_index > kv_applied_index(node->machine.kv)) {
         return 0;
     }
-    proposer->purge_index = first + count;
-    if (count > 0 && expires_ms > kv_time_ms(proposer->machine->kv)) {
-        proposer->purge_index = first;
+    node->proposer.purge_index = first + count;
+    if (count > 0 && expires_ms > kv_time_ms(node->machine.kv)) {
+        node->proposer.purge_index = first;
         return 0;
     }
-    disk_full_note_expiry(proposer->disk_full);
-    stage(proposer,
-          (struct entry){.index = proposer->purge_index,
+    disk_full_note_expiry(node);
+    stage(node,
+          (struct entry){.index = node->proposer.purge_index,
                          .time_ms = time_ms,
                          .payload = command_encoded_purge()},
           slice_of(NULL, 0), NULL, &no_budget);
     return 1;
 }
 
-uint64_t propose_expiry_us(const struct kvapp_node *node)
+uint64_t propose_expiry_us(struct kvapp_node *node)
 {
     if (node->config.timing.paced || !view_is_leader(node) ||
         node->proposer.purge_index > kv_applied_index(node->machine.kv)) {
         return UINT64_MAX;
     }
-    const uint64_t first_us = disk_full_expiry_us(&node->disk_full);
+    const uint64_t first_us = disk_full_expiry_us(node);
     uint64_t expires_ms = kv_next_expiry(node->machine.kv);
-    uint64_t time_ms = cluster_clock_now_ms(node->proposer.clock);
+    uint64_t time_ms = cluster_clock_now_ms(node);
     uint64_t left_ms = expires_ms > time_ms ? expires_ms - time_ms : 1;
     const uint64_t wake_us =
         left_ms > 1000 * 1000 ? UINT64_MAX : io_now_us(node->io) + 1000 * left_ms;
@@ -234,52 +234,51 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
                            struct slice command, uint64_t kept_max)
 {
     if (request->is_read) {
-        reads_queue(&node->reads, request, command);
+        reads_queue(node, request, command);
         return true;
     }
     return quarantine_rejects(&node->quarantine, request, command) ||
-           disk_full_rejects(&node->disk_full, request, command) ||
+           disk_full_rejects(node, request, command) ||
            memory_rejects_growth(&node->memory, request, growth_of(node, command, kept_max)) ||
            eviction_rejects_upload(node, request, command) ||
            /* A waiting command must be one that every future leader understands. */
-           (level_allows(&node->level, command) &&
-            wait_queue_answers(&node->waits.queue, request, command));
+           (level_allows(node, command) && wait_queue_answers(node, request, command));
 }
 
-static void stage_request(struct proposer *proposer, struct entry entry, struct slice messages,
+static void stage_request(struct kvapp_node *node, struct entry entry, struct slice messages,
                           const struct request *request, const struct entry_budget *budget)
 {
     const uint64_t index = entry.index;
     const size_t size = entry.payload.size + messages.size;
-    if (proposer->level->used < LEVEL_DATABASES &&
-        level_of(&raft_membership(proposer->core->raft)->membership) < LEVEL_DATABASES) {
+    if (node->level.used < LEVEL_DATABASES &&
+        level_of(&raft_membership(node->core.raft)->membership) < LEVEL_DATABASES) {
         struct buf scratch = {0};
         entry.payload = command_for_one_database(entry.payload, &scratch);
-        stage(proposer, entry, slice_of(NULL, 0), NULL, budget);
+        stage(node, entry, slice_of(NULL, 0), NULL, budget);
         buf_done(&scratch);
     } else {
-        stage(proposer, entry, messages, request, budget);
+        stage(node, entry, messages, request, budget);
     }
-    disk_full_staged(proposer->disk_full, size + (budget->weight_max != 0 ? sizeof *budget : 0));
+    disk_full_staged(&node->disk_full, size + (budget->weight_max != 0 ? sizeof *budget : 0));
     if (request == NULL) {
         return;
     }
     struct request pending = *request;
-    pending.term = raft_term(proposer->core->raft);
+    pending.term = raft_term(node->core.raft);
     pending.index = index;
-    pending.deadline_ms = state_machine_request_ms(proposer->machine) + REQUEST_TIMEOUT_MS;
-    pending_writes_add(proposer->pending_writes, index, &pending);
+    pending.deadline_ms = state_machine_request_ms(&node->machine) + REQUEST_TIMEOUT_MS;
+    pending_writes_add(&node->pending_writes, index, &pending);
     pending.caller->write_index = index;
-    if (request->started_us < proposer->submitted_us) {
-        proposer->submitted_us = request->started_us;
+    if (request->started_us < node->proposer.submitted_us) {
+        node->proposer.submitted_us = request->started_us;
     }
 }
 
-void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
-                   struct slice command, struct slice messages, const struct request *request)
+void propose_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms, struct slice command,
+                   struct slice messages, const struct request *request)
 {
     const struct entry entry = {.index = index, .time_ms = time_ms, .payload = command};
-    stage_request(proposer, entry, messages, request, &no_budget);
+    stage_request(node, entry, messages, request, &no_budget);
 }
 
 /* Nobody knows what scripts will write, so all of them wait while a cache makes room. */
@@ -296,7 +295,7 @@ static bool may_run_scripts(struct kvapp_node *node)
 static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
     const uint64_t first = raft_last_index(node->core.raft) + 1;
-    const uint64_t time_ms = cluster_clock_now_ms(&node->clock);
+    const uint64_t time_ms = cluster_clock_now_ms(node);
     uint64_t count = 0;
     if (may_run_scripts(node)) {
         count = script_runner_batch(node, first, time_ms, room);
@@ -315,7 +314,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             break;
         }
         if (!needs_no_entry(node, &request, command, kept_max)) {
-            if (!level_allows(&node->level, command)) {
+            if (!level_allows(node, command)) {
                 node->shared.more_work = true; /* The next turn begins with prepare_level. */
                 break;
             }
@@ -329,7 +328,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
             };
             struct entry_budget budget = entry_budget_for(node, entry.payload);
             budget.replies = request.takes_stream ? REPLIES_STREAMED : REPLIES_BOUNDED;
-            stage_request(&node->proposer, entry, slice_of(NULL, 0), &request, &budget);
+            stage_request(node, entry, slice_of(NULL, 0), &request, &budget);
             node->proposer.write_index = first + count;
             node->proposer.kept_size += growth;
             count++;
@@ -339,19 +338,20 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     buf_done(&scratch);
     /* Behind the writes, so that the keys which they write stay. */
     count += count < room ? eviction_stage(node, first + count, time_ms) : 0;
-    return count < room ? count + stage_purge(&node->proposer, first, count, time_ms) : count;
+    return count < room ? count + stage_purge(node, first, count, time_ms) : count;
 }
 
 /* Whether the queued writes wait for more clients. In the timing modes for demonstrations they do
  * not: these run one turn a period, so a wait of a millisecond would last until the next turn. */
-static bool is_delayed(struct proposer *proposer)
+static bool is_delayed(struct kvapp_node *node)
 {
-    const uint64_t now_us = io_now_us(proposer->shared->io);
-    if (proposer->core->commit_index == raft_last_index(proposer->core->raft)) {
+    struct proposer *proposer = &node->proposer;
+    const uint64_t now_us = io_now_us(node->io);
+    if (node->core.commit_index == raft_last_index(node->core.raft)) {
         write_delay_batch_done(&proposer->delay, now_us);
     }
     size_t queued = request_queue_size(&proposer->writes) + request_queue_size(&proposer->scripts);
-    return !proposer->shared->config->timing.paced && !proposer->is_script_running && queued > 0 &&
+    return !node->config.timing.paced && !proposer->is_script_running && queued > 0 &&
            queued < BATCH_BYTES && write_delay_is_active(&proposer->delay, now_us);
 }
 
@@ -368,7 +368,7 @@ static void prepare_level(struct kvapp_node *node)
     }
     node->proposer.script_level = 0;
     while (request_queue_peek(&node->proposer.writes, &request, &command) && !request.is_read &&
-           !level_allows(&node->level, command) && level_rejects_write(node, &request, command)) {
+           !level_allows(node, command) && level_rejects_write(node, &request, command)) {
         take_first(&node->proposer);
     }
 }
@@ -391,25 +391,25 @@ static void propose(struct kvapp_node *node)
     CHECK(step_event(node, event) == 0);
     node->reads.announced_index = node->core.commit_index; /* The appends carry it. */
     if (node->proposer.submitted_us != UINT64_MAX) {       /* A client waits for it. */
-        write_phases_proposed(&node->write_phases, node->proposer.submitted_us, count);
+        write_phases_proposed(node, node->proposer.submitted_us, count);
     }
 }
 
 /* Scripts must see everything that comes before them in the log. */
-static bool is_all_applied(const struct proposer *proposer)
+static bool is_all_applied(const struct kvapp_node *node)
 {
-    return !kv_is_suspended(proposer->machine->kv) &&
+    return !kv_is_suspended(node->machine.kv) &&
            (MUTATION(script_early) ||
-            kv_applied_index(proposer->machine->kv) == raft_last_index(proposer->core->raft));
+            kv_applied_index(node->machine.kv) == raft_last_index(node->core.raft));
 }
 
 void propose_batch(struct kvapp_node *node)
 {
     node->proposer.delay.until_us = 0;
     node->proposer.waits_for_sizes = false;
-    if (other_cluster_refuses_writes(&node->other_cluster)) {
+    if (other_cluster_refuses_writes(node)) {
         char sentence[HEALTH_SENTENCE_SIZE];
-        CHECK(other_cluster_explain(&node->other_cluster, sentence));
+        CHECK(other_cluster_explain(node, sentence));
         reject_writes(node, KV_ERR_REFUSED, sentence); /* Keys still expire, by the batch below. */
     }
     if (raft_role(node->core.raft) != RAFT_LEADER) {
@@ -418,8 +418,8 @@ void propose_batch(struct kvapp_node *node)
         reject_writes(node, KV_ERR_BUSY,
                       "the leader is held at an entry that crashes servers: try again, or see "
                       "`kvapp client health`");
-    } else if (!is_delayed(&node->proposer) && (request_queue_size(&node->proposer.scripts) == 0 ||
-                                                is_all_applied(&node->proposer))) {
+    } else if (!is_delayed(node) &&
+               (request_queue_size(&node->proposer.scripts) == 0 || is_all_applied(node))) {
         propose(node);
     }
     request_queue_tidy(&node->proposer.writes);

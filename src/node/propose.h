@@ -5,24 +5,9 @@
 #include "node/request_queue.h"
 #include "node/write_delay.h"
 
-struct cluster_clock;
-struct core;
-struct disk_full;
 struct kvapp_node;
-struct level;
-struct pending_writes;
-struct shared;
-struct state_machine;
 
 struct proposer {
-    const struct shared *shared;
-    const struct core *core;
-    const struct state_machine *machine;
-    const struct level *level;
-    struct cluster_clock *clock;
-    struct disk_full *disk_full;
-    struct pending_writes *pending_writes;
-
     /* writes that are not proposed yet, and reads that have to see them */
     struct request_queue writes;
     uint64_t writes_queued;       /* number of requests that were ever put into `writes` */
@@ -47,10 +32,10 @@ void propose_batch(struct kvapp_node *node);
 /* Stages `command` as the log entry `index`. `request` ends when the entry is applied; NULL: this
  * entry is not the last one of a script, and the request ends with the last one. `messages`: what
  * a script has published, only with a request. */
-void propose_stage(struct proposer *proposer, uint64_t index, uint64_t time_ms,
-                   struct slice command, struct slice messages, const struct request *request);
+void propose_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms, struct slice command,
+                   struct slice messages, const struct request *request);
 /* Returns when a leader has to log that the next key expires. */
-uint64_t propose_expiry_us(const struct kvapp_node *node);
+uint64_t propose_expiry_us(struct kvapp_node *node);
 
 /* Whether no write is queued or waits for its entry. */
 bool propose_is_drained(const struct kvapp_node *node);

@@ -103,9 +103,9 @@ static void put_spare(struct reads *reads, struct read_batch *batch)
     list_push(&reads->spare, &batch->link);
 }
 
-enum read_kind reads_kind(const struct reads *reads, enum kvapp_reads how)
+enum read_kind reads_kind(const struct kvapp_node *node, enum kvapp_reads how)
 {
-    switch (how == KVAPP_READS_DEFAULT ? reads->shared->options->reads : how) {
+    switch (how == KVAPP_READS_DEFAULT ? node->options.reads : how) {
     case KVAPP_READS_LINEARIZABLE:
         return READ_LINEARIZABLE;
     case KVAPP_READS_LEASE:
@@ -117,14 +117,14 @@ enum read_kind reads_kind(const struct reads *reads, enum kvapp_reads how)
     }
 }
 
-void reads_queue(struct reads *reads, const struct request *request, struct slice command)
+void reads_queue(struct kvapp_node *node, const struct request *request, struct slice command)
 {
-    const enum read_kind kind = reads_kind(reads, request->reads);
+    const enum read_kind kind = reads_kind(node, request->reads);
     if (kind == READ_LEADER || kind == READ_LINEARIZABLE) {
-        read_delay_add_client(&reads->delay, io_now_us(reads->shared->io),
+        read_delay_add_client(&node->reads.delay, io_now_us(node->io),
                               &request->caller->read_delay);
     }
-    request_append(&reads->asked[kind], request, command);
+    request_append(&node->reads.asked[kind], request, command);
 }
 
 /* The reads of a caller must see its earlier writes. Returns the highest log index of such a write
@@ -156,22 +156,22 @@ static void fail_records(const struct buf *records, int err)
 /* ---- the read index ---- */
 
 /* Makes a batch of the reads of one kind that have gathered. */
-static struct read_batch *begin_batch(struct reads *reads, enum read_kind kind)
+static struct read_batch *begin_batch(struct kvapp_node *node, enum read_kind kind)
 {
-    struct read_batch *batch = take_spare(reads);
+    struct read_batch *batch = take_spare(&node->reads);
     struct buf empty = batch->bytes;
-    batch->bytes = reads->asked[kind];
-    reads->asked[kind] = empty;
+    batch->bytes = node->reads.asked[kind];
+    node->reads.asked[kind] = empty;
     batch->kind = kind;
-    batch->tag = reads->next_tag++;
+    batch->tag = node->reads.next_tag++;
     batch->index = 0;
     batch->time_ms = 0;
     batch->leaderless_failed = false;
     batch->late_failed = false;
-    batch->asked_ms = shared_now_ms(reads->shared);
+    batch->asked_ms = shared_now_ms(&node->shared);
     batch->deadline_ms = batch->asked_ms + REQUEST_TIMEOUT_MS;
-    batch->busy_ms = reads->machine->busy_ms;
-    list_push(&reads->waiting, &batch->link);
+    batch->busy_ms = node->machine.busy_ms;
+    list_push(&node->reads.waiting, &batch->link);
     return batch;
 }
 
@@ -188,14 +188,15 @@ static uint64_t newest_waiting(const struct reads *reads)
 }
 
 /* Whether to begin an empty batch now, which finds out how new the state is. */
-static bool refresh_is_due(struct reads *reads)
+static bool refresh_is_due(struct kvapp_node *node)
 {
-    uint64_t now_ms = shared_now_ms(reads->shared);
-    if (reads->shared->state != NODE_SERVING || reads->core->leader == 0 ||
+    struct reads *reads = &node->reads;
+    uint64_t now_ms = shared_now_ms(&node->shared);
+    if (node->shared.state != NODE_SERVING || node->core.leader == 0 ||
         newest_waiting(reads) != 0) {
         return false;
     }
-    uint64_t heartbeat_ms = reads->shared->config->timing.heartbeat_ms;
+    uint64_t heartbeat_ms = node->config.timing.heartbeat_ms;
     uint64_t due_ms = reads->stale_served ? reads->refresh_ms
                                           : reads->refresh_ms + REFRESH_HEARTBEATS * heartbeat_ms;
     if (now_ms < due_ms) {
@@ -206,16 +207,16 @@ static bool refresh_is_due(struct reads *reads)
     return true;
 }
 
-static void begin_batches(struct reads *reads)
+static void begin_batches(struct kvapp_node *node)
 {
     static const enum read_kind kinds[] = {READ_LEADER, READ_LINEARIZABLE, READ_REMOTE};
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
-        if (reads->asked[kinds[i]].size > 0) {
-            (void)begin_batch(reads, kinds[i]);
+        if (node->reads.asked[kinds[i]].size > 0) {
+            (void)begin_batch(node, kinds[i]);
         }
     }
-    if (refresh_is_due(reads)) {
-        (void)begin_batch(reads, READ_LINEARIZABLE);
+    if (refresh_is_due(node)) {
+        (void)begin_batch(node, READ_LINEARIZABLE);
     }
 }
 
@@ -246,45 +247,45 @@ static struct read_batch *split_off_late(struct reads *reads, struct read_batch 
 
 /* Leader: the batch has its read index. Its callers' own writes must be applied as well, and an
  * entry that tells which keys have expired by now. */
-static void set_index(struct reads *reads, struct read_batch *batch, uint64_t index)
+static void set_index(struct kvapp_node *node, struct read_batch *batch, uint64_t index)
 {
     batch->index = index;
-    batch->confirmed_us = io_now_us(reads->shared->io);
-    batch->time_ms = cluster_clock_now_ms(reads->clock);
+    batch->confirmed_us = io_now_us(node->io);
+    batch->time_ms = cluster_clock_now_ms(node);
     uint64_t write = batch->kind == READ_REMOTE ? 0 : newest_write(&batch->bytes);
     if (write > index) {
-        split_off_late(reads, batch, index)->index = write;
+        split_off_late(&node->reads, batch, index)->index = write;
     }
 }
 
 /* Whether the state may still show a key that had expired when the batch got its index. stage_purge
  * logs the new time as soon as the log has room. */
-static bool waits_for_expiry(const struct reads *reads, const struct read_batch *batch)
+static bool waits_for_expiry(const struct kvapp_node *node, const struct read_batch *batch)
 {
-    return !MUTATION(read_expired) && kv_time_ms(reads->machine->kv) < batch->time_ms &&
-           kv_next_expiry(reads->machine->kv) <= batch->time_ms;
+    return !MUTATION(read_expired) && kv_time_ms(node->machine.kv) < batch->time_ms &&
+           kv_next_expiry(node->machine.kv) <= batch->time_ms;
 }
 
-static bool is_ready(const struct reads *reads, const struct read_batch *batch)
+static bool is_ready(const struct kvapp_node *node, const struct read_batch *batch)
 {
-    return batch->index != 0 && batch->index <= kv_applied_index(reads->machine->kv) &&
-           !waits_for_expiry(reads, batch);
+    return batch->index != 0 && batch->index <= kv_applied_index(node->machine.kv) &&
+           !waits_for_expiry(node, batch);
 }
 
 /* The lease counts from the time of this turn (io_now_us), which is later than the arrival of these
  * reads. */
-static void use_lease(struct reads *reads)
+static void use_lease(struct kvapp_node *node)
 {
-    struct buf *asked = &reads->asked[READ_LEASE];
+    struct buf *asked = &node->reads.asked[READ_LEASE];
     if (asked->size == 0) {
         return;
     }
-    if (raft_lease_holds(reads->core->raft, shared_now_ms(reads->shared))) {
-        struct read_batch *batch = begin_batch(reads, READ_LEASE);
-        set_index(reads, batch, reads->core->commit_index);
+    if (raft_lease_holds(node->core.raft, shared_now_ms(&node->shared))) {
+        struct read_batch *batch = begin_batch(node, READ_LEASE);
+        set_index(node, batch, node->core.commit_index);
         return;
     }
-    buf_append_slice(&reads->asked[READ_LEADER], buf_slice(asked));
+    buf_append_slice(&node->reads.asked[READ_LEADER], buf_slice(asked));
     buf_clear(asked);
 }
 
@@ -299,11 +300,12 @@ static void request_round(struct kvapp_node *node)
     CHECK(err == 0);
 }
 
-static void reject_reads(struct reads *reads)
+static void reject_reads(struct kvapp_node *node)
 {
+    struct reads *reads = &node->reads;
     fail_records(&reads->asked[READ_LEADER], KV_ERR_NOT_LEADER);
     fail_records(&reads->asked[READ_LEASE], KV_ERR_NOT_LEADER);
-    read_index_answer(reads, &reads->asked[READ_REMOTE], 0);
+    read_index_answer(node, &reads->asked[READ_REMOTE], 0);
     buf_clear(&reads->asked[READ_LEADER]);
     buf_clear(&reads->asked[READ_LEASE]);
     buf_clear(&reads->asked[READ_REMOTE]);
@@ -311,25 +313,24 @@ static void reject_reads(struct reads *reads)
 
 /* Leader: whether the reads wait for more clients; never in the timing modes for demonstrations, as
  * in propose.c. */
-static bool is_delayed(struct reads *reads)
+static bool is_delayed(struct kvapp_node *node)
 {
-    const uint64_t now_us = io_now_us(reads->shared->io);
+    struct reads *reads = &node->reads;
+    const uint64_t now_us = io_now_us(node->io);
     if (newest_waiting(reads) == 0) {
         read_delay_batch_done(&reads->delay, now_us);
     }
     bool any = reads->asked[READ_LEADER].size > 0 || reads->asked[READ_LINEARIZABLE].size > 0 ||
                reads->asked[READ_REMOTE].size > 0;
-    return !reads->shared->config->timing.paced && any &&
-           read_delay_is_active(&reads->delay, now_us);
+    return !node->config.timing.paced && any && read_delay_is_active(&reads->delay, now_us);
 }
 
 /* Leader: one heartbeat round confirms all reads that have gathered. */
 static void begin_round(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
-    begin_batches(&node->reads);
-    if (newest_waiting(reads) > reads->core_tag) {
-        read_delay_batch_begun(&reads->delay, io_now_us(node->io));
+    begin_batches(node);
+    if (newest_waiting(&node->reads) > node->reads.core_tag) {
+        read_delay_batch_begun(&node->reads.delay, io_now_us(node->io));
         request_round(node);
     }
 }
@@ -338,8 +339,8 @@ void reads_request_index(struct kvapp_node *node)
 {
     node->reads.delay.until_us = 0;
     if (raft_role(node->core.raft) == RAFT_LEADER) {
-        use_lease(&node->reads);
-        if (!is_delayed(&node->reads)) {
+        use_lease(node);
+        if (!is_delayed(node)) {
             begin_round(node);
         }
         if (node->reads.urgent_index > node->reads.announced_index) {
@@ -347,24 +348,24 @@ void reads_request_index(struct kvapp_node *node)
         }
         return;
     }
-    reject_reads(&node->reads);
-    begin_batches(&node->reads);
+    reject_reads(node);
+    begin_batches(node);
     uint64_t tag = newest_waiting(&node->reads);
     if (tag != 0) {
-        read_index_ask(&node->reads, tag);
+        read_index_ask(node, tag);
     }
 }
 
-void reads_set_index(struct reads *reads, uint64_t tag, uint64_t index)
+void reads_set_index(struct kvapp_node *node, uint64_t tag, uint64_t index)
 {
-    struct list *waiting = &reads->waiting;
+    struct list *waiting = &node->reads.waiting;
     for (struct list *at = waiting->next; at != waiting; at = at->next) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         if (batch->tag > tag) {
             break;
         }
         if (batch->index == 0) {
-            set_index(reads, batch, index);
+            set_index(node, batch, index);
         }
     }
 }
@@ -374,31 +375,30 @@ void reads_set_index(struct reads *reads, uint64_t tag, uint64_t index)
 void reads_reply_ready(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
-    if (node->machine.present == STATE_CALL_APPLY || !reads_reply_go_on(&node->reads) ||
-        !reads_reply(&node->reads, &reads->resumed)) {
+    if (node->machine.present == STATE_CALL_APPLY || !reads_reply_go_on(node) ||
+        !reads_reply(node, &reads->resumed)) {
         return;
     }
     struct list *at = reads->waiting.next;
     while (at != &reads->waiting) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         at = at->next;
-        if (!is_ready(&node->reads, batch)) {
+        if (!is_ready(node, batch)) {
             continue;
         }
         /* This is the first time that the log is known to be as new as the leader's. */
         if (reads->fresh_ms == UINT64_MAX) {
-            membership_check_address(&node->membership);
+            membership_check_address(node);
         }
         if (reads->fresh_ms == UINT64_MAX || reads->fresh_ms < batch->asked_ms) {
             reads->fresh_ms = batch->asked_ms;
         }
         reads->confirmed_us = batch->confirmed_us;
         reads->confirmed_kind = batch->kind;
-        const bool has_ended =
-            batch->kind == READ_REMOTE || reads_reply(&node->reads, &batch->bytes);
+        const bool has_ended = batch->kind == READ_REMOTE || reads_reply(node, &batch->bytes);
         if (batch->kind == READ_REMOTE) {
-            read_index_answer(&node->reads, &batch->bytes, kv_applied_index(node->machine.kv));
-            reads_announce_commit(reads, kv_applied_index(node->machine.kv));
+            read_index_answer(node, &batch->bytes, kv_applied_index(node->machine.kv));
+            reads_announce_commit(node, kv_applied_index(node->machine.kv));
         }
         put_spare(reads, batch);
         if (!has_ended) {
@@ -406,7 +406,7 @@ void reads_reply_ready(struct kvapp_node *node)
         }
     }
     reads->confirmed_us = 0;
-    (void)reads_reply(&node->reads, &reads->asked[READ_STALE]);
+    (void)reads_reply(node, &reads->asked[READ_STALE]);
 }
 
 /* ---- ending ---- */
@@ -414,21 +414,22 @@ void reads_reply_ready(struct kvapp_node *node)
 /* A request that fails without a leader waits at least this long for one. */
 enum { LEADER_WAIT_MS = 3000 };
 
-uint64_t leader_deadline_ms(const struct core *core, uint64_t asked_ms)
+uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms)
 {
     /* If the leader was lost before the request arrived, the wait counts from that loss. So a
      * cluster that is down for longer rejects requests at once. */
-    bool is_lost = core->leader == 0 && core->leaderless_ms < asked_ms;
+    bool is_lost = node->core.leader == 0 && node->core.leaderless_ms < asked_ms;
     /* In the timing modes for demonstrations elections take longer. */
-    uint64_t elections_ms = 2 * (uint64_t)core->shared->config->timing.election_max_ms;
+    uint64_t elections_ms = 2 * (uint64_t)node->config.timing.election_max_ms;
     uint64_t wait_ms = elections_ms > LEADER_WAIT_MS ? elections_ms : LEADER_WAIT_MS;
-    return wait_ms + (is_lost ? core->leaderless_ms : asked_ms);
+    return wait_ms + (is_lost ? node->core.leaderless_ms : asked_ms);
 }
 
 /* Leadership is lost. Reads that were already confirmed stay, and linearizable reads ask the next
  * leader. */
-void reads_fail(struct reads *reads)
+void reads_fail(struct kvapp_node *node)
 {
+    struct reads *reads = &node->reads;
     uint64_t first_new = reads->next_tag;
     struct list *at = reads->waiting.next;
     while (at != &reads->waiting) {
@@ -438,8 +439,8 @@ void reads_fail(struct reads *reads)
             break;
         }
         /* The batch has its read index, and only waits until that entry is applied. */
-        if (batch->index != 0 && batch->index <= reads->core->commit_index &&
-            !waits_for_expiry(reads, batch)) {
+        if (batch->index != 0 && batch->index <= node->core.commit_index &&
+            !waits_for_expiry(node, batch)) {
             continue;
         }
         if (batch->kind == READ_LINEARIZABLE) {
@@ -452,7 +453,7 @@ void reads_fail(struct reads *reads)
             continue;
         }
         if (batch->kind == READ_REMOTE) {
-            read_index_answer(reads, &batch->bytes, 0);
+            read_index_answer(node, &batch->bytes, 0);
         } else {
             fail_records(&batch->bytes, KV_ERR_NOT_LEADER);
         }
@@ -499,11 +500,11 @@ void reads_stop(struct kvapp_node *node)
 
 uint64_t reads_late_since_ms(const struct kvapp_node *node)
 {
-    const struct reads *reads = &node->reads;
-    uint64_t since_ms = shared_now_ms(reads->shared);
-    for (const struct list *at = reads->waiting.next; at != &reads->waiting; at = at->next) {
+    uint64_t since_ms = shared_now_ms(&node->shared);
+    for (const struct list *at = node->reads.waiting.next; at != &node->reads.waiting;
+         at = at->next) {
         const struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
-        if (batch->index > kv_applied_index(reads->machine->kv) && batch->asked_ms < since_ms) {
+        if (batch->index > kv_applied_index(node->machine.kv) && batch->asked_ms < since_ms) {
             since_ms = batch->asked_ms;
         }
     }
@@ -545,22 +546,21 @@ static void end_some(struct read_batch *batch, int err)
  * its end, and they keep their deadlines. */
 void reads_expire(struct kvapp_node *node)
 {
-    struct reads *reads = &node->reads;
     const bool are_late = reads_need_leader(node);
-    struct list *waiting = &reads->waiting;
+    struct list *waiting = &node->reads.waiting;
     struct list *at = waiting->next;
     while (at != waiting) {
         struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
         at = at->next;
         /* The time for which the reads only waited for a long command does not count. */
-        uint64_t now_ms = shared_now_ms(reads->shared) - (reads->machine->busy_ms - batch->busy_ms);
-        bool needs_leader = batch->index == 0 || waits_for_expiry(reads, batch);
+        uint64_t now_ms = shared_now_ms(&node->shared) - (node->machine.busy_ms - batch->busy_ms);
+        bool needs_leader = batch->index == 0 || waits_for_expiry(node, batch);
         if (batch->deadline_ms <= now_ms) {
-            drop_batch(reads, batch, KV_ERR_TIMEOUT);
+            drop_batch(&node->reads, batch, KV_ERR_TIMEOUT);
         } else if (batch->kind == READ_REMOTE) {
             continue;
         } else if (needs_leader && !batch->leaderless_failed &&
-                   now_ms >= leader_deadline_ms(reads->core, batch->asked_ms)) {
+                   now_ms >= leader_deadline_ms(node, batch->asked_ms)) {
             end_some(batch, KV_ERR_NO_LEADER);
             batch->leaderless_failed = true;
         } else if (are_late && !needs_leader && !batch->late_failed) {

@@ -12,12 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct apply;
-struct cluster_clock;
-struct core;
-struct shared;
-struct snapshot_load;
-struct state_machine;
+struct kvapp_node;
 
 /* What a read needs before it is answered: see kvapp/reads.h. */
 enum read_kind {
@@ -47,13 +42,6 @@ struct read_batch {
 };
 
 struct reads {
-    struct shared *shared;
-    const struct core *core;
-    struct state_machine *machine;
-    struct cluster_clock *clock;
-    struct apply *apply;
-    const struct snapshot_load *load;
-
     struct buf asked[READ_KINDS]; /* for each kind, the records of reads that are in no batch yet */
     struct list waiting;          /* batches in the order of their tags */
     struct list spare;
@@ -85,41 +73,40 @@ struct reads {
     uint64_t retry_ms;
 };
 
-/* Sets everything but the other parts of the node. */
 void reads_init(struct reads *reads);
 /* Reads may come from now on. `chance` chooses the first tag. */
 void reads_start(struct reads *reads, uint64_t chance);
 void reads_done(struct reads *reads);
-void reads_queue(struct reads *reads, const struct request *request, struct slice command);
+void reads_queue(struct kvapp_node *node, const struct request *request, struct slice command);
 void reads_request_index(struct kvapp_node *node);
 /* Leader: the core has the read index for everything up to the tag. */
-void reads_set_index(struct reads *reads, uint64_t tag, uint64_t index);
+void reads_set_index(struct kvapp_node *node, uint64_t tag, uint64_t index);
 void reads_reply_ready(struct kvapp_node *node);
-enum read_kind reads_kind(const struct reads *reads, enum kvapp_reads how);
+enum read_kind reads_kind(const struct kvapp_node *node, enum kvapp_reads how);
 /* Goes on answering reads. Returns false if one of them takes longer than this turn. */
-bool reads_reply_go_on(struct reads *reads);
+bool reads_reply_go_on(struct kvapp_node *node);
 /* Answers the reads in these records, and takes the buffer. Call it only after reads_reply_go_on
  * has returned true. Returns false if one of them takes longer than this turn. */
-bool reads_reply(struct reads *reads, struct buf *records);
-void reads_fail(struct reads *reads);
+bool reads_reply(struct kvapp_node *node, struct buf *records);
+void reads_fail(struct kvapp_node *node);
 /* The node stops: no read is answered any more, not even a confirmed one. */
 void reads_stop(struct kvapp_node *node);
 void reads_expire(struct kvapp_node *node);
 bool reads_none(const struct kvapp_node *node);
 /* Returns the time until which a request that fails without a leader waits for one, if it arrived
  * at `asked_ms`. */
-uint64_t leader_deadline_ms(const struct core *core, uint64_t asked_ms);
+uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);
 
 /* ---- follower_reads.c: between servers ---- */
 
-int read_index_frame(struct reads *reads, uint64_t from, const struct frame *frame);
+int read_index_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
 /* Asks the leader for the read index of all reads up to the tag, unless that is under way. */
-void read_index_ask(struct reads *reads, uint64_t tag);
+void read_index_ask(struct kvapp_node *node, uint64_t tag);
 /* Replies to the followers' questions in a batch's bytes; index 0: this server does not lead. */
-void read_index_answer(struct reads *reads, const struct buf *questions, uint64_t index);
+void read_index_answer(struct kvapp_node *node, const struct buf *questions, uint64_t index);
 /* Leader: tells the followers in the next turn that this entry is committed. Otherwise they learn
  * it with the next write or heartbeat. */
-void reads_announce_commit(struct reads *reads, uint64_t index);
+void reads_announce_commit(struct kvapp_node *node, uint64_t index);
 
 /* See `late_since_ms` in interface/view.h. */
 uint64_t reads_late_since_ms(const struct kvapp_node *node);

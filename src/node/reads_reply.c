@@ -8,40 +8,38 @@
 #include "base/amounts.h"
 #include "state/commands/internal_call.h"
 
-static uint64_t age_ms(struct reads *reads)
+static uint64_t age_ms(struct kvapp_node *node)
 {
-    reads->stale_served = true;
-    return reads->fresh_ms == UINT64_MAX ? UINT64_MAX
-                                         : shared_now_ms(reads->shared) - reads->fresh_ms;
+    node->reads.stale_served = true;
+    return node->reads.fresh_ms == UINT64_MAX ? UINT64_MAX
+                                              : shared_now_ms(&node->shared) - node->reads.fresh_ms;
 }
 
 /* Fails a stale read while the state is being loaded or replayed. Other reads have waited. */
-static bool can_answer(const struct reads *reads, const struct request *request)
+static bool can_answer(const struct kvapp_node *node, const struct request *request)
 {
-    if (reads->load->has_dropped_state) {
+    if (node->load.has_dropped_state) {
         request_fail(request, KV_ERR_BUSY, NULL);
         return false;
     }
-    if (!replay_is_done(&request->caller->node->replay) &&
-        reads_kind(reads, request->reads) == READ_STALE) {
+    if (!replay_is_done(&node->replay) && reads_kind(node, request->reads) == READ_STALE) {
         request_fail(request, KV_ERR_NO_LEADER, replay_sentence);
         return false;
     }
     return true;
 }
 
-static void answer(struct reads *reads, const struct request *request, struct reply reply)
+static void answer(struct kvapp_node *node, const struct request *request, struct reply reply)
 {
     struct result result = {.reply = reply};
-    apply_count_keys(reads->apply, true);
+    apply_count_keys(node, true);
     uint8_t stat[KEY_STAT_SIZE];
-    if (operation_returns_stat(reads->machine->command.operation) && result.reply.status == 0) {
-        result.reply.data =
-            key_stat_later(result.reply.data, cluster_clock_now_ms(reads->clock), stat);
+    if (operation_returns_stat(node->machine.command.operation) && result.reply.status == 0) {
+        result.reply.data = key_stat_later(result.reply.data, cluster_clock_now_ms(node), stat);
     }
-    if (reads_kind(reads, request->reads) == READ_STALE) {
+    if (reads_kind(node, request->reads) == READ_STALE) {
         result.is_stale = true;
-        result.age_ms = age_ms(reads);
+        result.age_ms = age_ms(node);
     }
     request_finish(request, &result);
 }
@@ -54,22 +52,22 @@ static size_t reply_size_max(const struct request *request, const struct command
 }
 
 /* Returns false if the read has paused. */
-static bool execute(struct reads *reads, const struct request *request, struct slice bytes,
+static bool execute(struct kvapp_node *node, const struct request *request, struct slice bytes,
                     struct reply *ret_reply)
 {
-    struct state_machine *machine = reads->machine;
+    struct state_machine *machine = &node->machine;
     if (machine->present == STATE_CALL_QUERY) {
         return state_machine_go_on(machine, ret_reply);
     }
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
-    reads->room = memory_reply_room(&request->caller->node->memory);
+    node->reads.room = memory_reply_room(&node->memory);
     /* Scratch memory is freed before the reply is copied. etcd's replies may become JSON, which
      * makes them a third larger. */
-    kv_limit_scratch(machine->kv, (REPLY_COPIES - 1) * reads->room);
-    const size_t room = command_is_internal(&command) && reads->room > 2 * REPLY_ROOM_MIN
-                            ? reads->room / 4 * 3
-                            : reads->room;
+    kv_limit_scratch(machine->kv, (REPLY_COPIES - 1) * node->reads.room);
+    const size_t room = command_is_internal(&command) && node->reads.room > 2 * REPLY_ROOM_MIN
+                            ? node->reads.room / 4 * 3
+                            : node->reads.room;
     /* A stream needs buffers too, so under memory pressure the read waits instead. */
     if (request->takes_stream && room >= REPLY_ROOM_MIN) {
         kv_stream_reply(machine->kv);
@@ -79,22 +77,20 @@ static bool execute(struct reads *reads, const struct request *request, struct s
 }
 
 /* Answers an executed read, unless its reply needs more memory than there was. */
-static void end_read(struct reads *reads, const struct request *request, struct slice bytes,
+static void end_read(struct kvapp_node *node, const struct request *request, struct slice bytes,
                      struct reply reply)
 {
-    struct state_machine *machine = reads->machine;
-    struct kvapp_node *node = request->caller->node;
-    const size_t room = machine->reply_size_max;
-    if (room >= reply_size_max(request, &machine->command)) {
-        answer(reads, request, reply);
+    const size_t room = node->machine.reply_size_max;
+    if (room >= reply_size_max(request, &node->machine.command)) {
+        answer(node, request, reply);
         return;
     }
-    if (!reply.is_continued && starved_reads_lacked_room(&machine->command, &reply, room)) {
-        state_machine_end_loans(machine);
+    if (!reply.is_continued && starved_reads_lacked_room(&node->machine.command, &reply, room)) {
+        state_machine_end_loans(&node->machine);
         memory_release_reply(node);
-        starved_reads_add(node, request, bytes, reads->room);
+        starved_reads_add(node, request, bytes, node->reads.room);
     } else {
-        answer(reads, request, reply);
+        answer(node, request, reply);
         memory_release_reply(node);
     }
 }
@@ -104,45 +100,46 @@ static bool takes_replies(const struct caller *caller)
     return caller->takes_replies == NULL || caller->takes_replies(caller);
 }
 
-bool reads_reply_go_on(struct reads *reads)
+bool reads_reply_go_on(struct kvapp_node *node)
 {
+    struct reads *reads = &node->reads;
     struct request request;
     struct slice command;
     struct reply reply;
-    if (reads->answered == reads->answering.size && reads->machine->present == STATE_CALL_QUERY) {
-        return state_machine_go_on(reads->machine, &reply); /* Its request has ended: reads_stop. */
+    if (reads->answered == reads->answering.size && node->machine.present == STATE_CALL_QUERY) {
+        return state_machine_go_on(&node->machine, &reply); /* Its request has ended: reads_stop. */
     }
     while (reads->answered < reads->answering.size) {
         struct reader reader = reader_of(buf_slice(&reads->answering));
         (void)reader_bytes(&reader, reads->answered);
         (void)request_next(&reader, &request, &command);
         struct caller *caller = request.caller;
-        const bool has_begun = reads->machine->present == STATE_CALL_QUERY;
+        const bool has_begun = node->machine.present == STATE_CALL_QUERY;
         if (!has_begun && (caller->held.size > 0 || !takes_replies(caller))) {
             request = request_park(&request);
             request_append(&caller->held, &request, command);
-        } else if (can_answer(reads, &request) &&
+        } else if (can_answer(node, &request) &&
                    (has_begun ||
                     !quarantine_rejects(&caller->node->quarantine, &request, command))) {
-            if (!execute(reads, &request, command, &reply)) {
+            if (!execute(node, &request, command, &reply)) {
                 return false;
             }
-            end_read(reads, &request, command, reply);
+            end_read(node, &request, command, reply);
         }
         reads->answered = reads->answering.size - reader.left;
     }
     return true;
 }
 
-bool reads_reply(struct reads *reads, struct buf *records)
+bool reads_reply(struct kvapp_node *node, struct buf *records)
 {
-    const struct buf empty = reads->answering;
-    CHECK(reads->answered == empty.size);
-    reads->answering = *records;
-    reads->answered = 0;
+    const struct buf empty = node->reads.answering;
+    CHECK(node->reads.answered == empty.size);
+    node->reads.answering = *records;
+    node->reads.answered = 0;
     *records = empty;
     buf_clear(records);
-    return reads_reply_go_on(reads);
+    return reads_reply_go_on(node);
 }
 
 /* A later reply is as correct as an early one, because the state only becomes newer. */

@@ -67,39 +67,38 @@ static void update_mark(struct kvapp_node *node, uint64_t applied_index)
     }
 }
 
-static void note_leader(struct replay *replay, uint64_t commit_index)
+static void note_leader(struct kvapp_node *node, uint64_t commit_index)
 {
-    if (replay->first_term == 0 && replay->core->leader != 0) {
-        replay->first_term = raft_term(replay->core->raft);
-        replay->first_commit_index = commit_index;
+    if (node->replay.first_term == 0 && node->core.leader != 0) {
+        node->replay.first_term = raft_term(node->core.raft);
+        node->replay.first_commit_index = commit_index;
     }
 }
 
-void replay_note_append(struct replay *replay, const struct raft_message *append)
+void replay_note_append(struct kvapp_node *node, const struct raft_message *append)
 {
-    note_leader(replay, append->append_request.commit_index);
+    note_leader(node, append->append_request.commit_index);
 }
 
 void replay_step(struct kvapp_node *node)
 {
-    struct replay *replay = &node->replay;
-    note_leader(replay, node->core.commit_index);
+    note_leader(node, node->core.commit_index);
     /* The fronts cannot read the users of such a state, so they may still have older ones. */
     if (node->load.has_dropped_state || kv_is_suspended(node->machine.kv)) {
         return;
     }
     const uint64_t applied_index = kv_applied_index(node->machine.kv);
-    replay->is_done = replay->is_done || applied_index >= replay->goal_index ||
-                      node->reads.fresh_ms != UINT64_MAX;
+    node->replay.is_done = node->replay.is_done || applied_index >= node->replay.goal_index ||
+                           node->reads.fresh_ms != UINT64_MAX;
     /* Without a mark, a new member that restarts while it catches up still needs a leader. */
-    if (replay->is_done) {
+    if (node->replay.is_done) {
         update_mark(node, applied_index);
     }
 }
 
-bool replay_is_awaited(const struct replay *replay)
+bool replay_is_awaited(const struct kvapp_node *node)
 {
-    return shared_now_ms(replay->shared) < leader_deadline_ms(replay->core, replay->started_ms);
+    return shared_now_ms(&node->shared) < leader_deadline_ms(node, node->replay.started_ms);
 }
 
 bool replay_delays_status(const struct kvapp_node *node)

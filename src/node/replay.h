@@ -17,11 +17,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct core;
 struct entry;
 struct kvapp_node;
 struct raft_message;
-struct shared;
 
 /* How far a server had applied its log. It is part of the crash record, and remains true after a
  * reboot, since committed entries stay committed. */
@@ -34,8 +32,6 @@ struct replay_mark {
 };
 
 struct replay {
-    const struct shared *shared;
-    const struct core *core;
     bool is_done;
     uint64_t marked_index; /* The own log is replayed up to this entry without a leader. */
     uint64_t goal_index;   /* the highest entry that was ever applied here; UINT64_MAX: unknown */
@@ -50,7 +46,7 @@ void replay_start(struct kvapp_node *node);
 /* Call it in each turn, after entries were applied and before the fronts continue. */
 void replay_step(struct kvapp_node *node);
 /* Call it when Raft has handled an append. */
-void replay_note_append(struct replay *replay, const struct raft_message *append);
+void replay_note_append(struct kvapp_node *node, const struct raft_message *append);
 
 /* Whether the state is at least as new as any state that this server has shown before. */
 static inline bool replay_is_done(const struct replay *replay)
@@ -60,7 +56,7 @@ static inline bool replay_is_done(const struct replay *replay)
 
 /* Whether the server started so recently that requests should wait for the replay and for a first
  * leader, instead of failing. */
-bool replay_is_awaited(const struct replay *replay);
+bool replay_is_awaited(const struct kvapp_node *node);
 
 /* Whether the entry was logged before this process first heard of a leader. It is older than every
  * subscription here, so it publishes nothing. */

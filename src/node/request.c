@@ -110,8 +110,7 @@ void request_look_up(const struct request *request, uint64_t now_us, struct time
     const struct kvapp_node *node = request->caller->node;
     if (request->is_read) {
         add_read(timeline, node);
-    } else if (request->index != 0 &&
-               write_phases_look_up(&node->write_phases, request->index, timeline)) {
+    } else if (request->index != 0 && write_phases_look_up(node, request->index, timeline)) {
         timeline_add(timeline, STEP_APPLIED, node->config.id, now_us);
     }
 }

@@ -64,7 +64,7 @@ static bool needs_level(struct kvapp_node *node, struct slice entries)
     struct reader reader = reader_of(entries);
     while (reader.left > 0) {
         const struct slice command = reader_sized(&reader);
-        if (!level_allows(&node->level, command)) {
+        if (!level_allows(node, command)) {
             node->proposer.script_level = encoded_command_level(command);
             return true;
         }
@@ -85,7 +85,7 @@ static bool is_rejected(struct kvapp_node *node, const struct request *request,
     while (reader.left > 0) {
         const struct slice command = reader_sized(&reader);
         if (quarantine_rejects(&node->quarantine, request, command) ||
-            disk_full_rejects_script(&node->disk_full, request, command)) {
+            disk_full_rejects_script(node, request, command)) {
             return true;
         }
     }
@@ -99,10 +99,10 @@ static bool rejects_commands(struct kvapp_node *node, const struct request *requ
 {
     struct script_parts parts = script_parts_of(bytes);
     struct slice part;
-    while (disk_full_is_reached(&node->disk_full) && script_parts_next(&parts, &part)) {
+    while (disk_full_is_reached(node) && script_parts_next(&parts, &part)) {
         if (!script_is_request(part) && write_needs_space(part)) {
             request_queue_take(&node->proposer.scripts);
-            return disk_full_rejects(&node->disk_full, request, part);
+            return disk_full_rejects(node, request, part);
         }
     }
     return false;
@@ -136,7 +136,7 @@ static void stage(struct script_runner *runner, struct request request)
     struct reader entries = reader_of(buf_slice(&runner->entries));
     while (entries.left > 0) {
         const struct slice command = reader_sized(&entries);
-        propose_stage(&node->proposer, runner->next_index, runner->state.now_ms, command,
+        propose_stage(node, runner->next_index, runner->state.now_ms, command,
                       entries.left > 0 ? slice_of(NULL, 0) : messages,
                       entries.left > 0 ? NULL : &request);
         caller->write_index = runner->next_index;
@@ -158,25 +158,24 @@ static bool pause_logging(struct script_runner *runner)
 static bool log_upload(struct script_runner *runner)
 {
     struct kvapp_node *node = runner->node;
-    const struct disk_full *disk = &node->disk_full;
     struct reader bytes = reader_of(buf_slice(&runner->state.upload_bytes));
     struct buf encoded = {0};
     bool goes_on = true;
     for (size_t count = 1; goes_on && bytes.left > 0; count++) {
         const size_t offset = runner->state.upload.size - bytes.left;
         const size_t size = bytes.left < VALUE_SIZE_MAX ? bytes.left : VALUE_SIZE_MAX;
-        const bool has_room = disk_full_has_room(disk, size + JOIN_ROOM);
+        const bool has_room = disk_full_has_room(&node->disk_full, size + JOIN_ROOM);
         if (has_room) {
             const struct command part =
                 upload_part(&runner->state.upload, offset, reader_bytes(&bytes, size));
             buf_clear(&encoded);
             command_encode(&part, &encoded);
-            propose_stage(&node->proposer, runner->next_index++, runner->state.now_ms,
-                          buf_slice(&encoded), slice_of(NULL, 0), NULL);
+            propose_stage(node, runner->next_index++, runner->state.now_ms, buf_slice(&encoded),
+                          slice_of(NULL, 0), NULL);
         }
         if (!has_room || count % PARTS_PER_BATCH == 0 || bytes.left == 0) {
-            goes_on =
-                pause_logging(runner) && !disk->is_full && disk->quorum == PEER_DISK_HAS_SPACE;
+            goes_on = pause_logging(runner) && !node->disk_full.is_full &&
+                      node->disk_full.quorum == PEER_DISK_HAS_SPACE;
         }
     }
     buf_done(&encoded);

@@ -26,23 +26,24 @@ enum {
     DIGEST_MS = 1000,      /* the longest time between two digests */
 };
 
-void state_digest_send(struct digests *digests)
+void state_digest_send(struct kvapp_node *node)
 {
-    if (digests->core->role != RAFT_LEADER) {
+    struct digests *digests = &node->digest;
+    if (node->core.role != RAFT_LEADER) {
         return;
     }
-    const uint64_t index = kv_applied_index(digests->machine->kv);
-    const uint64_t now_ms = shared_now_ms(digests->shared);
+    const uint64_t index = kv_applied_index(node->machine.kv);
+    const uint64_t now_ms = shared_now_ms(&node->shared);
     if (index == 0 ||
         (index < digests->sent_index + DIGEST_ENTRIES && now_ms < digests->sent_ms + DIGEST_MS)) {
         return;
     }
-    const struct state_digest digest = {.index = index, .digest = kv_digest(digests->machine->kv)};
+    const struct state_digest digest = {.index = index, .digest = kv_digest(node->machine.kv)};
     digests->sent_index = index;
     digests->sent_ms = now_ms;
-    const struct raft_membership *membership = &raft_membership(digests->core->raft)->membership;
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < membership->count; i++) {
-        struct send_buffer *out = shared_send_buffer(digests->shared, membership->members[i].id);
+        struct send_buffer *out = shared_send_buffer(&node->shared, membership->members[i].id);
         if (out != NULL) {
             state_digest_encode(&digest, send_buffer_begin(out));
             send_buffer_end(out);

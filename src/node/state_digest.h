@@ -4,15 +4,9 @@
 
 #include "protocol/peer/peer.h"
 
-struct core;
 struct kvapp_node;
-struct shared;
-struct state_machine;
 
 struct digests {
-    const struct shared *shared;
-    const struct core *core;
-    const struct state_machine *machine;
     uint64_t sent_index;      /* leader: the index of the newest digest that was sent */
     uint64_t sent_ms;         /* leader: when that digest was sent */
     struct state_digest held; /* follower: a leader's digest, kept until this server has applied its
@@ -20,7 +14,7 @@ struct digests {
     uint64_t held_from;
 };
 
-void state_digest_send(struct digests *digests);
+void state_digest_send(struct kvapp_node *node);
 int state_digest_receive(struct digests *digests, uint64_t from, struct slice payload);
 /* Call it between two entries. Compares the state with the leader's digest, if that is for the last
  * applied entry. Returns false after a difference, which stops the node. */

@@ -121,10 +121,9 @@ static void give_up_read(struct state_machine *machine)
     if (machine->present == STATE_CALL_QUERY && machine->missing != 0 &&
         shared_now_ms(machine->shared) - machine->missing_since_ms >= READ_WAIT_MS &&
         machine->shared->stopped_err == 0) {
-        struct quarantine *quarantine =
-            &CONTAINER_OF(machine, struct kvapp_node, machine)->quarantine;
-        const struct evidence evidence = watchdog_paused_evidence(quarantine);
-        quarantine_on_death(quarantine, CRASH_MEMORY, &evidence);
+        struct kvapp_node *node = CONTAINER_OF(machine, struct kvapp_node, machine);
+        const struct evidence evidence = watchdog_paused_evidence(node);
+        quarantine_on_death(node, CRASH_MEMORY, &evidence);
         shared_stop(machine->shared, KV_ERR_NO_MEMORY,
                     "a read needs more memory than this server can get: it stops, and can be "
                     "started again at once");
@@ -154,8 +153,8 @@ static void note_memory(struct state_machine *machine)
 /* A call that has returned counts as paused until the watchdog's alarm about it has ended. */
 static bool may_end(struct state_machine *machine)
 {
-    struct quarantine *quarantine = &CONTAINER_OF(machine, struct kvapp_node, machine)->quarantine;
-    machine->has_returned = quarantine->watchdog.is_alarmed && !watchdog_end_alarm(quarantine);
+    struct kvapp_node *node = CONTAINER_OF(machine, struct kvapp_node, machine);
+    machine->has_returned = node->quarantine.watchdog.is_alarmed && !watchdog_end_alarm(node);
     return !machine->has_returned;
 }
 

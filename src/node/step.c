@@ -16,9 +16,8 @@ enum {
 /* ---- effects ---- */
 
 /* Stages the entries of a received append, from index `first` on. Their checksums were verified. */
-static void stage_received(const struct core *core, struct cluster_clock *clock,
-                           struct decisions *decisions, struct slice entries, uint64_t first,
-                           uint64_t count)
+static void stage_received(struct kvapp_node *node, struct decisions *decisions,
+                           struct slice entries, uint64_t first, uint64_t count)
 {
     size_t at = 0;
     uint64_t time_ms = 0;
@@ -29,8 +28,8 @@ static void stage_received(const struct core *core, struct cluster_clock *clock,
         size_t size = entry_size_at(entry);
         CHECK(at + size <= entries.size);
         if (get_u64(entry + 8) >= first) {
-            CHECK(get_u64(entry + 8) == storage_last_index(core->storage) + 1);
-            storage_append_encoded(core->storage, slice_of(entry, size));
+            CHECK(get_u64(entry + 8) == storage_last_index(node->core.storage) + 1);
+            storage_append_encoded(node->core.storage, slice_of(entry, size));
             if (entry[ENTRY_KIND_OFFSET] == ENTRY_DECISION) {
                 CHECK(decisions_add(
                           decisions, get_u64(entry + ENTRY_INDEX_OFFSET),
@@ -41,13 +40,13 @@ static void stage_received(const struct core *core, struct cluster_clock *clock,
         }
         at += size;
     }
-    cluster_clock_set(clock, io_now_us(core->shared->io), time_ms);
+    cluster_clock_set(&node->clock, io_now_us(node->io), time_ms);
 }
 
 /* Creates and stages the entry that the core asks for: a no-op or a membership. */
-static void stage_made(const struct core *core, struct cluster_clock *clock)
+static void stage_made(struct kvapp_node *node)
 {
-    const struct raft_store *store = &core->effects.store;
+    const struct raft_store *store = &node->core.effects.store;
     bool is_membership = (store->flags & RAFT_STORE_MEMBERSHIP) != 0;
     struct buf payload = {0};
     if (is_membership) {
@@ -56,17 +55,18 @@ static void stage_made(const struct core *core, struct cluster_clock *clock)
     const struct entry entry = {
         .index = store->append_first,
         .term = store->term,
-        .time_ms = cluster_clock_now_ms(clock),
+        .time_ms = cluster_clock_now_ms(node),
         .kind = is_membership ? ENTRY_MEMBERSHIP : ENTRY_NOOP,
         .payload = buf_slice(&payload),
     };
-    storage_append(core->storage, &entry);
+    storage_append(node->core.storage, &entry);
     buf_done(&payload);
 }
 
-static void stage(struct core *core, struct cluster_clock *clock, struct decisions *decisions,
+static void stage(struct kvapp_node *node, struct decisions *decisions,
                   const struct raft_event *event, struct slice entries)
 {
+    struct core *core = &node->core;
     const struct raft_store *store = &core->effects.store;
     if (store->flags == 0) {
         return;
@@ -81,9 +81,9 @@ static void stage(struct core *core, struct cluster_clock *clock, struct decisio
         decisions_truncate(decisions, store->truncate_from);
     }
     if ((store->flags & (RAFT_STORE_NOOP | RAFT_STORE_MEMBERSHIP)) != 0) {
-        stage_made(core, clock);
+        stage_made(node);
     } else if ((store->flags & RAFT_STORE_ENTRIES) != 0 && event->type == RAFT_RECEIVED) {
-        stage_received(core, clock, decisions, entries, store->append_first, store->append_count);
+        stage_received(node, decisions, entries, store->append_first, store->append_count);
     }
     if ((store->flags & RAFT_STORE_VOTE) != 0) {
         storage_vote(core->storage, store->term, store->voted_for);
@@ -130,7 +130,7 @@ static void take_role(struct kvapp_node *node)
     if (was_leader && effects->role != RAFT_LEADER) {
         /* Committed entries will still be applied here, and their clients get replies then. */
         pending_writes_lose_leadership(node, node->core.commit_index + 1);
-        reads_fail(&node->reads);
+        reads_fail(node);
     }
 }
 
@@ -155,7 +155,7 @@ static int handle(struct kvapp_node *node, const struct raft_event *event, struc
         return err;
     }
     const struct raft_effects *effects = &node->core.effects;
-    stage(&node->core, &node->clock, &node->quarantine.decisions, event, entries);
+    stage(node, &node->quarantine.decisions, event, entries);
     if (node->quarantine.decisions.count > 0) {
         limit_commit_indexes(&node->core.effects, &node->quarantine.decisions);
     }
@@ -166,7 +166,7 @@ static int handle(struct kvapp_node *node, const struct raft_event *event, struc
         take_role(node);
     }
     if (effects->read_tag != 0) {
-        reads_set_index(&node->reads, effects->read_tag, effects->read_index);
+        reads_set_index(node, effects->read_tag, effects->read_index);
     }
     if (effects->repaired) {
         storage_repaired(node->core.storage);
@@ -175,7 +175,7 @@ static int handle(struct kvapp_node *node, const struct raft_event *event, struc
     node->core.commit_index = effects->commit_index;
     node->core.wake_ms = effects->wake_ms;
     if (effects->membership_changed || effects->removed) {
-        membership_changed(&node->membership);
+        membership_changed(node);
     }
     return 0;
 }
@@ -245,7 +245,7 @@ void step_stored(struct kvapp_node *node)
 
 /* Checks that the entries of an append are those that its message announces, each with a valid
  * checksum. Notes the memberships among them. */
-static int check_entries(struct membership_state *state, const struct raft_append_request *append,
+static int check_entries(struct kvapp_node *node, const struct raft_append_request *append,
                          struct slice entries)
 {
     uint64_t index = append->prev_index;
@@ -263,7 +263,7 @@ static int check_entries(struct membership_state *state, const struct raft_appen
                 return KV_ERR_MALFORMED;
             }
             if (entry.kind == ENTRY_MEMBERSHIP) {
-                err = membership_note_received(state, &entry);
+                err = membership_note_received(node, &entry);
             } else if (entry.kind == ENTRY_DECISION) {
                 struct decision decision;
                 err = decision_decode(entry.payload, entry.index, &decision);
@@ -281,12 +281,12 @@ int step_message(struct kvapp_node *node, const struct raft_message *message, st
 {
     if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
         node->shared.callbacks->must_ignore(node, message) ||
-        disk_full_ignores(&node->disk_full, entries.size)) {
+        disk_full_ignores(node, entries.size)) {
         return 0;
     }
     if (message->type == RAFT_APPEND_REQUEST) {
         buf_clear(&node->membership.received);
-        int err = check_entries(&node->membership, &message->append_request, entries);
+        int err = check_entries(node, &message->append_request, entries);
         if (err != 0) {
             return err;
         }
@@ -308,7 +308,7 @@ int step_message(struct kvapp_node *node, const struct raft_message *message, st
     }
     const int err = handle(node, &event, entries);
     if (err == 0 && message->type == RAFT_APPEND_REQUEST) {
-        replay_note_append(&node->replay, message);
+        replay_note_append(node, message);
     }
     return err;
 }

@@ -6,7 +6,6 @@
 #include "storage/storage.h"
 
 struct kvapp_node;
-struct shared;
 
 /* Tickets of Raft steps that store something. */
 struct tickets {
@@ -20,7 +19,6 @@ struct tickets {
 /* The Raft core and its latest results. While the node handles an event, the core may already be
  * ahead of these fields. */
 struct core {
-    const struct shared *shared;
     struct raft *raft;       /* NULL until recovered */
     struct storage *storage; /* Raft's log on the disk; NULL once closed */
     struct tickets tickets;

@@ -26,7 +26,7 @@ bool user_changes_applied(struct kvapp_node *node, uint64_t index)
     node->user_changes.etcd_digest = etcd_digest;
     node->user_changes.digest = digest;
     if (node->core.role == RAFT_LEADER) {
-        reads_announce_commit(&node->reads, index);
+        reads_announce_commit(node, index);
     } else {
         tell_leader(node, index);
     }

@@ -40,17 +40,18 @@ static void forget_batches(struct write_phases *phases)
     memset(phases->passed, 0, sizeof phases->passed);
 }
 
-void write_phases_proposed(struct write_phases *phases, uint64_t submitted_us, uint64_t entry_count)
+void write_phases_proposed(struct kvapp_node *node, uint64_t submitted_us, uint64_t entry_count)
 {
-    if (phases->term != raft_term(phases->core->raft)) {
-        phases->term = raft_term(phases->core->raft);
+    struct write_phases *phases = &node->write_phases;
+    if (phases->term != raft_term(node->core.raft)) {
+        phases->term = raft_term(node->core.raft);
         forget_batches(phases);
     }
     const struct write_batch batch = {
-        .last_index = raft_last_index(phases->core->raft),
+        .last_index = raft_last_index(node->core.raft),
         .entry_count = entry_count,
         .submitted_us = submitted_us,
-        .ended_us[WRITE_PHASE_QUEUE] = io_now_us(phases->shared->io),
+        .ended_us[WRITE_PHASE_QUEUE] = io_now_us(node->io),
     };
     add(&phases->durations[WRITE_PHASE_QUEUE], batch.ended_us[WRITE_PHASE_QUEUE] - submitted_us);
     add(&phases->entries, entry_count);
@@ -100,20 +101,20 @@ void write_phases_step(struct kvapp_node *node)
     if (phases->batches.size == 0) {
         return;
     }
-    if (phases->core->role != RAFT_LEADER || phases->core->effects.term != phases->term) {
+    if (node->core.role != RAFT_LEADER || node->core.effects.term != phases->term) {
         forget_batches(phases);
         return;
     }
-    const uint64_t now_us = io_now_us(phases->shared->io);
-    end_phase(phases, WRITE_PHASE_DISK, raft_durable_index(phases->core->raft), now_us);
-    end_phase(phases, WRITE_PHASE_REPLICATION, phases->core->commit_index, now_us);
+    const uint64_t now_us = io_now_us(node->io);
+    end_phase(phases, WRITE_PHASE_DISK, raft_durable_index(node->core.raft), now_us);
+    end_phase(phases, WRITE_PHASE_REPLICATION, node->core.commit_index, now_us);
     const struct write_batch *first =
         (const struct write_batch *)(phases->batches.data + phases->passed[WRITE_PHASE_APPLY]);
     if (phases->passed[WRITE_PHASE_APPLY] < phases->batches.size &&
-        first->last_index <= kv_applied_index(phases->machine->kv)) {
+        first->last_index <= kv_applied_index(node->machine.kv)) {
         /* Applying takes a part of the turn, so the time at its beginning would not do. */
-        end_phase(phases, WRITE_PHASE_APPLY, kv_applied_index(phases->machine->kv),
-                  io_clock_us(phases->shared->io));
+        end_phase(phases, WRITE_PHASE_APPLY, kv_applied_index(node->machine.kv),
+                  io_clock_us(node->io));
     }
     remove_finished(phases);
 }
@@ -164,20 +165,19 @@ static void insert_acknowledgements(const struct write_phases *phases, uint64_t 
     }
 }
 
-bool write_phases_look_up(const struct write_phases *phases, uint64_t index,
-                          struct timeline *timeline)
+bool write_phases_look_up(const struct kvapp_node *node, uint64_t index, struct timeline *timeline)
 {
-    const struct write_batch *batch = find_batch(phases, index);
+    const struct write_batch *batch = find_batch(&node->write_phases, index);
     if (batch == NULL) {
         return false;
     }
     /* What happened in this turn is not in the batch yet. */
-    const uint64_t now_us = io_now_us(phases->shared->io);
-    const uint64_t id = phases->shared->config->id;
+    const uint64_t now_us = io_now_us(node->io);
+    const uint64_t id = node->config.id;
     const uint64_t *ended_us = batch->ended_us;
     struct sorted_steps steps = {0};
-    insert_acknowledgements(phases, index, ended_us[WRITE_PHASE_QUEUE], &steps);
-    if (raft_durable_index(phases->core->raft) >= index) {
+    insert_acknowledgements(&node->write_phases, index, ended_us[WRITE_PHASE_QUEUE], &steps);
+    if (raft_durable_index(node->core.raft) >= index) {
         insert(&steps, STEP_STORED, id,
                ended_us[WRITE_PHASE_DISK] != 0 ? ended_us[WRITE_PHASE_DISK] : now_us);
     }

@@ -18,10 +18,7 @@
 #include "base/histogram.h"
 #include "node/interface/view.h"
 
-struct core;
 struct kvapp_node;
-struct shared;
-struct state_machine;
 struct timeline;
 
 /* An answer of another server: it has stored the log up to `index`. */
@@ -34,9 +31,6 @@ struct acknowledgement {
 enum { ACKNOWLEDGEMENTS = 64 /* a power of two; older ones are forgotten */ };
 
 struct write_phases {
-    const struct shared *shared;
-    const struct core *core;
-    const struct state_machine *machine;
     struct histogram *durations[WRITE_PHASES]; /* in microseconds; NULL until there is one */
     struct histogram *entries;                 /* of each batch */
     struct histogram *writes; /* of each entry: the time of all phases of its batch */
@@ -53,8 +47,7 @@ void write_phases_done(struct write_phases *phases);
 
 /* A batch was proposed. Its entries are the last ones of the log. `submitted_us` is when its first
  * request was submitted. */
-void write_phases_proposed(struct write_phases *phases, uint64_t submitted_us,
-                           uint64_t entry_count);
+void write_phases_proposed(struct kvapp_node *node, uint64_t submitted_us, uint64_t entry_count);
 
 /* Call it once a turn, when committed entries have been applied. */
 void write_phases_step(struct kvapp_node *node);
@@ -68,7 +61,6 @@ static inline void write_phases_acknowledged(struct write_phases *phases,
 
 /* Adds the steps of the entry `index`, which is being applied. Returns false if this server does
  * not know them. */
-bool write_phases_look_up(const struct write_phases *phases, uint64_t index,
-                          struct timeline *timeline);
+bool write_phases_look_up(const struct kvapp_node *node, uint64_t index, struct timeline *timeline);
 
 #endif

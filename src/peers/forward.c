@@ -111,7 +111,7 @@ static uint32_t missing_level(const struct kvapp_node *node, struct slice comman
     }
     const uint32_t needed =
         is_script ? script_request_level(command) : encoded_command_level(command);
-    return level_of_peer(&node->level, node->core.leader) < needed ? needed : 0;
+    return level_of_peer(node, node->core.leader) < needed ? needed : 0;
 }
 
 bool forward_send_checked(const struct request *client, struct slice command, const uint64_t *users)
@@ -143,7 +143,7 @@ bool forward_send_checked(const struct request *client, struct slice command, co
     request.takes_stream = client->takes_stream && (client->is_read || !client->is_behind) &&
                            node->level.used >= LEVEL_WORK;
     if (!client->is_script && node->level.used < LEVEL_DATABASES &&
-        level_of_peer(&node->level, node->core.leader) < LEVEL_DATABASES) {
+        level_of_peer(node, node->core.leader) < LEVEL_DATABASES) {
         request.command = command_for_one_database(command, &older);
     }
     forward_request_encode(&request, send_buffer_begin(out));
@@ -208,7 +208,7 @@ static void give_up_leader(const struct kvapp_node *node, struct forwarded *forw
     forwarded->is_given_up = true;
     if (is_traceable(forwarded)) {
         deadline_ms =
-            leader_deadline_ms(&node->core, shared_now_ms(&node->shared)) - node->machine.busy_ms;
+            leader_deadline_ms(node, shared_now_ms(&node->shared)) - node->machine.busy_ms;
     }
     if (forwarded->deadline_ms > deadline_ms) {
         forwarded->deadline_ms = deadline_ms;
@@ -371,8 +371,8 @@ static void end_refused(struct kvapp_node *node, struct forwarded *forwarded)
 {
     char sentence[512];
     const struct raft_member *leader = node_member(&node->core, forwarded->to);
-    const bool is_known = leader != NULL && level_explain(&node->level, leader, forwarded->level,
-                                                          sentence, sizeof sentence);
+    const bool is_known =
+        leader != NULL && level_explain(node, leader, forwarded->level, sentence, sizeof sentence);
     /* If the leader is new enough by now, or another one leads, the client can try again. */
     const struct result result = {
         .reply.status = is_known ? KV_ERR_REFUSED : KV_ERR_BUSY,

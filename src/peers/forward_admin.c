@@ -58,7 +58,7 @@ int forward_take_admin(struct kvapp_node *node, uint64_t from, uint64_t tag, str
         .caller = &node->peers->forwards.admin_caller, .id = tag, .context = from};
     request_accept(&request);
     if (node->shared.state == NODE_SERVING) {
-        admin_submit(&node->admin, &request, &admin);
+        admin_submit(node, &request, &admin);
     } else {
         request_fail(&request, KV_ERR_NOT_LEADER, NULL);
     }

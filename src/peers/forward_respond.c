@@ -27,7 +27,7 @@ void forward_respond(struct caller *caller, const struct request *request,
     if ((!list_empty(&node->machine.loans.lent) || result->reply.is_continued) &&
         request->tag != 0) {
         /* The follower may wait until it has applied the entry: forward_loans.c. */
-        reads_announce_commit(&node->reads, kv_applied_index(node->machine.kv));
+        reads_announce_commit(node, kv_applied_index(node->machine.kv));
     }
     char text[OUT_OF_MEMORY_SIZE];
     const char *sentence = resp_error_sentence(result->sentence, result->is_out_of_memory, text);

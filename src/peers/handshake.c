@@ -166,7 +166,7 @@ static void note_refusal(struct kvapp_node *node, const struct peer_hello *hello
     refusal->last_index = hello->last_index;
     text_copy(refusal->address, sizeof refusal->address, hello->address);
     if (err == KV_ERR_FOREIGN && hello->cluster_id != node->cluster_id && node->core.raft != NULL) {
-        other_cluster_note_server(&node->other_cluster, hello->cluster_id, refusal->address);
+        other_cluster_note_server(node, hello->cluster_id, refusal->address);
     }
 }
 
@@ -214,7 +214,7 @@ static void accept_peer(struct inbound *inbound, const struct peer_hello *hello)
         char address[ADDRESS_SIZE_MAX];
         text_copy(address, sizeof address, hello->address);
         peers_note_hello(node, hello, address);
-        waits_lost(&node->waits, hello->from); /* Answers on its old connection may be lost. */
+        waits_lost(node, hello->from); /* Answers on its old connection may be lost. */
         if (io_tls_is_on(inbound->stream)) {
             inbound_uses_tls(inbound);
         }

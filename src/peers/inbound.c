@@ -44,7 +44,7 @@ static void start_close(struct inbound *inbound)
         if (inbound->from != 0 && inbound->purpose == PEER_MESSAGES) {
             forward_lost(inbound->node, inbound->from);
             inbox_drop_waits(inbound->node, inbound->from);
-            waits_lost(&inbound->node->waits, inbound->from);
+            waits_lost(inbound->node, inbound->from);
             /* If there is a newer connection, its first message replaces the subscriptions. */
             if (!inbound_is_connected(inbound->node->peers, inbound->from)) {
                 inbound->node->peers->events->on_lost(inbound->node->front, inbound->from);

@@ -29,7 +29,7 @@ static int take_offer(struct kvapp_node *node, uint64_t from, struct slice paylo
     if (err == 0) {
         /* A held server has the entries, but cannot apply them. */
         const bool skips_held_entry = offer.index <= node->core.commit_index &&
-                                      quarantine_wants_snapshot(&node->quarantine, offer.index) &&
+                                      quarantine_wants_snapshot(node, offer.index) &&
                                       offer.index > storage_snapshot_newest(node->core.storage);
         snapshot_receive_offer(node, &offer,
                                node->core.effects.snapshot_wanted || skips_held_entry);
@@ -63,18 +63,18 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
     case FRAME_STATE_DIGEST:
         return state_digest_receive(&node->digest, from, frame->payload);
     case FRAME_CLOCK:
-        return cluster_clock_received(&node->clock, from, frame->payload);
+        return cluster_clock_received(node, from, frame->payload);
     case FRAME_MEMORY:
         return memory_reports_received(node, from, frame->payload);
     case FRAME_KEY_USES:
         return key_uses_received(node, from, frame->payload);
     case FRAME_QUARANTINE_REPORT:
-        return quarantine_received(&node->quarantine, from, frame->payload);
+        return quarantine_received(node, from, frame->payload);
     case FRAME_USERS_APPLIED:
         return user_changes_received(node, from, frame->payload);
     case FRAME_READ_INDEX_REQUEST:
     case FRAME_READ_INDEX_RESPONSE:
-        return read_index_frame(&node->reads, from, frame);
+        return read_index_frame(node, from, frame);
     case FRAME_FORWARD_REQUEST:
     case FRAME_FORWARD_RESPONSE:
         return forward_frame(node, from, frame);
@@ -88,7 +88,7 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
     case FRAME_WAIT:
     case FRAME_WAIT_END:
     case FRAME_WAIT_OFFER:
-        return waits_received(&node->waits, from, frame);
+        return waits_received(node, from, frame);
     case FRAME_REPORT_REQUEST:
     case FRAME_REPORT_RESPONSE:
         return reports_frame(node, from, frame);

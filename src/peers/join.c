@@ -29,7 +29,7 @@ void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *no
 
 void join_verify(struct kvapp_node *node)
 {
-    if (node->config.join[0] != '\0' && other_cluster_ignores_options(&node->other_cluster)) {
+    if (node->config.join[0] != '\0' && other_cluster_ignores_options(node)) {
         outbound_init(&node->peers->join, node, 0, node->config.join, PEER_JOIN);
         outbound_connect(&node->peers->join);
     }
@@ -53,7 +53,7 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
     }
     if (node->core.raft != NULL) { /* The answer for join_verify. */
         if (welcome->cluster_id != node->cluster_id) {
-            other_cluster_note_server(&node->other_cluster, welcome->cluster_id, node->config.join);
+            other_cluster_note_server(node, welcome->cluster_id, node->config.join);
         }
         stop_asking(&node->peers->join);
         return;

@@ -89,7 +89,7 @@ void outbound_close(struct outbound *outbound, const char *reason)
     }
     if (outbound->purpose == PEER_MESSAGES) {
         forward_lost(outbound->node, outbound->id);
-        waits_lost(&outbound->node->waits, outbound->id);
+        waits_lost(outbound->node, outbound->id);
         outbound->node->peers->events->on_disconnected(outbound->node->front, outbound->id);
     }
     outbound_note_end(outbound);
@@ -115,9 +115,9 @@ static int take_refusal(struct outbound *outbound, const struct peer_welcome *we
     outbound->refusing_cluster = welcome->cluster_id;
     outbound->refusing_id = welcome->id;
     if (welcome->cluster_id != node->cluster_id && outbound->purpose == PEER_MESSAGES) {
-        other_cluster_note_server(&node->other_cluster, welcome->cluster_id, outbound->address);
+        other_cluster_note_server(node, welcome->cluster_id, outbound->address);
     }
-    membership_refused(&node->membership, welcome);
+    membership_refused(node, welcome);
     return welcome->status;
 }
 

@@ -431,7 +431,7 @@ bool peers_find(const struct peers *peers, uint64_t id, struct peer_view *ret_vi
     return true;
 }
 
-uint64_t peers_next_us(const struct kvapp_node *node)
+uint64_t peers_next_us(struct kvapp_node *node)
 {
     uint64_t wake_us = UINT64_MAX;
     for (size_t i = 0; i < node->peers->outbound_count; i++) {

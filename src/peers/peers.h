@@ -441,7 +441,7 @@ struct outbound *peers_outbound(struct peers *peers, uint64_t id);
 
 void peers_flush(struct peers *peers);
 /* Returns when the next delayed message may be sent. */
-uint64_t peers_next_us(const struct kvapp_node *node);
+uint64_t peers_next_us(struct kvapp_node *node);
 void peers_stop(struct peers *peers);
 bool peers_closed(const struct peers *peers);
 

@@ -174,8 +174,8 @@ static void fill_question(const struct kvapp_node *node, struct plan_question *r
     for (size_t i = 0; i < present->count; i++) {
         const uint64_t id = present->members[i].id;
         ret_question->views[i] = (struct plan_view){
-            .reachable = peer_is_reachable(&node->core, id),
-            .caught_up = leadership_transfer_is_caught_up(&node->transfer, id),
+            .reachable = peer_is_reachable(node, id),
+            .caught_up = leadership_transfer_is_caught_up(node, id),
         };
     }
 }

@@ -87,7 +87,7 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
         return;
     }
-    snapshot_stop(&node->snapshot); /* A snapshot that this server is making has older state, so it
+    snapshot_stop(node); /* A snapshot that this server is making has older state, so it
                                        is useless now. */
     if (transfer->state != SNAPSHOT_RECEIVE_IDLE) {
         storage_receive_abandon(node->core.storage);

@@ -193,7 +193,7 @@ void snapshot_send_up(struct outbound *outbound)
         .index_term = transfer->file.offer.term,
         .size = transfer->file.offer.size,
         .salt = transfer->file.offer.salt,
-        .time_ms = cluster_clock_now_ms(&outbound->node->clock),
+        .time_ms = cluster_clock_now_ms(outbound->node),
     };
     transfer->state = SNAPSHOT_SEND_OFFERED;
     snapshot_offer_encode(&offer, send_buffer_begin(&outbound->out));

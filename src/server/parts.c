@@ -24,7 +24,7 @@
 struct part {
     void (*step)(struct kvapp_node *node);
     /* Returns when the part needs a turn; UINT64_MAX: never. */
-    uint64_t (*wake_us)(const struct kvapp_node *node);
+    uint64_t (*wake_us)(struct kvapp_node *node);
     /* Whether it has no open request. Otherwise a server that stops gives it a moment. */
     bool (*is_drained)(const struct kvapp_node *node);
     /* Ends its open requests: they were not executed, or their outcome is unknown. */
@@ -59,7 +59,7 @@ static void take_snapshot(struct kvapp_node *node)
     if (kv_is_suspended(node->machine.kv)) {
         return;
     }
-    state_digest_send(&node->digest);
+    state_digest_send(node);
     const uint64_t begin_us = latency_begin(&node->latency);
     snapshot_take(node);
     latency_end(&node->latency, LATENCY_SNAPSHOT, begin_us);
@@ -157,7 +157,7 @@ void parts_step(struct kvapp_node *node)
     }
 }
 
-uint64_t parts_wake_us(const struct kvapp_node *node)
+uint64_t parts_wake_us(struct kvapp_node *node)
 {
     uint64_t wake_us = UINT64_MAX;
 #pragma GCC unroll 64

@@ -113,17 +113,17 @@ static void on_loaded(struct kvapp_node *node)
     int err = membership_restore(&node->config, &restored, &memberships, error, sizeof error);
     if (err == 0) {
         err = start_raft(node, &restored, &memberships);
-        membership_start(&node->membership, &memberships, restored.snapshot_index);
-        other_cluster_start(&node->other_cluster, &memberships,
+        membership_start(node, &memberships, restored.snapshot_index);
+        other_cluster_start(node, &memberships,
                             restored.snapshot_index == 0 && restored.lost_until == 0);
     }
     free(memberships.logged);
-    err = err != 0 ? err : quarantine_start(&node->quarantine, &restored);
+    err = err != 0 ? err : quarantine_start(node, &restored);
     if (err != 0) {
         node_fail(node, err, error[0] == '\0' ? kvapp_err_sentence(err) : error);
         return;
     }
-    cluster_clock_start(&node->clock);
+    cluster_clock_start(node);
     node->shared.state = NODE_SERVING;
     node->serving_us = io_now_us(node->io);
     node->core.leaderless_ms = shared_now_ms(&node->shared);

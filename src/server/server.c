@@ -196,59 +196,6 @@ static const struct node_callbacks callbacks = {
     .measure_clients = measure_clients,
 };
 
-/* Tells the parts of a new node which other parts they use. */
-static void connect_parts(struct kvapp_node *node)
-{
-    struct shared *shared = &node->shared;
-    const struct core *core = &node->core;
-    struct state_machine *machine = &node->machine;
-    node->core.shared = shared;
-    node->latency.shared = shared;
-    node->tls = (struct node_tls){.shared = shared, .core = core};
-    node->other_cluster = (struct other_cluster){.shared = shared, .core = core};
-    node->transfer = (struct leadership_transfer){.shared = shared, .core = core};
-    node->disk_full = (struct disk_full){
-        .shared = shared, .core = core, .memory = &node->memory, .small_disk = &node->small_disk};
-    memory_init(&node->memory, node);
-    node->level = (struct level){
-        .shared = shared, .core = core, .understood = LEVEL_NEWEST, .used = LEVEL_FIRST};
-    node->snapshot = (struct snapshot){.shared = shared, .core = core, .machine = machine};
-    node->apply = (struct apply){
-        .shared = shared, .core = core, .machine = machine, .quarantine = &node->quarantine};
-    node->replay = (struct replay){.shared = shared, .core = core};
-    node->quarantine = (struct quarantine){.shared = shared,
-                                           .core = core,
-                                           .machine = machine,
-                                           .level = &node->level,
-                                           .reads = &node->reads};
-    node->clock = (struct cluster_clock){.shared = shared, .core = core, .machine = machine};
-    node->digest = (struct digests){.shared = shared, .core = core, .machine = machine};
-    node->write_phases = (struct write_phases){.shared = shared, .core = core, .machine = machine};
-    node->membership = (struct membership_state){.shared = shared,
-                                                 .core = core,
-                                                 .level = &node->level,
-                                                 .other_cluster = &node->other_cluster,
-                                                 .own_index = PEER_NO_MEMBERSHIP};
-    node->compaction = (struct compaction){.shared = shared, .core = core, .machine = machine};
-    node->admin = (struct admin){.shared = shared, .core = core, .level = &node->level};
-    node->alarms =
-        (struct alarms){.shared = shared, .core = core, .tls = &node->tls, .machine = machine};
-    node->proposer = (struct proposer){.shared = shared,
-                                       .core = core,
-                                       .machine = machine,
-                                       .level = &node->level,
-                                       .clock = &node->clock,
-                                       .disk_full = &node->disk_full,
-                                       .pending_writes = &node->pending_writes};
-    node->reads = (struct reads){.shared = shared,
-                                 .core = core,
-                                 .machine = machine,
-                                 .clock = &node->clock,
-                                 .apply = &node->apply,
-                                 .load = &node->load};
-    node->orphaned_writes = (struct orphaned_writes){.core = core, .apply = &node->apply};
-}
-
 static void init_node(struct kvapp_node *node, const struct node_config *config,
                       const struct kvapp_node_options *options)
 {
@@ -266,7 +213,11 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
         .level = (enum trace_level)options->log_level,
     };
     node->cluster_id = config->replace_lost ? 0 : config->cluster_id;
-    connect_parts(node);
+    node->latency.shared = &node->shared;
+    node->tls = (struct node_tls){.shared = &node->shared, .core = &node->core};
+    node->level = (struct level){.understood = LEVEL_NEWEST, .used = LEVEL_FIRST};
+    node->membership.own_index = PEER_NO_MEMBERSHIP;
+    memory_init(&node->memory, node);
     list_init(&node->callers);
     log_init(&node->log, write_line, node);
     reads_init(&node->reads);
@@ -275,7 +226,7 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     snapshot_init(&node->snapshot);
     state_machine_init(&node->machine, &node->shared);
     node->machine.loans.has_client = apply_has_client;
-    quarantine_init(&node->quarantine);
+    quarantine_init(node);
     pending_writes_init(&node->pending_writes, PENDING_WRITES_MAX);
     node->server = memory_new(1, sizeof *node->server);
     io_timer_init(&node->server->wake, on_wake);
@@ -325,7 +276,7 @@ static void init_rooms(struct kvapp_node *node)
 
 static void free_parts(struct kvapp_node *node)
 {
-    quarantine_done(&node->quarantine);
+    quarantine_done(node);
     log_done(&node->log);
     if (node->peers != NULL) {
         etcd_front_done(node->front);
@@ -348,7 +299,7 @@ static void free_parts(struct kvapp_node *node)
     buf_done(&node->proposer.scratch);
     raft_free(node->core.raft);
     defragment_done(&node->server->defragment);
-    snapshot_done(&node->snapshot);
+    snapshot_done(node);
     snapshot_load_done(&node->load);
     if (node->machine.kv != NULL && !kv_is_suspended(node->machine.kv)) {
         kv_free(node->machine.kv);

@@ -43,7 +43,7 @@ void observers_add_all(struct kvapp_node *node);
 
 /* ---- parts.c: each calls that function of all parts ---- */
 void parts_step(struct kvapp_node *node);
-uint64_t parts_wake_us(const struct kvapp_node *node);
+uint64_t parts_wake_us(struct kvapp_node *node);
 bool parts_are_drained(const struct kvapp_node *node);
 void parts_stop(struct kvapp_node *node);
 

@@ -33,9 +33,9 @@ void server_close(struct kvapp_node *node)
     io_listeners_close(node->io, &node->peers->listeners);
     if (node->core.raft != NULL) {
         parts_stop(node);
-        admin_stop(&node->admin);
+        admin_stop(node);
     }
-    snapshot_stop(&node->snapshot);
+    snapshot_stop(node);
     snapshot_receive_stop(node);
     front_close(node->front);
     peers_stop(node->peers);
@@ -107,8 +107,8 @@ static void set_wake(struct kvapp_node *node)
     const uint64_t pace_us = (uint64_t)node->config.timing.event_loop_ms * 1000;
     uint64_t wake_us = paced ? node->server->next_turn_us : node->core.wake_ms * 1000;
     if (node->shared.state == NODE_DRAINING) {
-        wake_us = least(wake_us, least(node->server->drain_until_us,
-                                       leadership_transfer_wake_us(&node->transfer)));
+        wake_us =
+            least(wake_us, least(node->server->drain_until_us, leadership_transfer_wake_us(node)));
     }
     wake_us = least(wake_us, parts_wake_us(node));
     if (!paced) {

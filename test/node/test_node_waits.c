@@ -112,7 +112,7 @@ static size_t tell(struct leader *leader, uint64_t term, bool is_over)
         .is_over = is_over,
         .command = buf_slice(&leader->command),
     };
-    wait_queue_add(&leader->node.waits.queue, SERVER, &message);
+    wait_queue_add(&leader->node, SERVER, &message);
     return leader->node.waits.queue.waits.count;
 }
 
@@ -153,9 +153,9 @@ static void its_end_is_confirmed_when_entries_of_earlier_leaders_are_applied(voi
     expect_confirmed(leader, false);
     /* An entry found nothing for the wait. The next one may find something. */
     const struct result nothing = waits_nothing(leader->node.machine.kv);
-    wait_queue_applied(&leader->node.waits.queue, WAIT_ID, 1, &nothing.reply);
+    wait_queue_applied(&leader->node, WAIT_ID, 1, &nothing.reply);
     expect_confirmed(leader, false);
-    wait_queue_applied(&leader->node.waits.queue, WAIT_ID, 2, &(struct reply){0});
+    wait_queue_applied(&leader->node, WAIT_ID, 2, &(struct reply){0});
     assert_int_equal(leader->node.waits.queue.waits.count, 0);
     expect_confirmed(leader, false);
 }
@@ -167,7 +167,7 @@ static void the_confirmation_waits_until_the_server_can_get_it(void **state)
     assert_int_equal(tell(leader, TERM, true), 0);
     assert_true(leader->node.waits.queue.unsent.size > 0);
     leader->is_cut_off = false;
-    wait_queue_lost(&leader->node.waits.queue, SERVER + 1);
+    wait_queue_lost(&leader->node, SERVER + 1);
     expect_confirmed(leader, true);
     assert_int_equal(leader->node.waits.queue.unsent.size, 0);
 }
@@ -192,8 +192,8 @@ static void add(struct leader *leader, uint64_t server, uint64_t id, uint64_t wa
                                          .waited_ms = waited_ms,
                                          .takes_offers = true,
                                          .command = buf_slice(&command)};
-    wait_queue_add(&leader->node.waits.queue, server, &message);
-    wait_queue_serve(&leader->node.waits.queue);
+    wait_queue_add(&leader->node, server, &message);
+    wait_queue_serve(&leader->node);
     buf_done(&command);
 }
 
@@ -204,8 +204,8 @@ static uint64_t push(struct leader *leader)
     struct buf command = make_command("rpush", "element", 0);
     const uint64_t index = kv_applied_index(leader->node.machine.kv) + 1;
     kv_apply(leader->node.machine.kv, index, 0, buf_slice(&command), &reply);
-    const uint64_t cause = wait_queue_written(&leader->node.waits.queue, index);
-    wait_queue_serve(&leader->node.waits.queue);
+    const uint64_t cause = wait_queue_written(&leader->node, index);
+    wait_queue_serve(&leader->node);
     buf_done(&command);
     return cause;
 }
@@ -216,9 +216,8 @@ static bool take(struct leader *leader, struct caller *caller, uint64_t id)
     struct buf command = make_command("blpop", "0", id);
     const struct request request = {.caller = caller, .id = id, .size = (uint32_t)command.size};
     request_accept(&request);
-    const bool is_kept =
-        wait_queue_answers(&leader->node.waits.queue, &request, buf_slice(&command));
-    wait_queue_serve(&leader->node.waits.queue);
+    const bool is_kept = wait_queue_answers(&leader->node, &request, buf_slice(&command));
+    wait_queue_serve(&leader->node);
     buf_done(&command);
     return is_kept;
 }
@@ -265,7 +264,7 @@ static void an_element_goes_to_the_next_when_a_server_does_not_answer(void **sta
     (void)push(leader);
     expect_offers(&leader->out, 1, 0);
     assert_int_equal(wait_queue_oldest_cause(&leader->node.waits.queue), 1);
-    wait_queue_serve(&leader->node.waits.queue);
+    wait_queue_serve(&leader->node);
     expect_offers(&leader->out, 0, 0);
     expect_offers(&leader->other_out, 2, 0);
     assert_int_equal(leader->node.waits.queue.waits.count, 2);
@@ -289,10 +288,9 @@ static void a_client_that_gives_up_leaves_its_element_to_the_next(void **state)
     add(leader, SERVER, 1, 20);
     add(leader, OTHER_SERVER, 2, 10);
     (void)push(leader);
-    wait_queue_give_up(&leader->node.waits.queue, SERVER, &message);
-    wait_queue_give_up(&leader->node.waits.queue, SERVER,
-                       &message); /* The message may come twice. */
-    wait_queue_serve(&leader->node.waits.queue);
+    wait_queue_give_up(&leader->node, SERVER, &message);
+    wait_queue_give_up(&leader->node, SERVER, &message); /* The message may come twice. */
+    wait_queue_serve(&leader->node);
     expect_offers(&leader->other_out, 2, 0);
     /* The reply to the push still waits for this client. */
     assert_int_equal(wait_queue_oldest_cause(&leader->node.waits.queue), 1);

@@ -92,17 +92,17 @@ static void a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key(vo
     cluster.chosen = cluster.nodes[leader_of(&cluster)];
     configure(&cluster, "maxmemory-policy", "allkeys-lru");
     configure(&cluster, "maxmemory", "10mb");
-    struct snapshot *stalled = &cluster.nodes[(leader_of(&cluster) + 1) % SERVERS]->snapshot;
+    struct kvapp_node *node = cluster.nodes[(leader_of(&cluster) + 1) % SERVERS];
     for (unsigned key = 0; key < KEYS + 40; key++) {
         if (key == KEYS) {
             assert_false(exists(&cluster, 0));
-            (void)snapshot_ask(stalled);
+            (void)snapshot_ask(node);
         }
         put(&cluster, (uint8_t)key);
         settle(&cluster);
         assert_true(exists(&cluster, (uint8_t)key));
     }
-    assert_non_null(stalled->frozen);
+    assert_non_null(node->snapshot.frozen);
     assert_true(kv_key_count(cluster.chosen->machine.kv) > KEYS / 2);
     cluster_done(&cluster);
 }

@@ -263,13 +263,11 @@ static void timing_modes_have_their_numbers(void **state)
 static void clients_of_redis_wait_as_long_as_the_mode_needs(void **state)
 {
     (void)state;
-    struct node_config config = {0};
-    const struct shared shared = {.config = &config};
-    const struct core core = {.shared = &shared, .leader = 1};
-    assert_int_equal(kvapp_timing_mode("fast", &config.timing), 0);
-    assert_int_equal(leader_deadline_ms(&core, 500), 3500);
-    assert_int_equal(kvapp_timing_mode("demo", &config.timing), 0);
-    assert_true(leader_deadline_ms(&core, 500) > 10500);
+    static struct kvapp_node node = {.core.leader = 1};
+    assert_int_equal(kvapp_timing_mode("fast", &node.config.timing), 0);
+    assert_int_equal(leader_deadline_ms(&node, 500), 3500);
+    assert_int_equal(kvapp_timing_mode("demo", &node.config.timing), 0);
+    assert_true(leader_deadline_ms(&node, 500) > 10500);
 }
 
 /* ---- tags of reads ---- */
@@ -284,7 +282,7 @@ static struct read_batch *wait_here(struct reads *reads)
     return batch;
 }
 
-static void answer_comes(struct reads *reads, uint64_t tag, uint64_t index)
+static void answer_comes(struct kvapp_node *node, uint64_t tag, uint64_t index)
 {
     struct buf bytes = {0};
     const struct read_index_response response = {.tag = tag, .index = index};
@@ -292,7 +290,7 @@ static void answer_comes(struct reads *reads, uint64_t tag, uint64_t index)
     struct frame frame;
     size_t size;
     assert_int_equal(frame_decode(buf_slice(&bytes), &frame, &size), 0);
-    assert_int_equal(read_index_frame(reads, 2, &frame), 0);
+    assert_int_equal(read_index_frame(node, 2, &frame), 0);
     buf_done(&bytes);
 }
 
@@ -300,41 +298,40 @@ static void a_read_index_is_for_all_earlier_reads(void **state)
 {
     (void)state;
     char reason[256];
-    struct shared shared = {0};
-    assert_int_equal(io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &shared.io), 0);
-    struct reads reads = {.shared = &shared};
-    reads_init(&reads);
-    reads_start(&reads, 1000);
-    const struct read_batch *first = wait_here(&reads);
-    const struct read_batch *second = wait_here(&reads);
-    const struct read_batch *third = wait_here(&reads);
-    answer_comes(&reads, second->tag, 7);
+    static struct kvapp_node node;
+    assert_int_equal(io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &node.io), 0);
+    reads_init(&node.reads);
+    reads_start(&node.reads, 1000);
+    const struct read_batch *first = wait_here(&node.reads);
+    const struct read_batch *second = wait_here(&node.reads);
+    const struct read_batch *third = wait_here(&node.reads);
+    answer_comes(&node, second->tag, 7);
     assert_int_equal(first->index, 7);
     assert_int_equal(second->index, 7);
     assert_int_equal(third->index, 0);
-    answer_comes(&reads, third->tag, 9);
+    answer_comes(&node, third->tag, 9);
     assert_int_equal(first->index, 7);
     assert_int_equal(third->index, 9);
-    reads_done(&reads);
-    io_free(shared.io);
+    reads_done(&node.reads);
+    io_free(node.io);
 }
 
 /* An answer to a question from before a restart does not confirm later reads. */
 static void an_answer_to_an_earlier_process_answers_no_read(void **state)
 {
     (void)state;
-    struct reads reads = {0};
-    reads_init(&reads);
-    reads_start(&reads, 5000);
-    uint64_t older_life = reads.next_tag - 1;
-    const struct read_batch *batch = wait_here(&reads);
-    answer_comes(&reads, older_life, 7);
-    answer_comes(&reads, reads.next_tag, 7);
-    answer_comes(&reads, UINT64_MAX, 7);
+    static struct kvapp_node node;
+    reads_init(&node.reads);
+    reads_start(&node.reads, 5000);
+    uint64_t older_life = node.reads.next_tag - 1;
+    const struct read_batch *batch = wait_here(&node.reads);
+    answer_comes(&node, older_life, 7);
+    answer_comes(&node, node.reads.next_tag, 7);
+    answer_comes(&node, UINT64_MAX, 7);
     assert_int_equal(batch->index, 0);
-    answer_comes(&reads, batch->tag, 0); /* refused */
+    answer_comes(&node, batch->tag, 0); /* refused */
     assert_int_equal(batch->index, 0);
-    reads_done(&reads);
+    reads_done(&node.reads);
 }
 
 static void two_processes_begin_with_different_tags(void **state)

@@ -275,7 +275,7 @@ static void a_member_that_lacks_entries_is_not_caught_up_with_a_new_leader(void 
     assert_true(run_until(&scene, leader_has_committed));
     const struct kvapp_node *leader = leader_of(&scene)->node;
     for (size_t i = 0; i < SERVERS; i++) {
-        assert_int_equal(leadership_transfer_is_caught_up(&leader->transfer, i + 1), i != behind);
+        assert_int_equal(leadership_transfer_is_caught_up(leader, i + 1), i != behind);
     }
     scene_done(&scene);
 }

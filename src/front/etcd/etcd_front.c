@@ -85,7 +85,7 @@ void etcd_front_step(struct kvapp_node *node)
     calls_step(&etcd->calls);
 }
 
-uint64_t etcd_front_next_us(const struct kvapp_node *node)
+uint64_t etcd_front_next_us(struct kvapp_node *node)
 {
     const struct etcd_services *services = etcd_services_of(front_of(node));
     const uint64_t progress_ms = services->watches.progress_ms;

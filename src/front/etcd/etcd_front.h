@@ -35,7 +35,7 @@ void etcd_front_done(struct front *front);
 /* Continues the calls that wait. Call it in each turn, after entries were applied. */
 void etcd_front_step(struct kvapp_node *node);
 /* Returns when the next step is due, or UINT64_MAX. */
-uint64_t etcd_front_next_us(const struct kvapp_node *node);
+uint64_t etcd_front_next_us(struct kvapp_node *node);
 /* Whether a server that stops has told its clients so, and sent what it has for them. */
 bool etcd_front_is_drained(const struct kvapp_node *node);
 /* The server stops: ends the calls that are still open. */

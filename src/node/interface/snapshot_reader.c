@@ -19,7 +19,7 @@ void snapshot_reader_begin(struct snapshot_reader *reader, struct kvapp_node *no
     /* The notes of backups are entries, too. They must not end the backups of a full disk. */
     *reader = (struct snapshot_reader){.node = node,
                                        .on_done = on_done,
-                                       .index = snapshot_ask(&node->snapshot),
+                                       .index = snapshot_ask(node),
                                        .index_min = kv_index_before_notes(node->machine.kv),
                                        .file.on_done = on_file_done};
 }

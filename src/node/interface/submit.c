@@ -32,8 +32,7 @@ static bool must_forward(const struct request *request)
     if (view_is_leader(node) || !request->is_read) {
         return !view_is_leader(node);
     }
-    if (request->read_place == READ_HERE ||
-        reads_kind(&node->reads, request->reads) == READ_STALE) {
+    if (request->read_place == READ_HERE || reads_kind(node, request->reads) == READ_STALE) {
         return false;
     }
     return request->read_place == READ_AT_LEADER
@@ -50,8 +49,7 @@ bool submit_has_route(const struct request *request)
 void submit_anywhere(struct request request, struct slice command)
 {
     struct kvapp_node *node = request.caller->node;
-    if (request.is_read && !view_is_leader(node) &&
-        reads_kind(&node->reads, request.reads) != READ_STALE) {
+    if (request.is_read && !view_is_leader(node) && reads_kind(node, request.reads) != READ_STALE) {
         request.reads = KVAPP_READS_LINEARIZABLE; /* Only the leader has a lease. */
     }
     request.fails_if_behind |= request.read_place != READ_HERE;
@@ -91,8 +89,8 @@ void submit_barrier(struct caller *caller, uint64_t id, bool fails_without_leade
 static void set_deadline(struct retry *retry, const struct kvapp_node *node)
 {
     const uint64_t now_ms = shared_now_ms(&node->shared);
-    retry->deadline_ms = retry->patience_ms != 0 ? now_ms + retry->patience_ms
-                                                 : leader_deadline_ms(&node->core, now_ms);
+    retry->deadline_ms =
+        retry->patience_ms != 0 ? now_ms + retry->patience_ms : leader_deadline_ms(node, now_ms);
 }
 
 void retry_begin(struct retry *retry, const struct kvapp_node *node)
@@ -153,7 +151,7 @@ void submit_admin(const struct request *request, const struct admin_request *adm
     struct kvapp_node *node = request->caller->node;
     node->shared.more_work = true;
     if (!at_leader || view_is_leader(node)) {
-        admin_submit(&node->admin, request, admin);
+        admin_submit(node, request, admin);
     } else if (!node->shared.callbacks->forward_admin(request, admin)) {
         request_fail(request, KV_ERR_NO_LEADER, NULL);
     }
@@ -161,5 +159,5 @@ void submit_admin(const struct request *request, const struct admin_request *adm
 
 uint64_t submit_snapshot(struct kvapp_node *node)
 {
-    return snapshot_ask(&node->snapshot);
+    return snapshot_ask(node);
 }

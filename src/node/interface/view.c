@@ -57,12 +57,12 @@ uint32_t view_level(const struct kvapp_node *node)
 
 uint64_t view_time_ms(struct kvapp_node *node)
 {
-    return cluster_clock_now_ms(&node->clock);
+    return cluster_clock_now_ms(node);
 }
 
 uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms)
 {
-    return leader_deadline_ms(&node->core, asked_ms);
+    return leader_deadline_ms(node, asked_ms);
 }
 
 /* ---- the keys ---- */
@@ -94,7 +94,7 @@ struct freshness view_freshness(const struct kvapp_node *node)
 struct lag view_lag(const struct kvapp_node *node)
 {
     return (struct lag){
-        .is_replay_awaited = replay_is_awaited(&node->replay),
+        .is_replay_awaited = replay_is_awaited(node),
         .is_caught_up = health_is_caught_up(node) && !reads_need_leader(node),
         .late_since_ms = reads_late_since_ms(node),
     };
@@ -114,7 +114,7 @@ const char *view_refusal(struct kvapp_node *node, const struct raw_request *word
 
 struct member_view view_of_member(const struct kvapp_node *node, uint64_t id)
 {
-    struct member_view view = {.id = id, .is_reachable = peer_is_reachable(&node->core, id)};
+    struct member_view view = {.id = id, .is_reachable = peer_is_reachable(node, id)};
     (void)shared_find_peer(&node->shared, id, &view.peer);
     view.takes_part = view.peer.is_reached && view.peer.is_connected;
     view.level = id == node->config.id ? node->level.understood : view.peer.level;
@@ -158,8 +158,8 @@ struct space view_space(const struct kvapp_node *node)
 {
     const bool leads = view_is_leader(node) && node->core.storage != NULL;
     return (struct space){
-        .is_full = leads && disk_full_is_reached(&node->disk_full),
-        .expiry_us = leads ? disk_full_expiry_us(&node->disk_full) : 0,
+        .is_full = leads && disk_full_is_reached(node),
+        .expiry_us = leads ? disk_full_expiry_us(node) : 0,
         .growth_left = memory_growth_left(&node->memory),
         .system_left = memory_system_left(&node->memory),
     };

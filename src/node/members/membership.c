@@ -113,46 +113,46 @@ void membership_initial(const struct node_config *config, struct buf *out)
     }
 }
 
-int membership_note_received(struct membership_state *state, const struct entry *entry)
+int membership_note_received(struct kvapp_node *node, const struct entry *entry)
 {
     struct raft_logged_membership logged = {.index = entry->index};
     int err = membership_decode(entry->payload, &logged.membership);
-    if (err == 0 && level_of(&logged.membership) > state->level->understood) {
+    if (err == 0 && level_of(&logged.membership) > node->level.understood) {
         err = KV_ERR_VERSION;
     }
     if (err == 0) {
-        buf_append(&state->received, &logged, sizeof logged);
+        buf_append(&node->membership.received, &logged, sizeof logged);
     }
     return err;
 }
 
 /* ---- changes ---- */
 
-static void note_own(struct membership_state *state, uint64_t index,
+static void note_own(struct kvapp_node *node, uint64_t index,
                      const struct raft_membership *membership)
 {
-    if (raft_find_member(membership, state->shared->config->id) != NULL) {
-        state->own_index = index;
+    if (raft_find_member(membership, node->config.id) != NULL) {
+        node->membership.own_index = index;
     }
 }
 
-void membership_start(struct membership_state *state,
-                      const struct restored_memberships *memberships, uint64_t snapshot_index)
+void membership_start(struct kvapp_node *node, const struct restored_memberships *memberships,
+                      uint64_t snapshot_index)
 {
-    state->own_index = PEER_NO_MEMBERSHIP;
-    note_own(state, 0, &memberships->initial);
-    note_own(state, snapshot_index, &memberships->snapshot);
+    node->membership.own_index = PEER_NO_MEMBERSHIP;
+    note_own(node, 0, &memberships->initial);
+    note_own(node, snapshot_index, &memberships->snapshot);
     for (size_t i = 0; i < memberships->count; i++) {
-        note_own(state, memberships->logged[i].index, &memberships->logged[i].membership);
+        note_own(node, memberships->logged[i].index, &memberships->logged[i].membership);
     }
-    state->has_changed = true;
-    state->level->stale = true;
+    node->membership.has_changed = true;
+    node->level.stale = true;
 }
 
-void membership_check_address(const struct membership_state *state)
+void membership_check_address(const struct kvapp_node *node)
 {
-    const struct node_config *config = state->shared->config;
-    const struct raft_member *self = node_member(state->core, config->id);
+    const struct node_config *config = &node->config;
+    const struct raft_member *self = node_member(&node->core, config->id);
     if (self == NULL) {
         return;
     }
@@ -160,53 +160,53 @@ void membership_check_address(const struct membership_state *state)
     bool listens_everywhere = strncmp(own, "0.0.0.0:", 8) == 0 || strncmp(own, "[::]:", 5) == 0;
     bool known = strcmp(self->address, own) == 0;
     if (known && listens_everywhere) {
-        TRACE(state->shared->trace, TRACE_WARN,
+        TRACE(&node->trace, TRACE_WARN,
               "the cluster knows this server as %s and tells clients so, but other machines cannot "
               "connect to that address: start it with --bind and a reachable address, and with "
               "--listen %s",
               own, own);
     } else if (!known && !listens_everywhere) {
-        TRACE(state->shared->trace, TRACE_WARN,
+        TRACE(&node->trace, TRACE_WARN,
               "the cluster knows this server at %s, which is what clients are told, and not at %s: "
               "`kvapp client --cluster %s member move %" PRIu64 " %s` changes that",
               self->address, config->address, config->address, config->id, config->address);
     }
 }
 
-void membership_changed(struct membership_state *state)
+void membership_changed(struct kvapp_node *node)
 {
-    const struct raft_logged_membership *newest = raft_membership(state->core->raft);
-    note_own(state, newest->index, &newest->membership);
-    other_cluster_note_members(state->other_cluster);
-    state->has_changed = true;
-    state->level->stale = true;
-    state->removed = state->removed || state->core->effects.removed;
+    const struct raft_logged_membership *newest = raft_membership(node->core.raft);
+    note_own(node, newest->index, &newest->membership);
+    other_cluster_note_members(node);
+    node->membership.has_changed = true;
+    node->level.stale = true;
+    node->membership.removed = node->membership.removed || node->core.effects.removed;
 }
 
-static void note_removal(struct membership_state *state)
+static void note_removal(struct kvapp_node *node)
 {
-    uint64_t wait_ms = REMOVED_ELECTIONS * (uint64_t)state->shared->config->timing.election_max_ms;
-    uint64_t now_ms = shared_now_ms(state->shared);
-    if (state->told_removed_ms < state->core->leaderless_ms) {
+    uint64_t wait_ms = REMOVED_ELECTIONS * (uint64_t)node->config.timing.election_max_ms;
+    uint64_t now_ms = shared_now_ms(&node->shared);
+    if (node->membership.told_removed_ms < node->core.leaderless_ms) {
         /* This is the first such reply since a leader was known. */
-        state->told_removed_ms = now_ms;
+        node->membership.told_removed_ms = now_ms;
     }
-    if (state->core->leader == 0 && now_ms - state->told_removed_ms >= wait_ms) {
-        state->removed = true;
+    if (node->core.leader == 0 && now_ms - node->membership.told_removed_ms >= wait_ms) {
+        node->membership.removed = true;
     }
 }
 
-void membership_refused(struct membership_state *state, const struct peer_welcome *welcome)
+void membership_refused(struct kvapp_node *node, const struct peer_welcome *welcome)
 {
-    state->refused_ms = shared_now_ms(state->shared);
-    (void)snprintf(state->refusal, sizeof state->refusal, "%.*s",
+    node->membership.refused_ms = shared_now_ms(&node->shared);
+    (void)snprintf(node->membership.refusal, sizeof node->membership.refusal, "%.*s",
                    welcome->text.size > 256 ? 256 : (int)welcome->text.size,
                    (const char *)welcome->text.data);
     if (welcome->status == KV_ERR_REMOVED) {
-        note_removal(state);
-    } else if (welcome->status == KV_ERR_OUTDATED && state->shared->stopped_err == 0) {
-        shared_stop(state->shared, KV_ERR_OUTDATED, "%.200s: %s", state->shared->config->data_dir,
-                    state->refusal);
+        note_removal(node);
+    } else if (welcome->status == KV_ERR_OUTDATED && node->shared.stopped_err == 0) {
+        shared_stop(&node->shared, KV_ERR_OUTDATED, "%.200s: %s", node->config.data_dir,
+                    node->membership.refusal);
     }
 }
 
@@ -258,7 +258,7 @@ void membership_log_incarnations(struct kvapp_node *node)
     }
     if (node->level.founding && unknown == 0) {
         /* The level never falls, even if a member that is away has not told its level. */
-        uint32_t level = level_understood(&node->level, &wanted);
+        uint32_t level = level_understood(node, &wanted);
         wanted.level = level > LEVEL_FIRST && level > wanted.level ? level : wanted.level;
     }
     int err = step_change_members(node, &wanted);

@@ -8,16 +8,9 @@
 
 struct core;
 struct kvapp_node;
-struct level;
 struct node_config;
-struct other_cluster;
-struct shared;
 
 struct membership_state {
-    struct shared *shared;
-    const struct core *core;
-    struct level *level;
-    struct other_cluster *other_cluster;
     uint64_t own_index;  /* log index of the newest membership that contains this server */
     struct buf received; /* the memberships (struct raft_logged_membership) in the append that is
                             being handled */
@@ -46,14 +39,14 @@ void membership_initial(const struct node_config *config, struct buf *out);
 int membership_restore(const struct node_config *config, const struct storage_recovered *restored,
                        struct restored_memberships *ret_memberships, char *error,
                        size_t error_size);
-void membership_start(struct membership_state *state,
-                      const struct restored_memberships *memberships, uint64_t snapshot_index);
+void membership_start(struct kvapp_node *node, const struct restored_memberships *memberships,
+                      uint64_t snapshot_index);
 /* Warns when the log has another address for this server than it uses: clients would not find it
  * once it leads. Call it once the log is known to be as new as the leader's. */
-void membership_check_address(const struct membership_state *state);
+void membership_check_address(const struct kvapp_node *node);
 /* Adds the membership in a received entry to `received`. */
-int membership_note_received(struct membership_state *state, const struct entry *entry);
-void membership_changed(struct membership_state *state);
+int membership_note_received(struct kvapp_node *node, const struct entry *entry);
+void membership_changed(struct kvapp_node *node);
 /* Notes why a server ends that was removed from the cluster. */
 void membership_end(struct kvapp_node *node);
 /*
@@ -61,7 +54,7 @@ void membership_end(struct kvapp_node *node);
  * removed. The member may not know yet that this server was added again. In that case a leader soon
  * contacts this server, which then continues to run.
  */
-void membership_refused(struct membership_state *state, const struct peer_welcome *welcome);
+void membership_refused(struct kvapp_node *node, const struct peer_welcome *welcome);
 /* Whether the server was removed after `its_index`, the newest membership that it knows of. */
 bool membership_is_removed(const struct core *core, uint64_t id, uint64_t its_index);
 /* Leader: logs the incarnations of members that have connected for the first time. */

@@ -27,17 +27,17 @@ static bool has_join(const struct node_config *config)
     return config->join[0] != '\0' && strcmp(config->join, config->address) != 0;
 }
 
-bool other_cluster_ignores_options(const struct other_cluster *other)
+bool other_cluster_ignores_options(const struct kvapp_node *node)
 {
-    const struct node_config *config = other->shared->config;
-    return other->is_alone && (config->members.count > 1 || has_join(config));
+    const struct node_config *config = &node->config;
+    return node->other_cluster.is_alone && (config->members.count > 1 || has_join(config));
 }
 
-bool other_cluster_refuses_writes(const struct other_cluster *other)
+bool other_cluster_refuses_writes(const struct kvapp_node *node)
 {
-    return other_cluster_ignores_options(other) &&
-           (other->cluster_id != 0 ||
-            (other->has_whole_log && !other->shared->config->replace_lost));
+    return other_cluster_ignores_options(node) &&
+           (node->other_cluster.cluster_id != 0 ||
+            (node->other_cluster.has_whole_log && !node->config.replace_lost));
 }
 
 /* ---- words ---- */
@@ -67,15 +67,16 @@ static void explain_join(const struct node_config *config, const char *verdict,
                    config->id, verdict, config->join);
 }
 
-bool other_cluster_explain(const struct other_cluster *other, char ret_text[HEALTH_SENTENCE_SIZE])
+bool other_cluster_explain(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
 {
-    const struct node_config *config = other->shared->config;
-    if (other_cluster_ignores_options(other)) {
-        const char *verdict = other_cluster_refuses_writes(other) ? ", and refuses writes" : "";
+    const struct other_cluster *other = &node->other_cluster;
+    const struct node_config *config = &node->config;
+    if (other_cluster_ignores_options(node)) {
+        const char *verdict = other_cluster_refuses_writes(node) ? ", and refuses writes" : "";
         (has_join(config) ? explain_join : explain_list)(config, verdict, ret_text);
         return true;
     }
-    if (other->cluster_id == 0 || shared_now_ms(other->shared) > other->met_ms + MET_MS_MAX) {
+    if (other->cluster_id == 0 || shared_now_ms(&node->shared) > other->met_ms + MET_MS_MAX) {
         return false;
     }
     (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
@@ -88,55 +89,56 @@ bool other_cluster_explain(const struct other_cluster *other, char ret_text[HEAL
     return true;
 }
 
-static void warn(const struct other_cluster *other)
+static void warn(const struct kvapp_node *node)
 {
     char text[HEALTH_SENTENCE_SIZE];
-    if (other_cluster_explain(other, text)) {
-        TRACE(other->shared->trace, TRACE_WARN, "%s", text);
+    if (other_cluster_explain(node, text)) {
+        TRACE(&node->trace, TRACE_WARN, "%s", text);
     }
 }
 
 /* ---- what happens ---- */
 
-void other_cluster_start(struct other_cluster *other,
-                         const struct restored_memberships *memberships, bool has_whole_log)
+void other_cluster_start(struct kvapp_node *node, const struct restored_memberships *memberships,
+                         bool has_whole_log)
 {
+    struct other_cluster *other = &node->other_cluster;
     other->has_whole_log = has_whole_log;
     other->is_alone = memberships->initial.count == 1 && memberships->snapshot.count <= 1;
     for (size_t i = 0; i < memberships->count; i++) {
         other->is_alone = other->is_alone && memberships->logged[i].membership.count == 1;
     }
-    warn(other);
+    warn(node);
 }
 
-void other_cluster_note_members(struct other_cluster *other)
+void other_cluster_note_members(struct kvapp_node *node)
 {
-    other->is_alone = other->is_alone && raft_membership(other->core->raft)->membership.count == 1;
+    node->other_cluster.is_alone =
+        node->other_cluster.is_alone && raft_membership(node->core.raft)->membership.count == 1;
 }
 
 /* Whether the address is that of a member, or stands in --cluster. */
-static bool is_expected(const struct other_cluster *other, const char *address)
+static bool is_expected(const struct kvapp_node *node, const char *address)
 {
-    const struct raft_membership *membership = &raft_membership(other->core->raft)->membership;
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < membership->count; i++) {
         if (strcmp(membership->members[i].address, address) == 0) {
             return true;
         }
     }
-    return address_list_find_address(&other->shared->config->members, address) != NULL;
+    return address_list_find_address(&node->config.members, address) != NULL;
 }
 
-void other_cluster_note_server(struct other_cluster *other, uint64_t cluster_id,
-                               const char *address)
+void other_cluster_note_server(struct kvapp_node *node, uint64_t cluster_id, const char *address)
 {
-    if (cluster_id == 0 || !(other_cluster_ignores_options(other) || is_expected(other, address))) {
+    if (cluster_id == 0 || !(other_cluster_ignores_options(node) || is_expected(node, address))) {
         return;
     }
-    const bool has_refused = other_cluster_refuses_writes(other);
-    other->met_ms = shared_now_ms(other->shared);
-    other->cluster_id = cluster_id;
-    (void)snprintf(other->address, sizeof other->address, "%s", address);
-    if (other_cluster_refuses_writes(other) && !has_refused) {
-        warn(other);
+    const bool has_refused = other_cluster_refuses_writes(node);
+    node->other_cluster.met_ms = shared_now_ms(&node->shared);
+    node->other_cluster.cluster_id = cluster_id;
+    (void)snprintf(node->other_cluster.address, sizeof node->other_cluster.address, "%s", address);
+    if (other_cluster_refuses_writes(node) && !has_refused) {
+        warn(node);
     }
 }

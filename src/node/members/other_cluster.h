@@ -7,11 +7,10 @@
 
 #include "node/health.h"
 
+struct kvapp_node;
 struct restored_memberships;
 
 struct other_cluster {
-    const struct shared *shared;
-    const struct core *core;
     bool is_alone;      /* The cluster began with this server alone, and no other one is known to
                            have been a member. */
     bool has_whole_log; /* No snapshot can hide an earlier member. */
@@ -23,24 +22,23 @@ struct other_cluster {
 
 /* Judges what recovery found, and warns if this server ignores the servers that its options name.
  */
-void other_cluster_start(struct other_cluster *other,
-                         const struct restored_memberships *memberships, bool has_whole_log);
+void other_cluster_start(struct kvapp_node *node, const struct restored_memberships *memberships,
+                         bool has_whole_log);
 
 /* Call it when the membership has changed. */
-void other_cluster_note_members(struct other_cluster *other);
+void other_cluster_note_members(struct kvapp_node *node);
 
 /* A handshake has shown that the server at `address` belongs to another cluster. */
-void other_cluster_note_server(struct other_cluster *other, uint64_t cluster_id,
-                               const char *address);
+void other_cluster_note_server(struct kvapp_node *node, uint64_t cluster_id, const char *address);
 
 /* Whether this server is a cluster of its own, although its options name other servers. */
-bool other_cluster_ignores_options(const struct other_cluster *other);
+bool other_cluster_ignores_options(const struct kvapp_node *node);
 
 /* Whether writes are refused, since their clients take this server for a member of another cluster.
  */
-bool other_cluster_refuses_writes(const struct other_cluster *other);
+bool other_cluster_refuses_writes(const struct kvapp_node *node);
 
 /* Writes the cause and the cure. Returns false if there is no problem. */
-bool other_cluster_explain(const struct other_cluster *other, char ret_text[HEALTH_SENTENCE_SIZE]);
+bool other_cluster_explain(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);
 
 #endif

@@ -259,7 +259,7 @@ void eviction_step(struct kvapp_node *node)
     if (may_search(node)) {
         search(node);
     }
-    if (eviction->command.size > 0 && !level_allows(&node->level, buf_slice(&eviction->command))) {
+    if (eviction->command.size > 0 && !level_allows(node, buf_slice(&eviction->command))) {
         char sentence[HEALTH_SENTENCE_SIZE]; /* The settings have come with a backup. */
         (void)level_raise_unless_held(node, LEVEL_SETTINGS, sentence, sizeof sentence);
     }
@@ -350,10 +350,10 @@ uint64_t eviction_stage(struct kvapp_node *node, uint64_t index, uint64_t time_m
     struct eviction *eviction = &node->eviction;
     const struct slice command = buf_slice(&eviction->command);
     if (command.size == 0 || !disk_full_has_room(&node->disk_full, command.size) ||
-        !level_allows(&node->level, command)) {
+        !level_allows(node, command)) {
         return 0;
     }
-    propose_stage(&node->proposer, index, time_ms, command, slice_of(NULL, 0), NULL);
+    propose_stage(node, index, time_ms, command, slice_of(NULL, 0), NULL);
     eviction->index = index;
     buf_clear(&eviction->command);
     return 1;

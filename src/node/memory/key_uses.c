@@ -21,7 +21,7 @@ enum {
 /* A follower's clock may be behind the entries that it has applied. */
 static uint64_t now_ms(struct kvapp_node *node)
 {
-    return larger(cluster_clock_now_ms(&node->clock), kv_time_ms(node->machine.kv));
+    return larger(cluster_clock_now_ms(node), kv_time_ms(node->machine.kv));
 }
 
 const struct usage *key_uses_now(struct kvapp_node *node)

@@ -29,11 +29,11 @@ static void transfer(struct kvapp_node *node)
 
 /* Returns how long the leader may apply nothing. Without memory the time is shorter, because memory
  * seldom becomes free by itself. */
-static uint64_t limit_ms(const struct apply *apply)
+static uint64_t limit_ms(const struct kvapp_node *node)
 {
-    const uint64_t election_ms = apply->shared->config->timing.election_max_ms;
-    const uint64_t usual_ms = apply->stall.limit_ms;
-    return state_machine_lacks_memory(apply->machine) && election_ms < usual_ms ? election_ms
+    const uint64_t election_ms = node->config.timing.election_max_ms;
+    const uint64_t usual_ms = node->apply.stall.limit_ms;
+    return state_machine_lacks_memory(&node->machine) && election_ms < usual_ms ? election_ms
                                                                                 : usual_ms;
 }
 
@@ -54,7 +54,7 @@ void apply_stall_check(struct kvapp_node *node)
         stall->since_ms = now_ms;
         stall->asked_ms = 0;
     } else if (stall->asked_ms == 0) {
-        if (now_ms - stall->since_ms >= limit_ms(&node->apply)) {
+        if (now_ms - stall->since_ms >= limit_ms(node)) {
             transfer(node);
         }
     } else if (now_ms - stall->asked_ms > node->config.timing.election_max_ms) {

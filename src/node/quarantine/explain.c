@@ -33,18 +33,18 @@ static const char *entry_text(const struct held_entry *held, char ret_text[ENTRY
     return ret_text;
 }
 
-static const char *own_cause(const struct quarantine *quarantine)
+static const char *own_cause(const struct kvapp_node *node)
 {
-    return crash_cause_text(state_machine_lacks_memory(quarantine->machine)
+    return crash_cause_text(state_machine_lacks_memory(&node->machine)
                                 ? CRASH_MEMORY
-                                : quarantine->record->entry.cause);
+                                : node->quarantine.record->entry.cause);
 }
 
 /* ---- the log ---- */
 
-void quarantine_log_crash(const struct quarantine *quarantine)
+void quarantine_log_crash(const struct kvapp_node *node)
 {
-    const struct crash *crash = &quarantine->record->last;
+    const struct crash *crash = &node->quarantine.record->last;
     char label[LABEL_TEXT_SIZE] = "a command";
     char place[48] = "a request that was not logged";
     if (crash->evidence.label.name[0] != '\0') {
@@ -53,26 +53,26 @@ void quarantine_log_crash(const struct quarantine *quarantine)
     if (crash->evidence.index != 0) {
         (void)snprintf(place, sizeof place, "entry %" PRIu64, crash->evidence.index);
     }
-    TRACE(quarantine->shared->trace, TRACE_WARN,
+    TRACE(&node->trace, TRACE_WARN,
           "quarantine: the last process crashed (%s) while it executed %s, in %s",
           crash_cause_text(crash->cause), label, place);
 }
 
-void quarantine_log_held(const struct quarantine *quarantine)
+void quarantine_log_held(const struct kvapp_node *node)
 {
     char entry[ENTRY_TEXT_SIZE];
     TRACE(
-        quarantine->shared->trace, TRACE_ERROR,
+        &node->trace, TRACE_ERROR,
         "quarantine: %s is held, because this server cannot apply it (%s). The server still votes "
         "and replicates; `kvapp client health` says what happens next",
-        entry_text(&quarantine->held, entry), own_cause(quarantine));
+        entry_text(&node->quarantine.held, entry), own_cause(node));
 }
 
-void quarantine_log_void(const struct quarantine *quarantine, const struct logged_decision *logged,
+void quarantine_log_void(const struct kvapp_node *node, const struct logged_decision *logged,
                          bool is_new)
 {
     const struct decision *decision = &logged->decision;
-    TRACE(quarantine->shared->trace, is_new ? TRACE_WARN : TRACE_INFO,
+    TRACE(&node->trace, is_new ? TRACE_WARN : TRACE_INFO,
           "quarantine: entry %" PRIu64 " is void, and %s after it up to entry %" PRIu64
           ": this server skips them, as entry %" PRIu64 " decides",
           decision_subject(logged), decision->range_count == 1 ? "all writes" : "some writes",
@@ -82,7 +82,7 @@ void quarantine_log_void(const struct quarantine *quarantine, const struct logge
 /* ---- health ---- */
 
 /* Writes why the testimony is no proof, although no present state contains the entry. */
-static void write_doubt(const struct quarantine *quarantine, const struct testimony *testimony,
+static void write_doubt(const struct kvapp_node *node, const struct testimony *testimony,
                         char ret_text[REMEDY_SIZE])
 {
     if (testimony->finished_by != 0) {
@@ -93,7 +93,7 @@ static void write_doubt(const struct quarantine *quarantine, const struct testim
         (void)snprintf(ret_text, REMEDY_SIZE,
                        "node %" PRIu64 " does not report, and may have applied it",
                        testimony->absent);
-    } else if (quarantine->level->used < LEVEL_QUARANTINE) {
+    } else if (node->level.used < LEVEL_QUARANTINE) {
         (void)snprintf(ret_text, REMEDY_SIZE,
                        "the upgrade is not finished, so an older version may have applied it");
     } else if (testimony->doubtful != 0) {
@@ -106,14 +106,13 @@ static void write_doubt(const struct quarantine *quarantine, const struct testim
     }
 }
 
-bool quarantine_explain_held(const struct quarantine *quarantine,
-                             char ret_text[HEALTH_SENTENCE_SIZE])
+bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
 {
-    if (!quarantine_is_held(quarantine)) {
+    if (!quarantine_is_held(&node->quarantine)) {
         return false;
     }
-    const struct held_entry *held = &quarantine->held;
-    const struct testimony testimony = voiding_testimony(quarantine, held->index, 0);
+    const struct held_entry *held = &node->quarantine.held;
+    const struct testimony testimony = voiding_testimony(node, held->index, 0);
     char entry[ENTRY_TEXT_SIZE];
     char state[REMEDY_SIZE] = "no member has applied it";
     const char *remedy = "it is voided automatically once a majority is held";
@@ -121,23 +120,22 @@ bool quarantine_explain_held(const struct quarantine *quarantine,
         (void)snprintf(state, sizeof state, "node %" PRIu64 " has applied it",
                        testimony.applied_by);
         remedy = "the fault is local, and this server gets a snapshot from the leader";
-    } else if (held_entry_is_read(held) && !voiding_is_possible(quarantine) &&
-               quarantine_own_hold(quarantine) != 0) {
+    } else if (held_entry_is_read(held) && !voiding_is_possible(&node->quarantine) &&
+               quarantine_own_hold(node) != 0) {
         (void)snprintf(state, sizeof state, "it has no command that could be voided");
         remedy = "give the server more memory or another version of kvapp, or restore a backup";
     } else if (!testimony_is_proof(&testimony)) {
-        write_doubt(quarantine, &testimony, state);
+        write_doubt(node, &testimony, state);
         remedy = testimony.finished_by != 0
                      ? "restart the server with more memory or another version of kvapp, or see "
                        "`kvapp client quarantine void --dry-run`"
                      : "if that lasts, see `kvapp client quarantine void --dry-run`";
     }
-    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
-                   "node %" PRIu64 " is held at %.230s: %s; %.130s: %s",
-                   quarantine->shared->config->id, entry_text(held, entry),
-                   quarantine_own_hold(quarantine) != 0 ? own_cause(quarantine)
-                                                        : "other servers cannot apply it",
-                   state, remedy);
+    (void)snprintf(
+        ret_text, HEALTH_SENTENCE_SIZE, "node %" PRIu64 " is held at %.230s: %s; %.130s: %s",
+        node->config.id, entry_text(held, entry),
+        quarantine_own_hold(node) != 0 ? own_cause(node) : "other servers cannot apply it", state,
+        remedy);
     return true;
 }
 
@@ -176,10 +174,10 @@ void quarantine_remove_key(char *sentence)
 
 /* ---- the operator's VOID ---- */
 
-static void describe_plan(const struct quarantine *quarantine, const struct testimony *testimony,
+static void describe_plan(const struct kvapp_node *node, const struct testimony *testimony,
                           struct buf *text)
 {
-    const struct held_entry *held = &quarantine->held;
+    const struct held_entry *held = &node->quarantine.held;
     const struct decision *decision = &held->dependents.decision;
     char entry[ENTRY_TEXT_SIZE];
     buf_print(text, "held: %s\nto void:", entry_text(held, entry));
@@ -198,19 +196,19 @@ static void describe_plan(const struct quarantine *quarantine, const struct test
         return;
     }
     char doubt[REMEDY_SIZE];
-    write_doubt(quarantine, testimony, doubt);
+    write_doubt(node, testimony, doubt);
     buf_print(text,
               "\nrisk: %s. In that case these writes are lost even if they were acknowledged, and "
               "later writes may have other results",
               doubt);
 }
 
-int quarantine_plan_void(const struct quarantine *quarantine, uint64_t index, bool force,
+int quarantine_plan_void(const struct kvapp_node *node, uint64_t index, bool force,
                          struct buf *text)
 {
-    const struct held_entry *held = &quarantine->held;
-    if (held->index == 0 && index > kv_applied_index(quarantine->machine->kv) &&
-        index <= raft_last_index(quarantine->core->raft)) {
+    const struct held_entry *held = &node->quarantine.held;
+    if (held->index == 0 && index > kv_applied_index(node->machine.kv) &&
+        index <= raft_last_index(node->core.raft)) {
         buf_print(text, "the leader has not reached entry %" PRIu64 " yet: try again", index);
         return KV_ERR_BUSY;
     }
@@ -222,11 +220,11 @@ int quarantine_plan_void(const struct quarantine *quarantine, uint64_t index, bo
         buf_print(text, "the held entry is %" PRIu64 ", not %" PRIu64, held->index, index);
         return KV_ERR_NOT_FOUND;
     }
-    if (held->next <= quarantine->core->commit_index || !held_entry_is_read(held)) {
+    if (held->next <= node->core.commit_index || !held_entry_is_read(held)) {
         buf_print(text, "the leader is still reading the log after the held entry: try again");
         return KV_ERR_BUSY;
     }
-    const struct testimony testimony = voiding_testimony(quarantine, held->index, 0);
+    const struct testimony testimony = voiding_testimony(node, held->index, 0);
     if (testimony.applied_by != 0) {
         buf_print(text,
                   "node %" PRIu64 " has applied entry %" PRIu64
@@ -234,11 +232,11 @@ int quarantine_plan_void(const struct quarantine *quarantine, uint64_t index, bo
                   testimony.applied_by, held->index);
         return KV_ERR_REFUSED;
     }
-    if (!voiding_is_possible(quarantine)) {
+    if (!voiding_is_possible(&node->quarantine)) {
         buf_print(text, "entry %" PRIu64 " has no command, or is void already", held->index);
         return KV_ERR_REFUSED;
     }
-    describe_plan(quarantine, &testimony, text);
+    describe_plan(node, &testimony, text);
     if (testimony.finished_by != 0 && !force) {
         buf_print(text, "\nthe entry is only voided with --even-if-applied");
         return KV_ERR_REFUSED;

@@ -12,16 +12,15 @@ enum { ENTRY_TEXT_SIZE = LABEL_TEXT_SIZE + 80 };
 const char *quarantine_entry_text(uint64_t index, const struct label *label, uint64_t time_ms,
                                   char ret_text[ENTRY_TEXT_SIZE]);
 
-void quarantine_log_crash(const struct quarantine *quarantine);
-void quarantine_log_held(const struct quarantine *quarantine);
+void quarantine_log_crash(const struct kvapp_node *node);
+void quarantine_log_held(const struct kvapp_node *node);
 /* `is_new`: this server has not passed the entry before. */
-void quarantine_log_void(const struct quarantine *quarantine, const struct logged_decision *logged,
+void quarantine_log_void(const struct kvapp_node *node, const struct logged_decision *logged,
                          bool is_new);
 
 /* These write a health finding, and return false if there is none: the held entry with its remedy,
  * and the refused requests. */
-bool quarantine_explain_held(const struct quarantine *quarantine,
-                             char ret_text[HEALTH_SENTENCE_SIZE]);
+bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);
 bool quarantine_explain_suspects(const struct quarantine *quarantine,
                                  char ret_text[HEALTH_SENTENCE_SIZE]);
 /* Removes the name of the key from one of these two sentences. */
@@ -32,7 +31,7 @@ void quarantine_remove_key(char *sentence);
  * entry. Returns 0 if it may be voided; otherwise the text has the reason, and the result is
  * KV_ERR_NOT_FOUND (the entry is not held), KV_ERR_REFUSED, or KV_ERR_BUSY (ask again).
  */
-int quarantine_plan_void(const struct quarantine *quarantine, uint64_t index, bool force,
+int quarantine_plan_void(const struct kvapp_node *node, uint64_t index, bool force,
                          struct buf *text);
 
 #endif

@@ -77,10 +77,10 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
     node->shared.more_work = true;
 }
 
-void held_entry_step(struct quarantine *quarantine, uint64_t index)
+void held_entry_step(struct kvapp_node *node, uint64_t index)
 {
-    struct held_entry *held = &quarantine->held;
-    const struct core *core = quarantine->core;
+    struct held_entry *held = &node->quarantine.held;
+    const struct core *core = &node->core;
     if (held->is_reading) {
         return;
     }

@@ -12,7 +12,7 @@
 #include "node/quarantine/crash_record.h"
 #include "storage/storage.h"
 
-struct quarantine;
+struct kvapp_node;
 
 /* Collects the entries to void from consecutive entries, the first of which is the held one. */
 struct dependents {
@@ -44,6 +44,6 @@ static inline bool held_entry_is_read(const struct held_entry *held)
 }
 
 /* Makes `index` the held entry, 0: none, and continues to read. */
-void held_entry_step(struct quarantine *quarantine, uint64_t index);
+void held_entry_step(struct kvapp_node *node, uint64_t index);
 
 #endif

@@ -15,55 +15,53 @@ enum {
 };
 
 /* A server reports a HOLD only if it can neither lose it nor still finish the held entry. */
-static uint64_t obeyed_hold(const struct quarantine *quarantine, uint64_t applied)
+static uint64_t obeyed_hold(const struct kvapp_node *node, uint64_t applied)
 {
-    const struct core *core = quarantine->core;
     const struct logged_decision *hold =
-        decisions_open_hold(&quarantine->decisions, applied, core->commit_index);
-    const bool obeys = hold != NULL && hold->index <= core->commit_index &&
-                       hold->index <= raft_durable_index(core->raft) &&
-                       (quarantine->machine->present != STATE_CALL_APPLY ||
-                        quarantine->machine->index < decision_subject(hold));
+        decisions_open_hold(&node->quarantine.decisions, applied, node->core.commit_index);
+    const bool obeys =
+        hold != NULL && hold->index <= node->core.commit_index &&
+        hold->index <= raft_durable_index(node->core.raft) &&
+        (node->machine.present != STATE_CALL_APPLY || node->machine.index < decision_subject(hold));
     return obeys ? hold->index : 0;
 }
 
-struct quarantine_report quarantine_own_report(const struct quarantine *quarantine)
+struct quarantine_report quarantine_own_report(const struct kvapp_node *node)
 {
-    const uint64_t applied = kv_applied_index(quarantine->machine->kv);
-    const uint64_t snapshot = storage_snapshot_newest(quarantine->core->storage);
-    const uint64_t finished = quarantine->record->finished_index;
+    const uint64_t applied = kv_applied_index(node->machine.kv);
+    const uint64_t snapshot = storage_snapshot_newest(node->core.storage);
+    const uint64_t finished = node->quarantine.record->finished_index;
     return (struct quarantine_report){
-        .held_index = quarantine_own_hold(quarantine),
+        .held_index = quarantine_own_hold(node),
         .applied_index = snapshot > applied ? snapshot : applied,
         .finished_index = snapshot > finished ? snapshot : finished,
-        .hold_index = obeyed_hold(quarantine, applied),
-        .doubts = quarantine->record->doubts | (snapshot > finished ? DOUBT_REMOVED : 0),
-        .wants_snapshot = quarantine_wants_snapshot(quarantine, UINT64_MAX) && snapshot <= applied,
+        .hold_index = obeyed_hold(node, applied),
+        .doubts = node->quarantine.record->doubts | (snapshot > finished ? DOUBT_REMOVED : 0),
+        .wants_snapshot = quarantine_wants_snapshot(node, UINT64_MAX) && snapshot <= applied,
     };
 }
 
 /* The timing modes for demonstrations run a turn only once a period. */
-static uint64_t valid_ms(const struct quarantine *quarantine)
+static uint64_t valid_ms(const struct kvapp_node *node)
 {
-    return VALID_MS + (uint64_t)quarantine->shared->config->timing.election_max_ms;
+    return VALID_MS + (uint64_t)node->config.timing.election_max_ms;
 }
 
-static bool is_recent(const struct quarantine *quarantine, const struct heard_report *member)
+static bool is_recent(const struct kvapp_node *node, const struct heard_report *member)
 {
-    return member->id != 0 &&
-           shared_now_ms(quarantine->shared) - member->heard_ms < valid_ms(quarantine);
+    return member->id != 0 && shared_now_ms(&node->shared) - member->heard_ms < valid_ms(node);
 }
 
-bool quarantine_find_report(const struct quarantine *quarantine, uint64_t id,
+bool quarantine_find_report(const struct kvapp_node *node, uint64_t id,
                             struct quarantine_report *ret_report)
 {
-    if (id == quarantine->shared->config->id) {
-        *ret_report = quarantine_own_report(quarantine);
+    if (id == node->config.id) {
+        *ret_report = quarantine_own_report(node);
         return true;
     }
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        if (quarantine->reports[i].id == id && is_recent(quarantine, &quarantine->reports[i])) {
-            *ret_report = quarantine->reports[i].report;
+        if (node->quarantine.reports[i].id == id && is_recent(node, &node->quarantine.reports[i])) {
+            *ret_report = node->quarantine.reports[i].report;
             return true;
         }
     }
@@ -72,20 +70,21 @@ bool quarantine_find_report(const struct quarantine *quarantine, uint64_t id,
 
 /* ---- sending ---- */
 
-void quarantine_send_reports(struct quarantine *quarantine)
+void quarantine_send_reports(struct kvapp_node *node)
 {
-    const struct shared *shared = quarantine->shared;
+    struct quarantine *quarantine = &node->quarantine;
+    const struct shared *shared = &node->shared;
     const uint64_t now_ms = shared_now_ms(shared);
     const uint64_t since_ms = now_ms - quarantine->reported_ms;
     const bool is_urgent = quarantine_is_held(quarantine) || now_ms < quarantine->asked_until_ms ||
-                           quarantine_own_hold(quarantine) != 0;
+                           quarantine_own_hold(node) != 0;
     if (is_urgent ? since_ms < HELD_PERIOD_MS
                   : since_ms < SUSPECTS_PERIOD_MS ||
                         quarantine->record->suspects.count + quarantine->cleared.count == 0) {
         return;
     }
     quarantine->reported_ms = now_ms;
-    struct quarantine_report report = quarantine_own_report(quarantine);
+    struct quarantine_report report = quarantine_own_report(node);
     suspects_report(&quarantine->record->suspects, io_wall_ms(shared->io), &report);
     const size_t refused = report.suspect_count;
     size_t all = refused;
@@ -93,7 +92,7 @@ void quarantine_send_reports(struct quarantine *quarantine)
         report.suspects[all++] =
             (struct reported_suspect){.fingerprint = quarantine->cleared.at[i].fingerprint};
     }
-    const struct raft_membership *members = &raft_membership(quarantine->core->raft)->membership;
+    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < members->count; i++) {
         const uint64_t id = members->members[i].id;
         struct send_buffer *out = shared_send_buffer(shared, id);
@@ -112,31 +111,29 @@ static void remove_cleared(struct quarantine *quarantine)
     }
 }
 
-void quarantine_clear(struct quarantine *quarantine, const struct evidence *evidence)
+void quarantine_clear(struct kvapp_node *node, const struct evidence *evidence)
 {
-    evidence_add_to(evidence, &quarantine->cleared,
-                    io_wall_ms(quarantine->shared->io) + CLEARED_MS);
-    remove_cleared(quarantine);
-    quarantine->reported_ms = 0;
-    quarantine_send_reports(quarantine);
+    evidence_add_to(evidence, &node->quarantine.cleared, io_wall_ms(node->io) + CLEARED_MS);
+    remove_cleared(&node->quarantine);
+    node->quarantine.reported_ms = 0;
+    quarantine_send_reports(node);
 }
 
 /* The client retries at another server as soon as its connection breaks, long before this server
  * has restarted. The state machine may be corrupt, so the report proves nothing about it. */
-void quarantine_send_warning(const struct quarantine *quarantine, const struct suspects *suspects)
+void quarantine_send_warning(const struct kvapp_node *node, const struct suspects *suspects)
 {
-    const struct shared *shared = quarantine->shared;
     struct quarantine_report report = {.doubts = DOUBTS_ALL};
-    suspects_report(suspects, io_wall_ms(shared->io), &report);
+    suspects_report(suspects, io_wall_ms(node->io), &report);
     uint8_t bytes[QUARANTINE_REPORT_SIZE_MAX];
     struct buf frame = {.data = bytes, .capacity = sizeof bytes}; /* The heap may be corrupt. */
     quarantine_report_encode(&report, &frame);
-    const struct raft_membership *members = &raft_membership(quarantine->core->raft)->membership;
+    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < members->count && report.suspect_count > 0; i++) {
         const uint64_t id = members->members[i].id;
-        struct send_buffer *out = shared_send_buffer(shared, id);
-        if (out != NULL && level_is_spoken_by(shared, id, LEVEL_QUARANTINE)) {
-            io_send_before_crash(shared->io, out->stream, buf_slice(&frame));
+        struct send_buffer *out = shared_send_buffer(&node->shared, id);
+        if (out != NULL && level_is_spoken_by(&node->shared, id, LEVEL_QUARANTINE)) {
+            io_send_before_crash(node->io, out->stream, buf_slice(&frame));
         }
     }
 }
@@ -158,21 +155,21 @@ static struct heard_report *slot_of(struct quarantine *quarantine, uint64_t id)
     return oldest;
 }
 
-int quarantine_received(struct quarantine *quarantine, uint64_t from, struct slice payload)
+int quarantine_received(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct quarantine_report report;
     const int err = quarantine_report_decode(payload, &report);
     if (err != 0) {
         return err;
     }
-    struct heard_report *member = slot_of(quarantine, from);
+    struct heard_report *member = slot_of(&node->quarantine, from);
     member->report = report;
-    member->heard_ms = shared_now_ms(quarantine->shared);
+    member->heard_ms = shared_now_ms(&node->shared);
     if (report.held_index != 0 || report.hold_index != 0) {
-        quarantine->asked_until_ms = member->heard_ms + valid_ms(quarantine);
+        node->quarantine.asked_until_ms = member->heard_ms + valid_ms(node);
     }
-    suspects_learn(&quarantine->record->suspects, io_wall_ms(quarantine->shared->io), &report);
-    remove_cleared(quarantine);
+    suspects_learn(&node->quarantine.record->suspects, io_wall_ms(node->io), &report);
+    remove_cleared(&node->quarantine);
     return 0;
 }
 
@@ -180,20 +177,19 @@ int quarantine_received(struct quarantine *quarantine, uint64_t from, struct sli
 
 void quarantine_offer_snapshots(struct kvapp_node *node)
 {
-    struct quarantine *quarantine = &node->quarantine;
     const uint64_t now_ms = shared_now_ms(&node->shared);
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
-        struct heard_report *member = &quarantine->reports[i];
+        struct heard_report *member = &node->quarantine.reports[i];
         const uint64_t index = member->report.held_index;
         struct peer_view peer;
-        if (!is_recent(quarantine, member) || !member->report.wants_snapshot ||
+        if (!is_recent(node, member) || !member->report.wants_snapshot ||
             index > kv_applied_index(node->machine.kv) ||
             !shared_find_peer(&node->shared, member->id, &peer) || peer.has_transfer) {
             continue;
         }
         if (newest < index && node->snapshot.wanted < index) {
-            (void)snapshot_ask(&node->snapshot);
+            (void)snapshot_ask(node);
         } else if (newest >= index && now_ms >= member->snapshot_ms) {
             member->snapshot_ms = now_ms + SNAPSHOT_PERIOD_MS;
             const struct raft_message request = {
@@ -209,8 +205,8 @@ void quarantine_offer_snapshots(struct kvapp_node *node)
 }
 
 /* An entry that waits for memory cannot be abandoned, and the snapshot would not fit either. */
-bool quarantine_wants_snapshot(const struct quarantine *quarantine, uint64_t index)
+bool quarantine_wants_snapshot(const struct kvapp_node *node, uint64_t index)
 {
-    const uint64_t held = quarantine_own_hold(quarantine);
-    return held != 0 && held <= index && quarantine->machine->present == STATE_CALL_NONE;
+    const uint64_t held = quarantine_own_hold(node);
+    return held != 0 && held <= index && node->machine.present == STATE_CALL_NONE;
 }

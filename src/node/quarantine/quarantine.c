@@ -19,16 +19,16 @@ STATIC_CHECK(sizeof(struct crash_record) <= RECORD_SIZE, "the record is one page
 
 /* ---- start and stop ---- */
 
-static void use_record(struct quarantine *quarantine, struct crash_record *record)
+static void use_record(struct kvapp_node *node, struct crash_record *record)
 {
-    quarantine->record = record;
-    quarantine->machine->record = record;
+    node->quarantine.record = record;
+    node->machine.record = record;
 }
 
-void quarantine_init(struct quarantine *quarantine)
+void quarantine_init(struct kvapp_node *node)
 {
-    use_record(quarantine, &quarantine->private_record);
-    quarantine->starved_ms = STARVED_MS;
+    use_record(node, &node->quarantine.private_record);
+    node->quarantine.starved_ms = STARVED_MS;
 }
 
 static uint64_t environment_of(const struct shared *shared)
@@ -43,20 +43,20 @@ static uint64_t environment_of(const struct shared *shared)
 }
 
 /* Returns the record's owner, or 0 if the record will not outlive this process. */
-static uint64_t map_record(struct quarantine *quarantine, const struct storage_recovered *recovered)
+static uint64_t map_record(struct kvapp_node *node, const struct storage_recovered *recovered)
 {
+    struct quarantine *quarantine = &node->quarantine;
     struct buf path = {0};
     buf_print(&path, "%s/%s", recovered->path, CRASH_RECORD_NAME);
     buf_put_u8(&path, '\0');
-    const int err =
-        io_map(quarantine->shared->io, (const char *)path.data, RECORD_SIZE, &quarantine->mapping);
+    const int err = io_map(node->io, (const char *)path.data, RECORD_SIZE, &quarantine->mapping);
     if (err != 0) {
-        TRACE(quarantine->shared->trace, TRACE_WARN,
+        TRACE(&node->trace, TRACE_WARN,
               "%s cannot be mapped (%s): until its next start, this server cannot quarantine a "
               "write that crashes it",
               (const char *)path.data, io_error_sentence(err));
     } else {
-        use_record(quarantine, quarantine->mapping.bytes);
+        use_record(node, quarantine->mapping.bytes);
     }
     buf_done(&path);
     const uint64_t facts[] = {RECORD_FORMAT, quarantine->mapping.generation, recovered->cluster_id,
@@ -64,27 +64,27 @@ static uint64_t map_record(struct quarantine *quarantine, const struct storage_r
     return quarantine->mapping.generation == 0 ? 0 : hash_bytes(facts, sizeof facts) | 1;
 }
 
-int quarantine_start(struct quarantine *quarantine, const struct storage_recovered *recovered)
+int quarantine_start(struct kvapp_node *node, const struct storage_recovered *recovered)
 {
-    const struct shared *shared = quarantine->shared;
+    struct quarantine *quarantine = &node->quarantine;
     const struct crash_record_start start = {
-        .owner = map_record(quarantine, recovered),
-        .environment = environment_of(shared),
-        .oom_kills = shared->options->handle_signals ? io_oom_kills() : 0,
-        .wall_ms = io_wall_ms(shared->io),
+        .owner = map_record(node, recovered),
+        .environment = environment_of(&node->shared),
+        .oom_kills = node->options.handle_signals ? io_oom_kills() : 0,
+        .wall_ms = io_wall_ms(node->io),
     };
     struct crash_record *record = quarantine->record;
     record->doubts |= quarantine->mapping.is_outdated ? DOUBTS_ALL : 0;
     crash_record_open(record, &start);
     (void)io_mapping_unseal(&quarantine->mapping, UINT32_MAX);
     quarantine->knows_own_past = recovered->is_new || (record->doubts & DOUBT_OWN) == 0;
-    quarantine->removal_ms = shared_now_ms(shared);
+    quarantine->removal_ms = shared_now_ms(&node->shared);
     if (record->has_news) {
-        quarantine_log_crash(quarantine);
+        quarantine_log_crash(node);
         record->has_news = false;
     }
-    if (shared->options->handle_signals) {
-        watchdog_start(quarantine);
+    if (node->options.handle_signals) {
+        watchdog_start(node);
     }
     return decisions_restore(&quarantine->decisions, recovered);
 }
@@ -102,62 +102,62 @@ void quarantine_stop(struct quarantine *quarantine)
     }
 }
 
-void quarantine_done(struct quarantine *quarantine)
+void quarantine_done(struct kvapp_node *node)
 {
-    watchdog_stop(&quarantine->watchdog);
-    use_record(quarantine, &quarantine->private_record);
-    if (quarantine->mapping.bytes != NULL) {
-        io_unmap(quarantine->shared->io, &quarantine->mapping);
+    watchdog_stop(&node->quarantine.watchdog);
+    use_record(node, &node->quarantine.private_record);
+    if (node->quarantine.mapping.bytes != NULL) {
+        io_unmap(node->io, &node->quarantine.mapping);
     }
-    decisions_done(&quarantine->decisions);
+    decisions_done(&node->quarantine.decisions);
 }
 
-void quarantine_on_death(struct quarantine *quarantine, enum crash_cause cause,
+void quarantine_on_death(struct kvapp_node *node, enum crash_cause cause,
                          const struct evidence *evidence)
 {
-    crash_record_add_death(quarantine->record, cause, evidence, io_wall_ms(quarantine->shared->io));
-    quarantine_send_warning(quarantine, &quarantine->record->suspects);
+    crash_record_add_death(node->quarantine.record, cause, evidence, io_wall_ms(node->io));
+    quarantine_send_warning(node, &node->quarantine.record->suspects);
 }
 
 /* ---- the next entry ---- */
 
-static uint64_t next_index(const struct quarantine *quarantine)
+static uint64_t next_index(const struct kvapp_node *node)
 {
-    return kv_applied_index(quarantine->machine->kv) + 1;
+    return kv_applied_index(node->machine.kv) + 1;
 }
 
-static struct logged_decision *find_void(const struct quarantine *quarantine, uint64_t index)
+static struct logged_decision *find_void(const struct kvapp_node *node, uint64_t index)
 {
-    return decisions_find_void(&quarantine->decisions, index, quarantine->core->commit_index);
+    return decisions_find_void(&node->quarantine.decisions, index, node->core.commit_index);
 }
 
-static bool is_under_hold(const struct quarantine *quarantine, uint64_t index)
+static bool is_under_hold(const struct kvapp_node *node, uint64_t index)
 {
     const struct logged_decision *hold =
-        decisions_open_hold(&quarantine->decisions, index - 1, quarantine->core->commit_index);
+        decisions_open_hold(&node->quarantine.decisions, index - 1, node->core.commit_index);
     return hold != NULL && decision_subject(hold) <= index;
 }
 
-static bool has_crashed_in(const struct quarantine *quarantine, uint64_t index)
+static bool has_crashed_in(const struct kvapp_node *node, uint64_t index)
 {
-    const struct crash_record *record = quarantine->record;
+    const struct crash_record *record = node->quarantine.record;
     return crash_record_held_index(record) == index &&
-           (record->entry.is_void || find_void(quarantine, index) == NULL);
+           (record->entry.is_void || find_void(node, index) == NULL);
 }
 
 /* An entry that was applied before cannot be voided, so it just waits for memory. */
-static bool is_starved(const struct quarantine *quarantine)
+static bool is_starved(const struct kvapp_node *node)
 {
-    const struct state_machine *machine = quarantine->machine;
+    const struct state_machine *machine = &node->machine;
     return machine->present == STATE_CALL_APPLY && state_machine_lacks_memory(machine) &&
-           machine->index > quarantine->record->finished_index &&
-           shared_now_ms(quarantine->shared) - machine->missing_since_ms >= quarantine->starved_ms;
+           machine->index > node->quarantine.record->finished_index &&
+           shared_now_ms(&node->shared) - machine->missing_since_ms >= node->quarantine.starved_ms;
 }
 
-uint64_t quarantine_own_hold(const struct quarantine *quarantine)
+uint64_t quarantine_own_hold(const struct kvapp_node *node)
 {
-    const uint64_t index = next_index(quarantine);
-    return has_crashed_in(quarantine, index) || is_starved(quarantine) ? index : 0;
+    const uint64_t index = next_index(node);
+    return has_crashed_in(node, index) || is_starved(node) ? index : 0;
 }
 
 /* Only an operator can void an entry that an absent member has applied. */
@@ -179,56 +179,55 @@ static bool has_diverged(struct kvapp_node *node, uint64_t applied)
 
 bool quarantine_admits(struct kvapp_node *node)
 {
-    const struct quarantine *quarantine = &node->quarantine;
-    const uint64_t index = next_index(quarantine);
-    return !has_diverged(node, index - 1) && !is_under_hold(quarantine, index) &&
-           !has_crashed_in(quarantine, index);
+    const uint64_t index = next_index(node);
+    return !has_diverged(node, index - 1) && !is_under_hold(node, index) &&
+           !has_crashed_in(node, index);
 }
 
-bool quarantine_skips(struct quarantine *quarantine, const struct entry *entry)
+bool quarantine_skips(struct kvapp_node *node, const struct entry *entry)
 {
-    struct logged_decision *decision = find_void(quarantine, entry->index);
+    struct logged_decision *decision = find_void(node, entry->index);
     if (decision == NULL) {
         return false;
     }
-    struct crash *crash = &quarantine->record->entry;
+    struct crash *crash = &node->quarantine.record->entry;
     if (crash->evidence.index == entry->index && !crash->is_void) {
         *crash = (struct crash){.evidence.index = entry->index, .is_void = true};
     }
-    const bool is_new = entry->index > quarantine->record->finished_index;
+    const bool is_new = entry->index > node->quarantine.record->finished_index;
     if (entry->index == decision_subject(decision)) {
         decision->is_obeyed = true;
-        quarantine_log_void(quarantine, decision, is_new);
+        quarantine_log_void(node, decision, is_new);
     }
     const bool has_command = entry_command(entry->kind, entry->payload).size > 0;
-    quarantine->voided_count += has_command && is_new;
+    node->quarantine.voided_count += has_command && is_new;
     return has_command;
 }
 
-bool quarantine_allows_snapshot(const struct quarantine *quarantine)
+bool quarantine_allows_snapshot(const struct kvapp_node *node)
 {
-    return decisions_pending_void(&quarantine->decisions, next_index(quarantine) - 1, UINT64_MAX) ==
+    return decisions_pending_void(&node->quarantine.decisions, next_index(node) - 1, UINT64_MAX) ==
            NULL;
 }
 
 /* ---- what finished_index proves ---- */
 
-static void doubt_removed(struct quarantine *quarantine)
+static void doubt_removed(struct kvapp_node *node)
 {
-    quarantine->record->doubts |= DOUBT_REMOVED;
-    quarantine->removal_ms = shared_now_ms(quarantine->shared);
+    node->quarantine.record->doubts |= DOUBT_REMOVED;
+    node->quarantine.removal_ms = shared_now_ms(&node->shared);
 }
 
-void quarantine_note_membership(struct quarantine *quarantine, uint64_t index)
+void quarantine_note_membership(struct kvapp_node *node, uint64_t index)
 {
-    if (index <= quarantine->record->finished_index) {
+    if (index <= node->quarantine.record->finished_index) {
         return;
     }
-    const struct raft_membership *before = raft_membership_at(quarantine->core->raft, index - 1);
-    const struct raft_membership *after = raft_membership_at(quarantine->core->raft, index);
+    const struct raft_membership *before = raft_membership_at(node->core.raft, index - 1);
+    const struct raft_membership *after = raft_membership_at(node->core.raft, index);
     for (size_t i = 0; i < before->count; i++) {
         if (raft_find_member(after, before->members[i].id) == NULL) {
-            doubt_removed(quarantine);
+            doubt_removed(node);
         }
     }
 }
@@ -238,23 +237,23 @@ void quarantine_note_membership(struct quarantine *quarantine, uint64_t index)
  * when the read began, and so everything that any server had applied by then. Below
  * LEVEL_QUARANTINE, an older version could use the directory without updating the record.
  */
-static void update_doubts(struct quarantine *quarantine)
+static void update_doubts(struct kvapp_node *node)
 {
-    struct crash_record *record = quarantine->record;
-    const uint64_t applied = next_index(quarantine) - 1;
+    struct crash_record *record = node->quarantine.record;
+    const uint64_t applied = next_index(node) - 1;
     if (applied > record->finished_index) { /* A snapshot was loaded, which may hide a removal. */
-        doubt_removed(quarantine);
+        doubt_removed(node);
         record->finished_index = applied;
     }
-    const uint64_t fresh_ms = quarantine->reads->fresh_ms;
+    const uint64_t fresh_ms = node->reads.fresh_ms;
     if (record->doubts == 0) {
         return;
     }
-    quarantine->knows_own_past = quarantine->knows_own_past || fresh_ms != UINT64_MAX;
-    if (quarantine->knows_own_past && quarantine->level->used >= LEVEL_QUARANTINE) {
+    node->quarantine.knows_own_past = node->quarantine.knows_own_past || fresh_ms != UINT64_MAX;
+    if (node->quarantine.knows_own_past && node->level.used >= LEVEL_QUARANTINE) {
         record->doubts &= ~(uint32_t)DOUBT_OWN;
     }
-    if (fresh_ms != UINT64_MAX && fresh_ms > quarantine->removal_ms) {
+    if (fresh_ms != UINT64_MAX && fresh_ms > node->quarantine.removal_ms) {
         record->doubts &= ~(uint32_t)DOUBT_REMOVED;
     }
 }
@@ -262,36 +261,33 @@ static void update_doubts(struct quarantine *quarantine)
 /* ---- the turn ---- */
 
 /* The entry has changed the state in part, so only a restart can take it back. */
-static void abandon_starved_entry(struct quarantine *quarantine)
+static void abandon_starved_entry(struct kvapp_node *node)
 {
     const struct logged_decision *hold =
-        decisions_open_hold(&quarantine->decisions, next_index(quarantine) - 1, UINT64_MAX);
-    if (hold == NULL || decision_subject(hold) != next_index(quarantine) ||
-        hold->index > raft_durable_index(quarantine->core->raft) ||
-        quarantine->shared->stopped_err != 0) {
+        decisions_open_hold(&node->quarantine.decisions, next_index(node) - 1, UINT64_MAX);
+    if (hold == NULL || decision_subject(hold) != next_index(node) ||
+        hold->index > raft_durable_index(node->core.raft) || node->shared.stopped_err != 0) {
         return;
     }
-    const struct evidence evidence = watchdog_paused_evidence(quarantine);
-    crash_record_add_death(quarantine->record, CRASH_MEMORY, &evidence,
-                           io_wall_ms(quarantine->shared->io));
-    crash_record_hold(quarantine->record);
-    quarantine->record->environment = environment_of(quarantine->shared); /* Limits may change. */
-    shared_stop(quarantine->shared, KV_ERR_NO_MEMORY,
+    const struct evidence evidence = watchdog_paused_evidence(node);
+    crash_record_add_death(node->quarantine.record, CRASH_MEMORY, &evidence, io_wall_ms(node->io));
+    crash_record_hold(node->quarantine.record);
+    node->quarantine.record->environment = environment_of(&node->shared); /* Limits may change. */
+    shared_stop(&node->shared, KV_ERR_NO_MEMORY,
                 "a majority of the servers has no memory for entry %" PRIu64
                 ": this server stops, so that the entry can be voided after its restart",
                 evidence.index);
-    quarantine->shared->more_work = true;
+    node->shared.more_work = true;
 }
 
 /* A snapshot from the leader covers the held entry. Compacting the log makes apply.c load it. */
 static void use_snapshot(struct kvapp_node *node)
 {
     const uint64_t newest = storage_snapshot_newest(node->core.storage);
-    if (quarantine_wants_snapshot(&node->quarantine, newest) &&
-        newest > raft_base_index(node->core.raft) && newest <= node->core.commit_index &&
-        newest <= raft_durable_index(node->core.raft)) {
+    if (quarantine_wants_snapshot(node, newest) && newest > raft_base_index(node->core.raft) &&
+        newest <= node->core.commit_index && newest <= raft_durable_index(node->core.raft)) {
         TRACE(&node->trace, TRACE_INFO, "quarantine: a snapshot replaces the held entry %" PRIu64,
-              next_index(&node->quarantine));
+              next_index(node));
         step_compacted(node, newest);
     }
 }
@@ -299,27 +295,26 @@ static void use_snapshot(struct kvapp_node *node)
 static void step_held(struct kvapp_node *node)
 {
     struct quarantine *quarantine = &node->quarantine;
-    const uint64_t index = next_index(quarantine);
+    const uint64_t index = next_index(node);
     struct crash *crash = &quarantine->record->entry;
     if (crash->evidence.index < index) {
         /* An entry that is voided or replaced by a snapshot has not succeeded here. */
         if (!crash->is_void && crash->evidence.index > raft_base_index(node->core.raft)) {
-            quarantine_clear(quarantine, &crash->evidence);
+            quarantine_clear(node, &crash->evidence);
         }
         *crash = (struct crash){0};
     }
     decisions_compact(&quarantine->decisions, raft_base_index(node->core.raft));
-    const bool is_own = quarantine_own_hold(quarantine) != 0;
-    quarantine->blocks_cluster =
-        is_under_hold(quarantine, index) || voiding_has_majority(quarantine, index);
-    const bool is_held = quarantine->blocks_cluster || has_crashed_in(quarantine, index);
-    held_entry_step(quarantine, is_held ? index : 0);
+    const bool is_own = quarantine_own_hold(node) != 0;
+    quarantine->blocks_cluster = is_under_hold(node, index) || voiding_has_majority(node, index);
+    const bool is_held = quarantine->blocks_cluster || has_crashed_in(node, index);
+    held_entry_step(node, is_held ? index : 0);
     if (is_own && held_entry_is_read(&quarantine->held) && quarantine->logged_index != index) {
         quarantine->logged_index = index;
-        quarantine_log_held(quarantine);
+        quarantine_log_held(node);
     }
     if (state_machine_lacks_memory(&node->machine) && node->machine.present == STATE_CALL_APPLY) {
-        abandon_starved_entry(quarantine);
+        abandon_starved_entry(node);
     }
     use_snapshot(node);
     if (node->core.role == RAFT_LEADER) {
@@ -328,19 +323,19 @@ static void step_held(struct kvapp_node *node)
     }
 }
 
-static void step_periodic(struct quarantine *quarantine)
+static void step_periodic(struct kvapp_node *node)
 {
-    struct crash_record *record = quarantine->record;
-    const uint64_t wall_ms = io_wall_ms(quarantine->shared->io);
-    const struct held_entry *held = &quarantine->held;
-    if (held_entry_is_read(held) && has_crashed_in(quarantine, held->index) &&
+    struct crash_record *record = node->quarantine.record;
+    const uint64_t wall_ms = io_wall_ms(node->io);
+    const struct held_entry *held = &node->quarantine.held;
+    if (held_entry_is_read(held) && has_crashed_in(node, held->index) &&
         held->index > record->finished_index) {
         /* The time counts from the VOID. */
         evidence_add_to(&held->evidence, &record->suspects, wall_ms + SUSPECT_MS);
     }
     suspects_expire(&record->suspects, wall_ms);
-    suspects_expire(&quarantine->cleared, wall_ms);
-    record->oom_kills = quarantine->watchdog.is_started ? io_oom_kills() : 0;
+    suspects_expire(&node->quarantine.cleared, wall_ms);
+    record->oom_kills = node->quarantine.watchdog.is_started ? io_oom_kills() : 0;
 }
 
 void quarantine_step(struct kvapp_node *node)
@@ -354,15 +349,15 @@ void quarantine_step(struct kvapp_node *node)
         record->has_sample = false;
         record->request = (struct crash){0};
     }
-    update_doubts(quarantine);
+    update_doubts(node);
     if (now_ms >= quarantine->periodic_ms) {
         quarantine->periodic_ms = now_ms + PERIOD_MS;
-        step_periodic(quarantine);
+        step_periodic(node);
     }
     if (quarantine_is_active(quarantine) || quarantine_is_held(quarantine) ||
         state_machine_lacks_memory(&node->machine) || now_ms < quarantine->asked_until_ms ||
         quarantine_has_suspects(quarantine) || quarantine->cleared.count > 0) {
         step_held(node);
-        quarantine_send_reports(quarantine);
+        quarantine_send_reports(node);
     }
 }

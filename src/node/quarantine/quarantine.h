@@ -10,13 +10,8 @@
 #include "node/quarantine/watchdog.h"
 
 struct admin_request;
-struct core;
 struct kvapp_node;
-struct level;
-struct reads;
 struct request;
-struct shared;
-struct state_machine;
 
 struct heard_report {
     uint64_t id; /* 0: the slot is free */
@@ -26,12 +21,6 @@ struct heard_report {
 };
 
 struct quarantine {
-    struct shared *shared;
-    const struct core *core;
-    struct state_machine *machine;
-    const struct level *level;
-    const struct reads *reads;
-
     struct crash_record *record; /* `private_record` until the file is mapped, or if that fails */
     struct crash_record private_record;
     struct io_mapping mapping;
@@ -60,12 +49,12 @@ struct quarantine {
 
 /* ---- quarantine.c ---- */
 
-void quarantine_init(struct quarantine *quarantine);
+void quarantine_init(struct kvapp_node *node);
 /* Opens the crash record after the recovery. Returns 0 or KV_ERR_MALFORMED. */
-int quarantine_start(struct quarantine *quarantine, const struct storage_recovered *recovered);
+int quarantine_start(struct kvapp_node *node, const struct storage_recovered *recovered);
 /* The server stops cleanly at an operator's request. */
 void quarantine_stop(struct quarantine *quarantine);
-void quarantine_done(struct quarantine *quarantine);
+void quarantine_done(struct kvapp_node *node);
 
 /* Runs once in each turn, before entries are proposed and applied. */
 void quarantine_step(struct kvapp_node *node);
@@ -80,13 +69,13 @@ static inline bool quarantine_is_active(const struct quarantine *quarantine)
  * contains a voided entry. */
 bool quarantine_admits(struct kvapp_node *node);
 /* Whether the command of the admitted entry must be skipped. */
-bool quarantine_skips(struct quarantine *quarantine, const struct entry *entry);
+bool quarantine_skips(struct kvapp_node *node, const struct entry *entry);
 /* Call it before applying an ENTRY_MEMBERSHIP. */
-void quarantine_note_membership(struct quarantine *quarantine, uint64_t index);
+void quarantine_note_membership(struct kvapp_node *node, uint64_t index);
 
 /* Returns the next entry if this server cannot apply it, after crashes or for lack of memory.
  * Otherwise 0. */
-uint64_t quarantine_own_hold(const struct quarantine *quarantine);
+uint64_t quarantine_own_hold(const struct kvapp_node *node);
 
 /* Whether the next entry is held, here or for the whole cluster. */
 static inline bool quarantine_is_held(const struct quarantine *quarantine)
@@ -95,11 +84,11 @@ static inline bool quarantine_is_held(const struct quarantine *quarantine)
 }
 
 /* Whether a snapshot may be taken of the present state. */
-bool quarantine_allows_snapshot(const struct quarantine *quarantine);
+bool quarantine_allows_snapshot(const struct kvapp_node *node);
 
 /* Records that this process is about to die, and warns the other servers. A signal handler may call
  * it. */
-void quarantine_on_death(struct quarantine *quarantine, enum crash_cause cause,
+void quarantine_on_death(struct kvapp_node *node, enum crash_cause cause,
                          const struct evidence *evidence);
 
 /* ---- refusals.c ---- */
@@ -142,22 +131,22 @@ bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *
 
 /* ---- member_reports.c ---- */
 
-struct quarantine_report quarantine_own_report(const struct quarantine *quarantine);
+struct quarantine_report quarantine_own_report(const struct kvapp_node *node);
 /* Copies the recent report of a member, which may be this server. Returns false if there is none.
  */
-bool quarantine_find_report(const struct quarantine *quarantine, uint64_t id,
+bool quarantine_find_report(const struct kvapp_node *node, uint64_t id,
                             struct quarantine_report *ret_report);
 /* Sends this server's report if that is due. */
-void quarantine_send_reports(struct quarantine *quarantine);
+void quarantine_send_reports(struct kvapp_node *node);
 /* A request that this server suspected has succeeded: all servers accept it again. */
-void quarantine_clear(struct quarantine *quarantine, const struct evidence *evidence);
+void quarantine_clear(struct kvapp_node *node, const struct evidence *evidence);
 /* Writes a report with these suspects directly to the sockets. For signal handlers. */
-void quarantine_send_warning(const struct quarantine *quarantine, const struct suspects *suspects);
-int quarantine_received(struct quarantine *quarantine, uint64_t from, struct slice payload);
+void quarantine_send_warning(const struct kvapp_node *node, const struct suspects *suspects);
+int quarantine_received(struct kvapp_node *node, uint64_t from, struct slice payload);
 /* Leader: offers a snapshot to members that are held at an entry which this server has applied. */
 void quarantine_offer_snapshots(struct kvapp_node *node);
 /* Whether a snapshot up to `index` would take this server past its held entry. */
-bool quarantine_wants_snapshot(const struct quarantine *quarantine, uint64_t index);
+bool quarantine_wants_snapshot(const struct kvapp_node *node, uint64_t index);
 
 /* Why a request that has crashed a server is refused. */
 extern const char quarantine_refusal_sentence[];

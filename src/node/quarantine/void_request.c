@@ -31,14 +31,13 @@ static bool force(struct kvapp_node *node, const struct admin_request *request, 
 bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *request,
                            int *ret_status, struct buf *text)
 {
-    const struct quarantine *quarantine = &node->quarantine;
-    const struct logged_decision *logged = void_of(quarantine, request->target);
+    const struct logged_decision *logged = void_of(&node->quarantine, request->target);
     if (logged != NULL) {
         *ret_status = 0;
         buf_print(text, "entry %" PRIu64 " is void", request->target);
         return logged->index <= node->core.commit_index;
     }
-    *ret_status = quarantine_plan_void(quarantine, request->target, request->force, text);
+    *ret_status = quarantine_plan_void(node, request->target, request->force, text);
     if (*ret_status == KV_ERR_BUSY) {
         return false;
     }

@@ -7,11 +7,11 @@
 
 /* ---- what the members report ---- */
 
-static void hear(const struct quarantine *quarantine, uint64_t id, uint64_t index,
-                 uint64_t hold_index, struct testimony *testimony)
+static void hear(const struct kvapp_node *node, uint64_t id, uint64_t index, uint64_t hold_index,
+                 struct testimony *testimony)
 {
     struct quarantine_report report;
-    if (!quarantine_find_report(quarantine, id, &report)) {
+    if (!quarantine_find_report(node, id, &report)) {
         testimony->absent = MUTATION(void_unasked) ? 0 : id;
         return;
     }
@@ -23,13 +23,13 @@ static void hear(const struct quarantine *quarantine, uint64_t id, uint64_t inde
     testimony->all_obey &= report.hold_index == hold_index;
 }
 
-struct testimony voiding_testimony(const struct quarantine *quarantine, uint64_t index,
+struct testimony voiding_testimony(const struct kvapp_node *node, uint64_t index,
                                    uint64_t hold_index)
 {
-    const struct raft *raft = quarantine->core->raft;
+    const struct raft *raft = node->core.raft;
     struct testimony testimony = {.all_obey = true};
     if (index <= raft_base_index(raft)) {
-        testimony.applied_by = quarantine->shared->config->id;
+        testimony.applied_by = node->config.id;
         testimony.finished_by = testimony.applied_by;
         return testimony;
     }
@@ -38,7 +38,7 @@ struct testimony voiding_testimony(const struct quarantine *quarantine, uint64_t
     for (uint64_t at = index; at == index || at <= newest; at++) {
         const struct raft_membership *members = raft_membership_at(raft, at);
         for (size_t i = 0; members != heard && i < members->count; i++) {
-            hear(quarantine, members->members[i].id, index, hold_index, &testimony);
+            hear(node, members->members[i].id, index, hold_index, &testimony);
         }
         heard = members;
     }
@@ -46,10 +46,9 @@ struct testimony voiding_testimony(const struct quarantine *quarantine, uint64_t
 }
 
 /* Whether a majority of the voters is held at the entry, or with `counts_absent` may be. */
-static bool is_majority_held(const struct quarantine *quarantine, uint64_t index,
-                             bool counts_absent)
+static bool is_majority_held(const struct kvapp_node *node, uint64_t index, bool counts_absent)
 {
-    const struct raft_membership *members = &raft_membership(quarantine->core->raft)->membership;
+    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
     size_t voters = 0;
     size_t held = 0;
     for (size_t i = 0; i < members->count; i++) {
@@ -57,19 +56,18 @@ static bool is_majority_held(const struct quarantine *quarantine, uint64_t index
         if (members->members[i].voter) {
             voters++;
             /* A server that is still replaying its log does not know yet. */
-            const bool knows =
-                quarantine_find_report(quarantine, members->members[i].id, &report) &&
-                (report.held_index != 0 || report.applied_index + 1 >= index);
+            const bool knows = quarantine_find_report(node, members->members[i].id, &report) &&
+                               (report.held_index != 0 || report.applied_index + 1 >= index);
             held += knows ? report.held_index == index : counts_absent;
         }
     }
     return 2 * held > voters;
 }
 
-bool voiding_has_majority(const struct quarantine *quarantine, uint64_t index)
+bool voiding_has_majority(const struct kvapp_node *node, uint64_t index)
 {
-    return is_majority_held(quarantine, index, false) &&
-           voiding_testimony(quarantine, index, 0).applied_by == 0;
+    return is_majority_held(node, index, false) &&
+           voiding_testimony(node, index, 0).applied_by == 0;
 }
 
 bool voiding_is_possible(const struct quarantine *quarantine)
@@ -89,7 +87,7 @@ static void propose(struct kvapp_node *node, const struct decision *decision)
         const struct entry entry = {
             .index = raft_last_index(node->core.raft) + 1,
             .term = raft_term(node->core.raft),
-            .time_ms = cluster_clock_now_ms(&node->clock),
+            .time_ms = cluster_clock_now_ms(node),
             .kind = ENTRY_DECISION,
             .payload = buf_slice(&payload),
         };
@@ -116,13 +114,12 @@ static void propose_range(struct kvapp_node *node, enum decision_kind kind, uint
  * writes, so it is as small as possible. */
 static void end_hold(struct kvapp_node *node, const struct logged_decision *hold)
 {
-    const struct quarantine *quarantine = &node->quarantine;
-    const struct held_entry *held = &quarantine->held;
+    const struct held_entry *held = &node->quarantine.held;
     const uint64_t index = decision_subject(hold);
-    const struct testimony testimony = voiding_testimony(quarantine, index, hold->index);
-    const bool is_forced = quarantine->forced_index == index;
+    const struct testimony testimony = voiding_testimony(node, index, hold->index);
+    const bool is_forced = node->quarantine.forced_index == index;
     const bool has_recovered =
-        !testimony_is_proof(&testimony) && !is_majority_held(quarantine, index, true);
+        !testimony_is_proof(&testimony) && !is_majority_held(node, index, true);
     if (testimony.applied_by != 0 ||
         (!is_forced && (testimony.finished_by != 0 || has_recovered))) {
         propose_range(node, DECISION_RELEASE, index, index);
@@ -150,10 +147,10 @@ void voiding_step(struct kvapp_node *node)
         return;
     }
     const uint64_t index = quarantine->held.index;
-    const struct testimony testimony = voiding_testimony(quarantine, index, 0);
+    const struct testimony testimony = voiding_testimony(node, index, 0);
     if (quarantine->forced_index == index
             ? testimony.applied_by == 0
-            : testimony_is_proof(&testimony) && is_majority_held(quarantine, index, false)) {
+            : testimony_is_proof(&testimony) && is_majority_held(node, index, false)) {
         propose_range(node, DECISION_HOLD, index, index);
     }
 }

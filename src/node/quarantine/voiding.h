@@ -26,7 +26,7 @@ struct testimony {
 };
 
 /* `hold_index` is that of the HOLD, or 0. */
-struct testimony voiding_testimony(const struct quarantine *quarantine, uint64_t index,
+struct testimony voiding_testimony(const struct kvapp_node *node, uint64_t index,
                                    uint64_t hold_index);
 
 /* Whether no server can have applied the entry so far. */
@@ -37,7 +37,7 @@ static inline bool testimony_is_proof(const struct testimony *testimony)
 }
 
 /* Whether a majority of the voters is held at the entry, and no member's state contains it. */
-bool voiding_has_majority(const struct quarantine *quarantine, uint64_t index);
+bool voiding_has_majority(const struct kvapp_node *node, uint64_t index);
 
 /* Whether the held entry has been read, and has a command that is not void already. */
 bool voiding_is_possible(const struct quarantine *quarantine);

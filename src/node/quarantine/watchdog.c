@@ -47,33 +47,32 @@ static struct evidence evidence_of(const struct subject *subject,
     return evidence;
 }
 
-struct evidence watchdog_paused_evidence(const struct quarantine *quarantine)
+struct evidence watchdog_paused_evidence(const struct kvapp_node *node)
 {
-    return evidence_of(&quarantine->machine->pauser.subject, quarantine->machine);
+    return evidence_of(&node->machine.pauser.subject, &node->machine);
 }
 
 /* ---- in signal handlers ---- */
 
-static bool is_in_machine(const struct quarantine *quarantine)
+static bool is_in_machine(const struct kvapp_node *node)
 {
-    return pausing.pauser == &quarantine->machine->pauser;
+    return pausing.pauser == &node->machine.pauser;
 }
 
-static bool is_executing(const struct quarantine *quarantine)
+static bool is_executing(const struct kvapp_node *node)
 {
-    return is_in_machine(quarantine) || pausing.subject.command != NULL ||
-           pausing.subject.words != NULL;
+    return is_in_machine(node) || pausing.subject.command != NULL || pausing.subject.words != NULL;
 }
 
-static struct evidence present_evidence(const struct quarantine *quarantine)
+static struct evidence present_evidence(const struct kvapp_node *node)
 {
-    return evidence_of(&pausing.subject, is_in_machine(quarantine) ? quarantine->machine : NULL);
+    return evidence_of(&pausing.subject, is_in_machine(node) ? &node->machine : NULL);
 }
 
 /* Whether the present call has taken about half of the memory that the kernel had left. */
-static bool exhausts_memory(struct quarantine *quarantine, bool is_first_tick)
+static bool exhausts_memory(struct kvapp_node *node, bool is_first_tick)
 {
-    struct watchdog *watchdog = &quarantine->watchdog;
+    struct watchdog *watchdog = &node->quarantine.watchdog;
     const uint64_t resident = io_resident_bytes();
     if (is_first_tick || resident < watchdog->resident_before) {
         watchdog->resident_before = resident;
@@ -81,7 +80,7 @@ static bool exhausts_memory(struct quarantine *quarantine, bool is_first_tick)
     const uint64_t growth = resident - watchdog->resident_before;
     struct io_memory memory = {0};
     if (growth >= GROWTH_MIN) {
-        io_memory(quarantine->shared->io, &memory);
+        io_memory(node->io, &memory);
     }
     for (size_t i = 0; i < memory.limit_count; i++) {
         /* At a limit of the process, allocations fail, and nothing is killed. */
@@ -95,44 +94,44 @@ static bool exhausts_memory(struct quarantine *quarantine, bool is_first_tick)
 
 /* Does in advance what on_fault does, since the OOM killer allows no handler, and a client may time
  * out and retry before the watchdog fires. */
-static void raise_alarm(struct quarantine *quarantine)
+static void raise_alarm(struct kvapp_node *node)
 {
-    struct watchdog *watchdog = &quarantine->watchdog;
-    if (watchdog->is_alarmed || !is_in_machine(quarantine)) {
+    struct watchdog *watchdog = &node->quarantine.watchdog;
+    if (watchdog->is_alarmed || !is_in_machine(node)) {
         return;
     }
     watchdog->is_alarmed = true;
-    watchdog->alarm = present_evidence(quarantine);
-    if (quarantine->machine->is_query) {
+    watchdog->alarm = present_evidence(node);
+    if (node->machine.is_query) {
         struct suspects suspects = {0};
-        evidence_add_to(&watchdog->alarm, &suspects,
-                        io_wall_ms(quarantine->shared->io) + WARNING_MS);
-        quarantine_send_warning(quarantine, &suspects);
+        evidence_add_to(&watchdog->alarm, &suspects, io_wall_ms(node->io) + WARNING_MS);
+        quarantine_send_warning(node, &suspects);
     } else {
-        io_mapping_seal(&quarantine->mapping, SEAL_WAIT_MS);
+        io_mapping_seal(&node->quarantine.mapping, SEAL_WAIT_MS);
     }
 }
 
-bool watchdog_end_alarm(struct quarantine *quarantine)
+bool watchdog_end_alarm(struct kvapp_node *node)
 {
-    quarantine->record->has_sample = false;
-    if (quarantine->machine->is_query) {
-        quarantine->record->request = (struct crash){0};
-        quarantine_clear(quarantine, &quarantine->watchdog.alarm);
-    } else if (!io_mapping_unseal(&quarantine->mapping, 1)) {
+    node->quarantine.record->has_sample = false;
+    if (node->machine.is_query) {
+        node->quarantine.record->request = (struct crash){0};
+        quarantine_clear(node, &node->quarantine.watchdog.alarm);
+    } else if (!io_mapping_unseal(&node->quarantine.mapping, 1)) {
         return false;
     }
-    quarantine->watchdog.is_alarmed = false;
+    node->quarantine.watchdog.is_alarmed = false;
     return true;
 }
 
 static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
 {
-    struct quarantine *quarantine = CONTAINER_OF(guard, struct quarantine, watchdog.guard);
+    struct kvapp_node *node = CONTAINER_OF(guard, struct kvapp_node, quarantine.watchdog.guard);
+    struct quarantine *quarantine = &node->quarantine;
     struct watchdog *watchdog = &quarantine->watchdog;
     struct pauser *pauser = pausing.pauser;
     /* Outside the state machine and scripts, a command may sleep on purpose: DEBUG SLEEP. */
-    if (!is_executing(quarantine) || (is_blocked && pauser == NULL)) {
+    if (!is_executing(node) || (is_blocked && pauser == NULL)) {
         return NULL;
     }
     watchdog->turn_ms += ms;
@@ -141,24 +140,23 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
         pauser->busy_ms += ms;
         call_ms = pauser->busy_ms;
     }
-    const uint64_t limit_ms = quarantine->shared->options->watchdog_ms;
+    const uint64_t limit_ms = node->options.watchdog_ms;
     struct crash_record *record = quarantine->record;
-    if (!record->has_sample && exhausts_memory(quarantine, call_ms <= ms)) {
-        record->sample = present_evidence(quarantine);
+    if (!record->has_sample && exhausts_memory(node, call_ms <= ms)) {
+        record->sample = present_evidence(node);
         __atomic_signal_fence(__ATOMIC_SEQ_CST);
         record->has_sample = true;
-        raise_alarm(quarantine);
+        raise_alarm(node);
         io_mapping_save_soon(&quarantine->mapping);
-    } else if (limit_ms != 0 && quarantine->machine->is_query &&
+    } else if (limit_ms != 0 && node->machine.is_query &&
                watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE / WARNING_TURN_SHARE) {
-        raise_alarm(quarantine);
+        raise_alarm(node);
     }
     const bool has_finished_before =
         record->running_index != 0 && record->running_index <= record->finished_index;
     /* Work that is counted ends at --command-time-limit, with an error instead of a crash. */
-    const uint64_t explained_ms = is_in_machine(quarantine) && !watchdog->is_strict
-                                      ? kv_explained_ms(quarantine->machine->kv)
-                                      : 0;
+    const uint64_t explained_ms =
+        is_in_machine(node) && !watchdog->is_strict ? kv_explained_ms(node->machine.kv) : 0;
     const char *reason = NULL;
     if (limit_ms != 0 && watchdog->turn_ms >= limit_ms / WATCHDOG_TURN_SHARE) {
         reason = "a command has blocked the server for a sixth of --watchdog";
@@ -171,31 +169,32 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
 
 static void on_fault(struct io_guard *guard, int number)
 {
-    struct quarantine *quarantine = CONTAINER_OF(guard, struct quarantine, watchdog.guard);
+    struct kvapp_node *node = CONTAINER_OF(guard, struct kvapp_node, quarantine.watchdog.guard);
+    struct quarantine *quarantine = &node->quarantine;
     quarantine->record->has_sample = false;
-    if (is_executing(quarantine)) {
-        const struct evidence evidence = present_evidence(quarantine);
+    if (is_executing(node)) {
+        const struct evidence evidence = present_evidence(node);
         pausing =
             (struct pausing){.budget = INT64_MAX, .allocations = INT64_MAX}; /* Never pause. */
         const enum crash_cause cause = quarantine->watchdog.has_fired ? CRASH_TIMEOUT
                                        : number == SIGABRT            ? CRASH_CHECK
                                                                       : CRASH_SIGNAL;
-        quarantine_on_death(quarantine, cause, &evidence);
+        quarantine_on_death(node, cause, &evidence);
     }
     io_mapping_seal(&quarantine->mapping, UINT32_MAX); /* The guard limits this wait. */
 }
 
 /* ---- start and stop ---- */
 
-void watchdog_start(struct quarantine *quarantine)
+void watchdog_start(struct kvapp_node *node)
 {
-    struct watchdog *watchdog = &quarantine->watchdog;
+    struct watchdog *watchdog = &node->quarantine.watchdog;
     watchdog->guard = (struct io_guard){.on_tick = on_tick, .on_fault = on_fault};
-    const struct kvapp_node_options *options = quarantine->shared->options;
+    const struct kvapp_node_options *options = &node->options;
     watchdog->is_strict = options->watchdog_ms < least(DEFAULT_MS, options->command_time_limit_ms);
     watchdog->is_started = true;
     if (!io_guard_start(&watchdog->guard)) {
-        TRACE(quarantine->shared->trace, TRACE_WARN,
+        TRACE(&node->trace, TRACE_WARN,
               "the watchdog has no timers, so a command that never finishes is not stopped: raise "
               "the limit on pending signals (ulimit -i)");
     }

@@ -13,7 +13,7 @@
 #include "io/crash.h"
 #include "node/quarantine/crash_record.h"
 
-struct quarantine;
+struct kvapp_node;
 
 /* A command that does not pause blocks the server, so it gets only this fraction of --watchdog. */
 enum { WATCHDOG_TURN_SHARE = 6 };
@@ -29,14 +29,14 @@ struct watchdog {
     struct evidence alarm;
 };
 
-void watchdog_start(struct quarantine *quarantine);
+void watchdog_start(struct kvapp_node *node);
 void watchdog_stop(struct watchdog *watchdog);
 
 /* Call it if `is_alarmed` when the call ends, and again in each turn until it returns true. Until
  * then the call's effect must stay invisible, because the sealed crash record denies it. */
-bool watchdog_end_alarm(struct quarantine *quarantine);
+bool watchdog_end_alarm(struct kvapp_node *node);
 
 /* Returns what the state machine is executing, or has paused in. */
-struct evidence watchdog_paused_evidence(const struct quarantine *quarantine);
+struct evidence watchdog_paused_evidence(const struct kvapp_node *node);
 
 #endif

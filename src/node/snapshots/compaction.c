@@ -34,47 +34,47 @@ enum {
 };
 
 /* Returns the most bytes of log that are kept for a member. */
-static uint64_t limit(const struct compaction *compaction)
+static uint64_t limit(const struct kvapp_node *node)
 {
-    uint64_t state = kv_memory(compaction->machine->kv);
-    uint64_t least = compaction->shared->options->snapshot_bytes;
+    uint64_t state = kv_memory(node->machine.kv);
+    uint64_t least = node->options.snapshot_bytes;
     return LIMIT_FACTOR * (state > least ? state : least);
 }
 
 /* Returns the last entry that the member does not need from the log. UINT64_MAX: the leader keeps
  * no log for the member. */
-static uint64_t reached_by(const struct compaction *compaction, uint64_t id)
+static uint64_t reached_by(const struct kvapp_node *node, uint64_t id)
 {
     struct peer_view peer;
-    if (!shared_find_peer(compaction->shared, id, &peer)) {
+    if (!shared_find_peer(&node->shared, id, &peer)) {
         return UINT64_MAX;
     }
     uint64_t index = peer.snapshot_index;
     if (index == 0 && peer.is_connected) {
-        index = raft_match_index(compaction->core->raft, id);
+        index = raft_match_index(node->core.raft, id);
     } else if (index == 0) {
         return UINT64_MAX;
     }
     /* If the member's next entry was already removed, the member needs a snapshot, so there is no
      * reason to keep the later entries. */
-    return index >= raft_base_index(compaction->core->raft) ? index : UINT64_MAX;
+    return index >= raft_base_index(node->core.raft) ? index : UINT64_MAX;
 }
 
 /* Whether the log after `index` may be kept for the member. Logs a warning when it may not. */
-static bool may_keep(struct compaction *compaction, uint64_t id, uint64_t index)
+static bool may_keep(struct kvapp_node *node, uint64_t id, uint64_t index)
 {
     char why[100] = "the disk is full";
-    if (!storage_is_full(compaction->core->storage)) {
-        uint64_t limit_size = limit(compaction);
-        if (storage_log_size(compaction->core->storage, index + 1) <= limit_size) {
+    if (!storage_is_full(node->core.storage)) {
+        uint64_t limit_size = limit(node);
+        if (storage_log_size(node->core.storage, index + 1) <= limit_size) {
             return true;
         }
         (void)snprintf(why, sizeof why,
                        "it has more than %" PRIu64 " bytes; a higher --snapshot-rate may help",
                        limit_size);
     }
-    compaction->given_up++;
-    TRACE(compaction->shared->trace, TRACE_WARN,
+    node->compaction.given_up++;
+    TRACE(&node->trace, TRACE_WARN,
           "the log from entry %" PRIu64 " on is not kept any longer for node %" PRIu64
           ", which catches up and now needs a newer snapshot: %s",
           index + 1, id, why);
@@ -82,17 +82,17 @@ static bool may_keep(struct compaction *compaction, uint64_t id, uint64_t index)
 }
 
 /* Returns the last entry that can be removed, if this server needs none up to `index`. */
-static uint64_t unneeded_by_members(struct compaction *compaction, uint64_t index)
+static uint64_t unneeded_by_members(struct kvapp_node *node, uint64_t index)
 {
-    if (compaction->core->role != RAFT_LEADER || MUTATION(trim_while_sending)) {
+    if (node->core.role != RAFT_LEADER || MUTATION(trim_while_sending)) {
         return index;
     }
     uint64_t lowest = index;
-    const struct raft_membership *membership = &raft_membership(compaction->core->raft)->membership;
+    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
     for (size_t i = 0; i < membership->count; i++) {
         const uint64_t id = membership->members[i].id;
-        const uint64_t reached = reached_by(compaction, id);
-        if (reached < lowest && may_keep(compaction, id, reached)) {
+        const uint64_t reached = reached_by(node, id);
+        if (reached < lowest && may_keep(node, id, reached)) {
             lowest = reached;
         }
     }
@@ -120,7 +120,7 @@ void compaction_run(struct kvapp_node *node)
         return;
     }
     uint64_t oldest = needs_space(node) ? newest : storage_snapshot_oldest(node->core.storage);
-    uint64_t index = oldest > base ? unneeded_by_members(&node->compaction, oldest) : base;
+    uint64_t index = oldest > base ? unneeded_by_members(node, oldest) : base;
     if (newest >= node->compaction.unreadable && node->compaction.unreadable > 0) {
         if (index < node->compaction.unreadable) {
             index = newest;
@@ -141,7 +141,7 @@ void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sent
               "%s; a snapshot is taken for the members that need what stands there", sentence);
     }
     compaction->unreadable = index > compaction->unreadable ? index : compaction->unreadable;
-    (void)snapshot_ask(&node->snapshot);
+    (void)snapshot_ask(node);
 }
 
 /*

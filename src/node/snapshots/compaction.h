@@ -2,15 +2,9 @@
 #ifndef NODE_SNAPSHOTS_COMPACTION_H
 #define NODE_SNAPSHOTS_COMPACTION_H
 
-struct core;
 struct kvapp_node;
-struct shared;
-struct state_machine;
 
 struct compaction {
-    const struct shared *shared;
-    const struct core *core;
-    const struct state_machine *machine;
     uint64_t given_up;   /* how often the leader removed entries that a member still needed */
     bool withheld;       /* Members need more of the log than this server's snapshots do. */
     uint64_t retry_us;   /* when to check next whether members still need the withheld log */

@@ -32,25 +32,24 @@ enum {
 
 STATIC_CHECK((int)KV_CHUNK_SIZE_MAX <= (int)SNAPSHOT_CHUNK_SIZE_MAX, "every chunk fits");
 
-static uint64_t written_bytes(const struct snapshot *snapshot)
+static uint64_t written_bytes(const struct kvapp_node *node)
 {
     struct storage_stats stats;
-    storage_stats(snapshot->core->storage, &stats);
+    storage_stats(node->core.storage, &stats);
     return stats.bytes;
 }
 
-void snapshot_count_anew(struct snapshot *snapshot)
+void snapshot_count_anew(struct kvapp_node *node)
 {
-    snapshot->log_bytes = 0;
-    snapshot->log_start = written_bytes(snapshot);
+    node->snapshot.log_bytes = 0;
+    node->snapshot.log_start = written_bytes(node);
 }
 
-static bool log_is_long(const struct snapshot *snapshot)
+static bool log_is_long(const struct kvapp_node *node)
 {
-    uint64_t share = (written_bytes(snapshot) - snapshot->log_start) / LOG_SIZE_SHARE;
-    uint64_t bytes = share > snapshot->log_bytes ? share : snapshot->log_bytes;
-    return bytes >= snapshot->shared->options->snapshot_bytes &&
-           bytes >= kv_memory(snapshot->machine->kv);
+    uint64_t share = (written_bytes(node) - node->snapshot.log_start) / LOG_SIZE_SHARE;
+    uint64_t bytes = share > node->snapshot.log_bytes ? share : node->snapshot.log_bytes;
+    return bytes >= node->options.snapshot_bytes && bytes >= kv_memory(node->machine.kv);
 }
 
 /*
@@ -59,14 +58,13 @@ static bool log_is_long(const struct snapshot *snapshot)
  */
 static bool is_due(const struct kvapp_node *node)
 {
-    const struct snapshot *snapshot = &node->snapshot;
     uint64_t applied = kv_applied_index(node->machine.kv);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
-    if (io_now_us(node->io) < snapshot->retry_us || kv_is_in_series(node->machine.kv) ||
-        !quarantine_allows_snapshot(&node->quarantine)) {
+    if (io_now_us(node->io) < node->snapshot.retry_us || kv_is_in_series(node->machine.kv) ||
+        !quarantine_allows_snapshot(node)) {
         return false;
     }
-    if (snapshot->renew) {
+    if (node->snapshot.renew) {
         return applied >= newest;
     }
     if (applied <= newest) {
@@ -76,19 +74,19 @@ static bool is_due(const struct kvapp_node *node)
         storage_compact_frees(node->core.storage, applied)) {
         return true;
     }
-    return snapshot->wanted > newest || applied - newest >= node->options.snapshot_entries ||
-           log_is_long(&node->snapshot);
+    return node->snapshot.wanted > newest || applied - newest >= node->options.snapshot_entries ||
+           log_is_long(node);
 }
 
-uint64_t snapshot_ask(struct snapshot *snapshot)
+uint64_t snapshot_ask(struct kvapp_node *node)
 {
-    snapshot->wanted = kv_applied_index(snapshot->machine->kv);
-    if (storage_snapshot_newest(snapshot->core->storage) >= snapshot->wanted) {
-        snapshot->taken_ms = io_wall_ms(snapshot->shared->io); /* A new one would be the same. */
+    node->snapshot.wanted = kv_applied_index(node->machine.kv);
+    if (storage_snapshot_newest(node->core.storage) >= node->snapshot.wanted) {
+        node->snapshot.taken_ms = io_wall_ms(node->io); /* A new one would be the same. */
     }
-    snapshot->retry_us = 0; /* Try at once: the disk may have room again. */
-    snapshot->shared->more_work = true;
-    return snapshot->wanted;
+    node->snapshot.retry_us = 0; /* Try at once: the disk may have room again. */
+    node->shared.more_work = true;
+    return node->snapshot.wanted;
 }
 
 void snapshot_renew(struct snapshot *snapshot)
@@ -99,16 +97,16 @@ void snapshot_renew(struct snapshot *snapshot)
 
 /* A snapshot contains the membership at its index. A server that joins a cluster learns it from the
  * log. */
-static bool members_are_known(const struct snapshot *snapshot)
+static bool members_are_known(const struct kvapp_node *node)
 {
-    return raft_membership_at(snapshot->core->raft, kv_applied_index(snapshot->machine->kv))
-               ->count > 0;
+    return raft_membership_at(node->core.raft, kv_applied_index(node->machine.kv))->count > 0;
 }
 
-static void release(struct snapshot *snapshot, enum snapshot_taking_state state)
+static void release(struct kvapp_node *node, enum snapshot_taking_state state)
 {
+    struct snapshot *snapshot = &node->snapshot;
     if (snapshot->state == SNAPSHOT_PAUSING) {
-        io_timer_cancel(snapshot->shared->io, &snapshot->pause);
+        io_timer_cancel(node->io, &snapshot->pause);
     }
     if (snapshot->frozen != NULL) {
         snapshot->releasing = snapshot->frozen;
@@ -120,13 +118,13 @@ static void release(struct snapshot *snapshot, enum snapshot_taking_state state)
 
 static void failed(struct kvapp_node *node, int err, const char *sentence)
 {
-    release(&node->snapshot, SNAPSHOT_IDLE);
+    release(node, SNAPSHOT_IDLE);
     const uint64_t now_us = io_now_us(node->io);
     uint64_t pause_us = (now_us - node->snapshot.began_us) * RETRY_FACTOR;
     pause_us = pause_us < RETRY_US_MIN ? RETRY_US_MIN : pause_us;
     node->snapshot.retry_us = now_us + (pause_us < RETRY_US_MAX ? pause_us : RETRY_US_MAX);
     node->snapshot.has_failed = true;
-    admin_snapshot_failed(&node->admin, err, sentence);
+    admin_snapshot_failed(node, err, sentence);
     if (err == KV_ERR_IO) {
         node_fail(node, err, sentence);
     } else if (err != KV_ERR_STOPPED) {
@@ -160,60 +158,60 @@ void snapshot_init(struct snapshot *snapshot)
     io_timer_init(&snapshot->pause, on_pause_over);
 }
 
-static void begin(struct snapshot *snapshot)
+static void begin(struct kvapp_node *node)
 {
-    snapshot->frozen = kv_freeze(snapshot->machine->kv);
-    snapshot->ticket = snapshot->core->tickets.newest;
-    snapshot_count_anew(snapshot);
+    struct snapshot *snapshot = &node->snapshot;
+    snapshot->frozen = kv_freeze(node->machine.kv);
+    snapshot->ticket = node->core.tickets.newest;
+    snapshot_count_anew(node);
     snapshot->renew = false;
-    snapshot->began_us = io_now_us(snapshot->shared->io);
+    snapshot->began_us = io_now_us(node->io);
     snapshot->taking.on_done = on_stored;
     snapshot->state = SNAPSHOT_WAITING;
     snapshot->index = kv_snapshot_index(snapshot->frozen);
     struct buf membership = {0};
-    membership_encode(raft_membership_at(snapshot->core->raft, snapshot->index), &membership);
+    membership_encode(raft_membership_at(node->core.raft, snapshot->index), &membership);
     const struct storage_snapshot_meta meta = {
         .index = snapshot->index,
-        .term = raft_term_at(snapshot->core->raft, snapshot->index),
+        .term = raft_term_at(node->core.raft, snapshot->index),
         .digest = kv_snapshot_digest(snapshot->frozen),
         .membership = buf_slice(&membership),
     };
-    TRACE(snapshot->shared->trace, TRACE_DEBUG,
-          "takes a snapshot of %" PRIu64 " keys at entry %" PRIu64,
-          kv_key_count(snapshot->machine->kv), snapshot->index);
-    storage_snapshot_begin(snapshot->core->storage, &snapshot->taking, &meta);
+    TRACE(&node->trace, TRACE_DEBUG, "takes a snapshot of %" PRIu64 " keys at entry %" PRIu64,
+          kv_key_count(node->machine.kv), snapshot->index);
+    storage_snapshot_begin(node->core.storage, &snapshot->taking, &meta);
     buf_done(&membership);
 }
 
-static void write_chunk(struct snapshot *snapshot)
+static void write_chunk(struct kvapp_node *node)
 {
+    struct snapshot *snapshot = &node->snapshot;
     buf_clear(&snapshot->chunk);
     if (kv_snapshot_next(snapshot->frozen, &snapshot->chunk)) {
         snapshot->state = SNAPSHOT_WAITING;
-        storage_snapshot_chunk(snapshot->core->storage, buf_slice(&snapshot->chunk));
-    } else if (snapshot->core->tickets.reported >= snapshot->ticket) {
+        storage_snapshot_chunk(node->core.storage, buf_slice(&snapshot->chunk));
+    } else if (node->core.tickets.reported >= snapshot->ticket) {
         /* A quorum of other disks may have committed these entries before this disk has them. A
          * snapshot must not be ahead of this server's own log (raft.h). */
         snapshot->state = SNAPSHOT_COMMITTING;
-        storage_snapshot_commit(snapshot->core->storage);
+        storage_snapshot_commit(node->core.storage);
     }
 }
 
 void snapshot_take(struct kvapp_node *node)
 {
-    struct snapshot *snapshot = &node->snapshot;
-    if (snapshot->releasing != NULL) {
-        if (kv_snapshot_free_step(snapshot->releasing, LAZY_FREE_NODES)) {
-            snapshot->releasing = NULL;
+    if (node->snapshot.releasing != NULL) {
+        if (kv_snapshot_free_step(node->snapshot.releasing, LAZY_FREE_NODES)) {
+            node->snapshot.releasing = NULL;
         } else {
             node->shared.more_work = true;
         }
-    } else if (snapshot->state == SNAPSHOT_WRITING) {
-        write_chunk(&node->snapshot);
-    } else if (snapshot->state == SNAPSHOT_IDLE &&
+    } else if (node->snapshot.state == SNAPSHOT_WRITING) {
+        write_chunk(node);
+    } else if (node->snapshot.state == SNAPSHOT_IDLE &&
                !node->shared.callbacks->is_receiving_snapshot(node) && node->load.kv == NULL &&
-               is_due(node) && members_are_known(&node->snapshot)) {
-        begin(&node->snapshot);
+               is_due(node) && members_are_known(node)) {
+        begin(node);
     }
 }
 
@@ -223,7 +221,7 @@ void snapshot_compact(struct kvapp_node *node)
     if (snapshot->state != SNAPSHOT_TAKEN) {
         return;
     }
-    release(&node->snapshot, SNAPSHOT_IDLE);
+    release(node, SNAPSHOT_IDLE);
     snapshot->taken_count++;
     snapshot->taken_ms = io_wall_ms(node->io);
     snapshot->has_failed = false;
@@ -234,21 +232,22 @@ void snapshot_compact(struct kvapp_node *node)
           raft_base_index(node->core.raft) + 1);
 }
 
-void snapshot_stop(struct snapshot *snapshot)
+void snapshot_stop(struct kvapp_node *node)
 {
+    struct snapshot *snapshot = &node->snapshot;
     if (snapshot->state == SNAPSHOT_TAKEN || snapshot->state == SNAPSHOT_COMMITTING) {
-        release(snapshot, snapshot->state); /* Let storage finish: the file is complete and only
+        release(node, snapshot->state); /* Let storage finish: the file is complete and only
                                                needs its final name. */
     } else if (snapshot->state != SNAPSHOT_IDLE && snapshot->state != SNAPSHOT_ABANDONED) {
-        release(snapshot, SNAPSHOT_ABANDONED);
-        storage_snapshot_abandon(snapshot->core->storage);
+        release(node, SNAPSHOT_ABANDONED);
+        storage_snapshot_abandon(node->core.storage);
     }
 }
 
-void snapshot_done(struct snapshot *snapshot)
+void snapshot_done(struct kvapp_node *node)
 {
-    release(snapshot, SNAPSHOT_IDLE);
-    if (snapshot->releasing != NULL) {
-        CHECK(kv_snapshot_free_step(snapshot->releasing, SIZE_MAX));
+    release(node, SNAPSHOT_IDLE);
+    if (node->snapshot.releasing != NULL) {
+        CHECK(kv_snapshot_free_step(node->snapshot.releasing, SIZE_MAX));
     }
 }

@@ -30,7 +30,7 @@ static void finish(struct kvapp_node *node)
     node->machine.kv = kv;
     load->has_dropped_state = false;
     node->apply.skips++;
-    snapshot_count_anew(&node->snapshot);
+    snapshot_count_anew(node);
     TRACE(&node->trace, TRACE_INFO,
           "%" PRIu64 " keys loaded from the snapshot at entry %" PRIu64 " in %" PRIu64 " ms",
           kv_key_count(kv), meta->index, (io_now_us(node->io) - load->began_us) / 1000);
@@ -76,7 +76,7 @@ void snapshot_load_again(struct kvapp_node *node, void (*on_loaded)(struct kvapp
 {
     struct snapshot_load *load = &node->load;
     if (!load->has_dropped_state) {
-        snapshot_stop(&node->snapshot);
+        snapshot_stop(node);
         if (node->snapshot.releasing != NULL) {
             node->shared.more_work = true; /* snapshot_take first frees the abandoned snapshot,
                                               which shares memory with the state. */

@@ -9,10 +9,7 @@
 #include "storage/snapshot.h"
 #include "storage/storage.h"
 
-struct core;
 struct kvapp_node;
-struct shared;
-struct state_machine;
 
 enum { SNAPSHOT_PIECE_SIZE = 256 * 1024 /* bytes of a snapshot file in one frame */ };
 
@@ -29,9 +26,6 @@ enum snapshot_taking_state {
 };
 
 struct snapshot {
-    struct shared *shared;
-    const struct core *core;
-    struct state_machine *machine;
     enum snapshot_taking_state state;
     struct storage_snapshot_write taking;
     struct kv_snapshot *frozen;
@@ -74,14 +68,14 @@ void snapshot_take(struct kvapp_node *node);
  * storage_snapshot_newest has reached the returned index, which is that of the last applied entry,
  * or 0. On a full disk, the node tries at once and then every ten seconds.
  */
-uint64_t snapshot_ask(struct snapshot *snapshot);
+uint64_t snapshot_ask(struct kvapp_node *node);
 /* The newest snapshot seems to be damaged: requests another one. */
 void snapshot_renew(struct snapshot *snapshot);
 /* Restarts the count of log bytes that decides when the next snapshot is due. */
-void snapshot_count_anew(struct snapshot *snapshot);
+void snapshot_count_anew(struct kvapp_node *node);
 void snapshot_compact(struct kvapp_node *node);
-void snapshot_stop(struct snapshot *snapshot);
-void snapshot_done(struct snapshot *snapshot);
+void snapshot_stop(struct kvapp_node *node);
+void snapshot_done(struct kvapp_node *node);
 
 /* ---- functions of snapshot_load.c ---- */
 

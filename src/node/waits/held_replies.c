@@ -77,12 +77,13 @@ void held_replies_release(struct held_replies *replies, uint64_t oldest)
 
 /* ---- writes for which clients wait ---- */
 
-bool held_replies_add(struct wait_queue *queue, uint64_t cause, const struct request *request,
+bool held_replies_add(struct kvapp_node *node, uint64_t cause, const struct request *request,
                       const struct reply *reply)
 {
-    const bool is_held = cause != 0 && queue->shared->state == NODE_SERVING && !queue->is_local;
+    const bool is_held =
+        cause != 0 && node->shared.state == NODE_SERVING && !node->waits.queue.is_local;
     if (is_held) {
-        held_replies_hold(&queue->held, cause, request, reply);
+        held_replies_hold(&node->waits.queue.held, cause, request, reply);
     }
     return is_held;
 }

@@ -12,6 +12,7 @@
 
 #include "node/request.h"
 
+struct kvapp_node;
 struct wait_queue;
 
 struct held_replies {
@@ -28,7 +29,7 @@ void held_replies_release(struct held_replies *replies, uint64_t oldest);
 
 /* Keeps the reply to a write. `cause`: the entry for which waits are being served. Returns false if
  * the reply need not be held. */
-bool held_replies_add(struct wait_queue *queue, uint64_t cause, const struct request *request,
+bool held_replies_add(struct kvapp_node *node, uint64_t cause, const struct request *request,
                       const struct reply *reply);
 
 /* Sends the replies that need not be held any longer, because no waiting client is being given an

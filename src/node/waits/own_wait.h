@@ -55,12 +55,12 @@ void own_wait_move(struct list *list, struct own_wait *wait);
 
 /* Asks the leader to remove the wait from its queue. This is not needed after an entry that has
  * served the wait. */
-void own_wait_forget(struct waits *waits, struct own_wait *wait);
+void own_wait_forget(struct kvapp_node *node, struct own_wait *wait);
 void own_wait_finish(struct waits *waits, struct own_wait *wait, const struct result *result);
-void own_wait_fail(struct waits *waits, struct own_wait *wait, int status);
-void own_wait_finish_with_error(struct waits *waits, struct own_wait *wait, struct slice text);
+void own_wait_fail(struct kvapp_node *node, struct own_wait *wait, int status);
+void own_wait_finish_with_error(struct kvapp_node *node, struct own_wait *wait, struct slice text);
 /* Ends the wait in the next turn. Without a text, the client is gone. */
-void own_wait_end(struct waits *waits, struct own_wait *wait, struct slice text);
+void own_wait_end(struct kvapp_node *node, struct own_wait *wait, struct slice text);
 /* Returns for how many keys it waits. */
 uint32_t own_wait_keys(const struct own_wait *wait);
 
@@ -69,13 +69,13 @@ uint32_t own_wait_keys(const struct own_wait *wait);
 /* Sends the commands that must be sent, if a leader can take them. After an offer, a command is
  * only sent when this server has applied what was committed by then, because these entries may have
  * taken the client's right to the element. */
-void waits_send_unsent(struct waits *waits);
+void waits_send_unsent(struct kvapp_node *node);
 /* The client's time is up. It waits for a leader's answer, but not for long. */
-void own_wait_time_out(struct waits *waits, struct own_wait *wait);
+void own_wait_time_out(struct kvapp_node *node, struct own_wait *wait);
 /* The same, and asks for the present state before it gets its answer. */
-void own_wait_check_at_end(struct waits *waits, struct own_wait *wait);
+void own_wait_check_at_end(struct kvapp_node *node, struct own_wait *wait);
 /* The entry with the wait's command was applied just now, and has refused it. */
-void own_wait_refused(struct waits *waits, struct own_wait *wait);
+void own_wait_refused(struct kvapp_node *node, struct own_wait *wait);
 /* The command or the read of a wait has ended. */
 void waits_on_answer(struct caller *caller, const struct request *request,
                      const struct result *result);
@@ -83,7 +83,7 @@ void waits_on_answer(struct caller *caller, const struct request *request,
 /* ---- wait_messages.c ---- */
 
 /* Tells the leader of new waits, and which ones it must forget. */
-void waits_tell_untold(struct waits *waits);
-void waits_tell_forgotten(struct waits *waits);
+void waits_tell_untold(struct kvapp_node *node);
+void waits_tell_forgotten(struct kvapp_node *node);
 
 #endif

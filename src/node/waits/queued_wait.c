@@ -3,6 +3,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "node/node.h"
 #include "state/commands/call.h"
 #include "state/tree/item.h"
 
@@ -234,13 +235,13 @@ static void link_key(struct key_link *link)
     link->key->older += !link->wait->takes_offers;
 }
 
-struct queued_wait *queued_wait_new(struct wait_queue *queue, uint64_t from,
+struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
                                     const struct wait_message *message)
 {
     struct command command;
     struct command_keys keys;
     struct slice key;
-    const uint64_t now_ms = shared_now_ms(queue->shared);
+    const uint64_t now_ms = shared_now_ms(&node->shared);
     CHECK(command_decode(message->command, &command) == 0);
     const struct command_row *row = call_row(command.number);
     const size_t count = command_waited_keys(&command);
@@ -262,15 +263,15 @@ struct queued_wait *queued_wait_new(struct wait_queue *queue, uint64_t from,
         struct key_link *link = &wait->keys[wait->key_count++];
         list_init(&link->link);
         link->wait = wait;
-        link->key = add_key(queue, keys.database, row->waits_for, key, 0);
+        link->key = add_key(&node->waits.queue, keys.database, row->waits_for, key, 0);
         if (row->waits_for == TYPE_STREAM) {
-            link->key = add_child(queue, link->key, reader_hash);
+            link->key = add_child(&node->waits.queue, link->key, reader_hash);
         }
         link_key(link);
-        waited_key_mark(queue, link->key, NO_CAUSE);
+        waited_key_mark(&node->waits.queue, link->key, NO_CAUSE);
     }
     list_init(&wait->order);
-    list_push(&queue->order, &wait->order);
-    hash_table_insert(&queue->waits, &wait->node, wait->id);
+    list_push(&node->waits.queue.order, &wait->order);
+    hash_table_insert(&node->waits.queue.waits, &wait->node, wait->id);
     return wait;
 }

@@ -75,7 +75,7 @@ void waited_key_mark(struct wait_queue *queue, struct waited_key *key, uint64_t 
 void queued_wait_mark(struct wait_queue *queue, struct queued_wait *wait, uint64_t cause);
 
 struct queued_wait *queued_wait_find(const struct wait_queue *queue, uint64_t id);
-struct queued_wait *queued_wait_new(struct wait_queue *queue, uint64_t from,
+struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
                                     const struct wait_message *message);
 /* Removes the wait. The waits behind it may get its elements. */
 void queued_wait_remove(struct wait_queue *queue, struct queued_wait *wait);
@@ -92,7 +92,7 @@ void queued_wait_park(struct queued_wait *wait, const struct request *request,
 void queued_wait_unpark(struct queued_wait *wait);
 
 /* Tells the server of an earlier version about its wait. */
-void wait_queue_tell_end(struct wait_queue *queue, uint64_t to, uint64_t id,
+void wait_queue_tell_end(struct kvapp_node *node, uint64_t to, uint64_t id,
                          enum wait_end_reason reason);
 
 /* The command that should serve a wait was rejected. If it was logged instead, wait_queue_applied

@@ -145,13 +145,13 @@ static void link_stream(struct stream_waits *waits, struct stream_link *link, ui
 }
 
 /* Begins to wait for the streams of the command. */
-static void begin(struct stream_waits *waits, struct stream_wait *wait)
+static void begin(struct kvapp_node *node, struct stream_wait *wait)
 {
     struct buf fixed = {0};
     struct command command;
     struct command_keys keys;
     struct slice key;
-    wait_fix_stream_ids(kv_store(waits->machine->kv), buf_slice(&wait->command), &fixed);
+    wait_fix_stream_ids(kv_store(node->machine.kv), buf_slice(&wait->command), &fixed);
     buf_done(&wait->command);
     wait->command = fixed;
     CHECK(command_decode(buf_slice(&wait->command), &command) == 0);
@@ -163,35 +163,34 @@ static void begin(struct stream_waits *waits, struct stream_wait *wait)
     for (command_keys_begin(&keys, &command); command_keys_next(&keys, &key);) {
         struct stream_link *link = &wait->keys[wait->key_count++];
         link->wait = wait;
-        link_stream(waits, link, hash_of(keys.database, key));
+        link_stream(&node->waits.streams, link, hash_of(keys.database, key));
     }
-    request_note(&wait->request, STEP_FOUND_NOTHING, waits->shared->config->id);
+    request_note(&wait->request, STEP_FOUND_NOTHING, node->config.id);
     wait->state = STREAM_WAITS;
-    waits->is_behind = false; /* The next turn looks again. */
+    node->waits.streams.is_behind = false; /* The next turn looks again. */
     wait->written = wait->key_count;
-    set_deadline(waits, wait, wait->until_ms);
-    mark_ready(waits, wait); /* There may be entries since the first read. */
-    waits->shared->more_work = true;
+    set_deadline(&node->waits.streams, wait, wait->until_ms);
+    mark_ready(&node->waits.streams, wait); /* There may be entries since the first read. */
+    node->shared.more_work = true;
 }
 
 /* Reads again in a moment, or when the client's time is up. */
-static void pause_wait(struct stream_waits *waits, struct stream_wait *wait)
+static void pause_wait(struct kvapp_node *node, struct stream_wait *wait)
 {
-    const uint64_t due_ms = shared_now_ms(waits->shared) +
-                            PAUSE_HEARTBEATS * (uint64_t)waits->shared->config->timing.heartbeat_ms;
-    forget_keys(waits, wait);
+    const uint64_t due_ms = shared_now_ms(&node->shared) +
+                            PAUSE_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+    forget_keys(&node->waits.streams, wait);
     wait->state = STREAM_PAUSED;
-    set_deadline(waits, wait,
+    set_deadline(&node->waits.streams, wait,
                  wait->until_ms != 0 && wait->until_ms < due_ms ? wait->until_ms : due_ms);
 }
 
 /* ---- reads ---- */
 
-static bool needs_leader(const struct stream_waits *waits, const struct stream_wait *wait)
+static bool needs_leader(const struct kvapp_node *node, const struct stream_wait *wait)
 {
-    const struct kvapp_node *node = waits->caller.node;
     return reads_need_leader(node) && !wait->must_read_here &&
-           reads_kind(&node->reads, wait->request.reads) != READ_STALE;
+           reads_kind(node, wait->request.reads) != READ_STALE;
 }
 
 /* Submits a read for the wait, or forwards it. It ends in on_read. */
@@ -222,7 +221,7 @@ static void read_first(struct stream_waits *waits, struct stream_wait *wait)
     struct buf ends = {0};
     set_deadline(waits, wait, wait->until_ms == 0 ? 0 : wait->until_ms + LEADER_TIME_MS);
     const bool asks =
-        needs_leader(waits, wait) && stream_ends_ask(buf_slice(&wait->command), &ends);
+        needs_leader(waits->caller.node, wait) && stream_ends_ask(buf_slice(&wait->command), &ends);
     wait->must_read_here |= asks && !stream_ends_fit_request(buf_slice(&ends));
     if (asks && !wait->must_read_here) {
         wait->state = STREAM_ENDS;
@@ -233,17 +232,18 @@ static void read_first(struct stream_waits *waits, struct stream_wait *wait)
     buf_done(&ends);
 }
 
-static bool is_over(const struct stream_waits *waits, const struct stream_wait *wait)
+static bool is_over(const struct kvapp_node *node, const struct stream_wait *wait)
 {
-    return wait->until_ms != 0 && wait->until_ms <= shared_now_ms(waits->shared);
+    return wait->until_ms != 0 && wait->until_ms <= shared_now_ms(&node->shared);
 }
 
-static void read_failed(struct stream_waits *waits, struct stream_wait *wait,
+static void read_failed(struct kvapp_node *node, struct stream_wait *wait,
                         const struct request *request, int status)
 {
+    struct stream_waits *waits = &node->waits.streams;
     const bool is_too_large = request->is_forwarded && status == KV_ERR_REPLY_TOO_LARGE;
     const bool is_behind =
-        !request->is_forwarded && status == KV_ERR_NOT_LEADER && needs_leader(waits, wait);
+        !request->is_forwarded && status == KV_ERR_NOT_LEADER && needs_leader(node, wait);
     const bool lacks_leader = status == KV_ERR_NOT_LEADER || status == KV_ERR_NO_LEADER ||
                               status == KV_ERR_BUSY || status == KV_ERR_TIMEOUT;
     wait->must_read_here = wait->must_read_here || is_too_large;
@@ -251,8 +251,8 @@ static void read_failed(struct stream_waits *waits, struct stream_wait *wait,
         read_all(waits, wait, STREAM_LAST_READ);
     } else if (is_too_large || is_behind) {
         read_first(waits, wait);
-    } else if (lacks_leader && !is_over(waits, wait) && wait->state != STREAM_LAST_READ) {
-        pause_wait(waits, wait);
+    } else if (lacks_leader && !is_over(node, wait) && wait->state != STREAM_LAST_READ) {
+        pause_wait(node, wait);
     } else {
         fail(waits, wait, status);
     }
@@ -261,7 +261,8 @@ static void read_failed(struct stream_waits *waits, struct stream_wait *wait,
 static void on_read(struct caller *caller, const struct request *request,
                     const struct result *result)
 {
-    struct stream_waits *waits = CONTAINER_OF(caller, struct stream_waits, caller);
+    struct kvapp_node *node = caller->node;
+    struct stream_waits *waits = &node->waits.streams;
     struct stream_wait *wait = find(waits, request->id);
     if (wait == NULL || wait->is_ended) {
         return; /* The client is gone, or gets an error. */
@@ -270,70 +271,70 @@ static void on_read(struct caller *caller, const struct request *request,
     const bool is_nothing =
         reply_is_null(&result->reply) || (wait->found_nothing && waits_is_error(&result->reply));
     if (result->reply.status != 0) {
-        read_failed(waits, wait, request, result->reply.status);
+        read_failed(node, wait, request, result->reply.status);
     } else if (wait->state == STREAM_ENDS) {
         stream_ends_fix(&wait->command, result->reply.data);
         read_all(waits, wait, STREAM_FIRST_READ);
     } else if (!is_nothing) {
         finish(waits, wait, result);
     } else if (wait->state == STREAM_LAST_READ) {
-        const struct result nothing = waits_nothing(waits->machine->kv);
+        const struct result nothing = waits_nothing(node->machine.kv);
         finish(waits, wait, &nothing);
     } else {
         waits->blocked_count += !wait->found_nothing;
         wait->found_nothing = true;
-        (request->is_forwarded ? pause_wait : begin)(waits, wait);
+        (request->is_forwarded ? pause_wait : begin)(node, wait);
     }
 }
 
-void stream_waits_add(struct stream_waits *waits, const struct request *request,
-                      struct slice command, uint64_t timeout_ms, uint64_t id)
+void stream_waits_add(struct kvapp_node *node, const struct request *request, struct slice command,
+                      uint64_t timeout_ms, uint64_t id)
 {
     struct stream_wait *wait = memory_new(1, sizeof *wait);
     wait->id = id;
-    wait->until_ms = timeout_ms == 0 ? 0 : shared_now_ms(waits->shared) + timeout_ms;
+    wait->until_ms = timeout_ms == 0 ? 0 : shared_now_ms(&node->shared) + timeout_ms;
     wait->request = *request;
     buf_append_slice(&wait->command, command);
     list_init(&wait->all);
     list_init(&wait->ready);
-    list_push(&waits->all, &wait->all);
-    hash_table_insert(&waits->waits, &wait->node, id);
+    list_push(&node->waits.streams.all, &wait->all);
+    hash_table_insert(&node->waits.streams.waits, &wait->node, id);
     request->caller->wait = id;
-    read_first(waits, wait);
+    read_first(&node->waits.streams, wait);
 }
 
 /* Ends the wait in the next turn. Without a text, the client is gone. */
-static bool end(struct stream_waits *waits, const struct caller *caller, struct slice error)
+static bool end(struct kvapp_node *node, const struct caller *caller, struct slice error)
 {
-    struct stream_wait *wait = find(waits, caller->wait);
+    struct stream_wait *wait = find(&node->waits.streams, caller->wait);
     if (wait != NULL && !wait->is_ended) {
         wait->is_ended = true;
         buf_append_slice(&wait->error, error);
-        mark_ready(waits, wait);
-        waits->shared->more_work = true;
+        mark_ready(&node->waits.streams, wait);
+        node->shared.more_work = true;
     }
     return wait != NULL;
 }
 
-bool stream_waits_give_up(struct stream_waits *waits, const struct caller *caller)
+bool stream_waits_give_up(struct kvapp_node *node, const struct caller *caller)
 {
-    return end(waits, caller, slice_of(NULL, 0));
+    return end(node, caller, slice_of(NULL, 0));
 }
 
-bool stream_waits_refuse(struct stream_waits *waits, const struct caller *caller,
-                         struct slice error)
+bool stream_waits_refuse(struct kvapp_node *node, const struct caller *caller, struct slice error)
 {
-    return end(waits, caller, error);
+    return end(node, caller, error);
 }
 
-bool stream_waits_time_out(struct stream_waits *waits, const struct caller *caller)
+bool stream_waits_time_out(struct kvapp_node *node, const struct caller *caller)
 {
-    struct stream_wait *wait = find(waits, caller->wait);
+    struct stream_wait *wait = find(&node->waits.streams, caller->wait);
     if (wait != NULL && wait->found_nothing && wait->state != STREAM_LAST_READ) {
         const bool is_reading = wait->state != STREAM_WAITS && wait->state != STREAM_PAUSED;
-        wait->until_ms = shared_now_ms(waits->shared);
-        set_deadline(waits, wait, wait->until_ms + (is_reading ? LEADER_TIME_MS : 0));
-        waits->shared->more_work = true;
+        wait->until_ms = shared_now_ms(&node->shared);
+        set_deadline(&node->waits.streams, wait,
+                     wait->until_ms + (is_reading ? LEADER_TIME_MS : 0));
+        node->shared.more_work = true;
     }
     return wait != NULL;
 }
@@ -355,41 +356,41 @@ static void mark_all_ready(struct stream_waits *waits)
 
 /* Marks the waits whose streams were written. Different keys may have the same hash: then a wait is
  * read in vain. */
-static void take_written(struct stream_waits *waits)
+static void take_written(struct kvapp_node *node)
 {
-    struct reader reader = reader_of(kv_take_written(waits->machine->kv, WAITS_FOR_ENTRIES));
+    struct reader reader = reader_of(kv_take_written(node->machine.kv, WAITS_FOR_ENTRIES));
     while (reader.left > 0) {
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
-        struct waited_stream *stream = find_stream(waits, hash_of(database, key));
+        struct waited_stream *stream = find_stream(&node->waits.streams, hash_of(database, key));
         if (database == WRITTEN_ALL) {
-            mark_all_ready(waits);
+            mark_all_ready(&node->waits.streams);
         }
-        if (stream == NULL || stream->marked_turn == waits->turn) {
+        if (stream == NULL || stream->marked_turn == node->waits.streams.turn) {
             continue;
         }
-        stream->marked_turn = waits->turn;
+        stream->marked_turn = node->waits.streams.turn;
         for (struct list *at = stream->links.next; at != &stream->links; at = at->next) {
             const struct stream_link *link = CONTAINER_OF(at, struct stream_link, link);
             if (list_empty(&link->wait->ready)) {
                 link->wait->written = (size_t)(link - link->wait->keys);
             }
-            mark_ready(waits, link->wait);
+            mark_ready(&node->waits.streams, link->wait);
         }
     }
 }
 
 /* The state machine is another one: this server has begun, or loaded a snapshot. */
-static void take_state(struct stream_waits *waits)
+static void take_state(struct kvapp_node *node)
 {
-    waits->kv = waits->machine->kv;
-    waits->notes_written = false;
-    mark_all_ready(waits);
+    node->waits.streams.kv = node->machine.kv;
+    node->waits.streams.notes_written = false;
+    mark_all_ready(&node->waits.streams);
 }
 
 /* Answers the client if one of its streams has entries for it. Like Redis, the answer has only this
  * stream, and values of other types do not matter. */
-static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_t place)
+static bool read_key(struct kvapp_node *node, struct stream_wait *wait, size_t place)
 {
     struct command command;
     struct result result = {0};
@@ -399,29 +400,28 @@ static bool read_key(struct stream_waits *waits, struct stream_wait *wait, size_
         command_with_key(&command, place, &one);
         CHECK(command_decode(buf_slice(&one), &command) == 0);
     }
-    struct kvapp_node *node = wait->request.caller->node;
     const size_t room = least(memory_reply_room(&node->memory), LOCAL_REPLY_SIZE_MAX);
     char sentence[160];
     if (wait->request.takes_stream && room >= REPLY_ROOM_MIN) {
-        waits->machine->loans.first_number = waits->machine->loans.next_number;
-        kv_stream_reply(waits->machine->kv);
+        node->machine.loans.first_number = node->machine.loans.next_number;
+        kv_stream_reply(node->machine.kv);
     }
-    kv_query_lending(waits->machine->kv, &command, room, wait->request.takes_loans, &result.reply);
+    kv_query_lending(node->machine.kv, &command, room, wait->request.takes_loans, &result.reply);
     if (result.reply.status == KV_ERR_REPLY_TOO_LARGE && room < LOCAL_REPLY_SIZE_MAX) {
         result = starved_reads_error(node, room, sentence, sizeof sentence);
     }
     const bool has_answer = result.is_out_of_memory ||
                             (!reply_is_null(&result.reply) && !waits_is_error(&result.reply));
     if (has_answer) {
-        waits->turn_size += result.reply.data.size;
-        request_note(&wait->request, STEP_OFFERED, waits->shared->config->id);
-        finish(waits, wait, &result);
+        node->waits.streams.turn_size += result.reply.data.size;
+        request_note(&wait->request, STEP_OFFERED, node->config.id);
+        finish(&node->waits.streams, wait, &result);
     }
     buf_done(&one);
     return has_answer;
 }
 
-static void read_again(struct stream_waits *waits, struct stream_wait *wait)
+static void read_again(struct kvapp_node *node, struct stream_wait *wait)
 {
     const size_t first = wait->written;
     if (wait->is_ended && wait->error.size > 0) {
@@ -429,106 +429,108 @@ static void read_again(struct stream_waits *waits, struct stream_wait *wait)
         buf_put_u8(&value, VALUE_ERROR);
         buf_put_sized(&value, buf_slice(&wait->error));
         const struct result result = {.reply.data = buf_slice(&value)};
-        finish(waits, wait, &result);
+        finish(&node->waits.streams, wait, &result);
         buf_done(&value);
     } else if (wait->is_ended) {
-        fail(waits, wait, KV_ERR_CONNECTION);
+        fail(&node->waits.streams, wait, KV_ERR_CONNECTION);
     } else if (wait->state == STREAM_WAITS) {
         wait->written = wait->key_count;
-        if (first < wait->key_count && read_key(waits, wait, first)) {
+        if (first < wait->key_count && read_key(node, wait, first)) {
             return;
         }
         enum group_state state;
         const size_t place =
-            wait_find_stream(kv_store(waits->machine->kv), buf_slice(&wait->command), 0, &state);
+            wait_find_stream(kv_store(node->machine.kv), buf_slice(&wait->command), 0, &state);
         if (state == GROUP_HAS_ENTRIES) {
-            (void)read_key(waits, wait, place);
+            (void)read_key(node, wait, place);
         }
     }
 }
 
-static void go_on(struct stream_waits *waits, struct stream_wait *wait)
+static void go_on(struct kvapp_node *node, struct stream_wait *wait)
 {
     const bool is_paused = wait->state == STREAM_PAUSED;
-    if (is_paused && !is_over(waits, wait)) {
-        read_first(waits, wait);
+    if (is_paused && !is_over(node, wait)) {
+        read_first(&node->waits.streams, wait);
     } else if (wait->state == STREAM_WAITS || (is_paused && wait->found_nothing)) {
-        set_deadline(waits, wait, shared_now_ms(waits->shared) + LEADER_TIME_MS);
-        read_all(waits, wait, STREAM_LAST_READ);
+        set_deadline(&node->waits.streams, wait, shared_now_ms(&node->shared) + LEADER_TIME_MS);
+        read_all(&node->waits.streams, wait, STREAM_LAST_READ);
     } else {
-        fail(waits, wait, KV_ERR_NO_LEADER);
+        fail(&node->waits.streams, wait, KV_ERR_NO_LEADER);
     }
 }
 
 /* A server that is far behind would not see new entries in its own state. */
-static void pause_if_behind(struct stream_waits *waits)
+static void pause_if_behind(struct kvapp_node *node)
 {
+    struct stream_waits *waits = &node->waits.streams;
     const bool was_behind = waits->is_behind;
-    waits->is_behind = reads_need_leader(waits->caller.node);
+    waits->is_behind = reads_need_leader(node);
     for (struct list *at = waits->all.next; waits->is_behind && !was_behind && at != &waits->all;
          at = at->next) {
         struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, all);
-        if (wait->state == STREAM_WAITS && needs_leader(waits, wait)) {
-            pause_wait(waits, wait);
+        if (wait->state == STREAM_WAITS && needs_leader(node, wait)) {
+            pause_wait(node, wait);
         }
     }
 }
 
 /* Under memory pressure, only handles the clients that have left or are refused. */
-static void end_abandoned(struct stream_waits *waits)
+static void end_abandoned(struct kvapp_node *node)
 {
-    const bool is_pressed = waits->caller.node->memory.pressure != PRESSURE_NONE;
-    for (struct list *at = waits->ready.next; is_pressed && at != &waits->ready;) {
+    const bool is_pressed = node->memory.pressure != PRESSURE_NONE;
+    for (struct list *at = node->waits.streams.ready.next;
+         is_pressed && at != &node->waits.streams.ready;) {
         struct stream_wait *wait = CONTAINER_OF(at, struct stream_wait, ready);
         at = at->next;
         if (wait->is_ended) {
             list_remove(&wait->ready);
-            read_again(waits, wait);
+            read_again(node, wait);
         }
     }
 }
 
 /* Charges the turn for a wait. Returns false if the wait must be left to the next turn. */
-static bool fits_turn(struct stream_waits *waits, const struct stream_wait *wait)
+static bool fits_turn(struct kvapp_node *node, const struct stream_wait *wait)
 {
-    if (waits->turn_size >= TURN_SIZE_MAX) {
-        waits->shared->more_work = true;
+    if (node->waits.streams.turn_size >= TURN_SIZE_MAX) {
+        node->shared.more_work = true;
         return false;
     }
-    waits->turn_size += TURN_SIZE_MAX / TURN_WAITS_MAX + wait->command.size;
+    node->waits.streams.turn_size += TURN_SIZE_MAX / TURN_WAITS_MAX + wait->command.size;
     return true;
 }
 
-void stream_waits_step(struct stream_waits *waits)
+void stream_waits_step(struct kvapp_node *node)
 {
+    struct stream_waits *waits = &node->waits.streams;
     const bool is_used = !list_empty(&waits->all);
-    if (waits->kv != waits->machine->kv) {
-        take_state(waits);
+    if (waits->kv != node->machine.kv) {
+        take_state(node);
     }
     if (is_used != waits->notes_written) {
         waits->notes_written = is_used;
-        kv_note_written(waits->machine->kv, WAITS_FOR_ENTRIES, is_used);
+        kv_note_written(node->machine.kv, WAITS_FOR_ENTRIES, is_used);
     }
     if (!is_used) {
         return;
     }
     waits->turn++;
     waits->turn_size = 0;
-    pause_if_behind(waits);
-    take_written(waits);
-    end_abandoned(waits);
+    pause_if_behind(node);
+    take_written(node);
+    end_abandoned(node);
     /* Each client gets its own copy of new entries, so they wait while memory is short. */
-    while (!list_empty(&waits->ready) &&
-           memory_pressure(&waits->caller.node->memory) == PRESSURE_NONE &&
-           fits_turn(waits, CONTAINER_OF(waits->ready.next, struct stream_wait, ready))) {
-        read_again(waits, CONTAINER_OF(list_pop(&waits->ready), struct stream_wait, ready));
+    while (!list_empty(&waits->ready) && memory_pressure(&node->memory) == PRESSURE_NONE &&
+           fits_turn(node, CONTAINER_OF(waits->ready.next, struct stream_wait, ready))) {
+        read_again(node, CONTAINER_OF(list_pop(&waits->ready), struct stream_wait, ready));
     }
     waits->turn_size = 0; /* Busy streams must not delay timeouts. */
     struct heap_node *first;
     while ((first = heap_top(&waits->deadlines)) != NULL &&
-           first->key <= shared_now_ms(waits->shared) &&
-           fits_turn(waits, CONTAINER_OF(first, struct stream_wait, deadline))) {
-        go_on(waits, CONTAINER_OF(first, struct stream_wait, deadline));
+           first->key <= shared_now_ms(&node->shared) &&
+           fits_turn(node, CONTAINER_OF(first, struct stream_wait, deadline))) {
+        go_on(node, CONTAINER_OF(first, struct stream_wait, deadline));
     }
 }
 
@@ -547,8 +549,6 @@ void stream_waits_stop(struct stream_waits *waits)
 
 void stream_waits_init(struct stream_waits *waits, struct kvapp_node *node)
 {
-    waits->shared = &node->shared;
-    waits->machine = &node->machine;
     caller_init(&waits->caller, node, on_read);
     waits->caller.has_many_clients = true;
     list_init(&waits->all);

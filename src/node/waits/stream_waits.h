@@ -18,15 +18,12 @@
 #include "base/heap.h"
 #include "node/request.h"
 
-struct shared;
-struct state_machine;
+struct kvapp_node;
 
 /* Each loop over blocked clients handles so many in one turn, so that heartbeats continue. */
 enum { TURN_WAITS_MAX = 1024 };
 
 struct stream_waits {
-    struct shared *shared;
-    struct state_machine *machine;
     struct caller caller;    /* of the linearizable reads */
     struct hash_table waits; /* struct stream_wait by id */
     size_t blocked_count;    /* waits that have found nothing */
@@ -45,24 +42,23 @@ void stream_waits_init(struct stream_waits *waits, struct kvapp_node *node);
 void stream_waits_done(struct stream_waits *waits);
 
 /* As waits_add, for a read. `id` is a new number. */
-void stream_waits_add(struct stream_waits *waits, const struct request *request,
-                      struct slice command, uint64_t timeout_ms, uint64_t id);
+void stream_waits_add(struct kvapp_node *node, const struct request *request, struct slice command,
+                      uint64_t timeout_ms, uint64_t id);
 
 /* The caller is gone. Returns false if it has no such wait. */
-bool stream_waits_give_up(struct stream_waits *waits, const struct caller *caller);
+bool stream_waits_give_up(struct kvapp_node *node, const struct caller *caller);
 
 /* Ends the wait with an error. Returns false if the caller has no such wait. */
-bool stream_waits_refuse(struct stream_waits *waits, const struct caller *caller,
-                         struct slice error);
+bool stream_waits_refuse(struct kvapp_node *node, const struct caller *caller, struct slice error);
 
 /* Ends it as if its time were up. Returns false if the caller has no such wait. */
-bool stream_waits_time_out(struct stream_waits *waits, const struct caller *caller);
+bool stream_waits_time_out(struct kvapp_node *node, const struct caller *caller);
 
 /* As waits_is_blocked. */
 bool stream_waits_is_blocked(const struct stream_waits *waits, const struct caller *caller);
 
 /* Answers those whose streams have new entries, or whose time is up. */
-void stream_waits_step(struct stream_waits *waits);
+void stream_waits_step(struct kvapp_node *node);
 
 /* Returns when the next wait goes on, in milliseconds, or UINT64_MAX. */
 uint64_t stream_waits_next_ms(const struct stream_waits *waits);

@@ -1,5 +1,6 @@
 #include "node/waits/wait_queue.h"
 
+#include "node/node.h"
 #include "node/waits/queued_wait.h"
 
 /* ---- messages ---- */
@@ -11,9 +12,9 @@ struct unsent_end {
 };
 
 /* Returns false if the server cannot get messages now. */
-static bool send_end(struct wait_queue *queue, const struct unsent_end *end)
+static bool send_end(struct kvapp_node *node, const struct unsent_end *end)
 {
-    struct send_buffer *out = shared_send_buffer(queue->shared, end->to);
+    struct send_buffer *out = shared_send_buffer(&node->shared, end->to);
     if (out != NULL) {
         wait_end_message_encode(&end->message, send_buffer_begin(out));
         send_buffer_end(out);
@@ -21,26 +22,26 @@ static bool send_end(struct wait_queue *queue, const struct unsent_end *end)
     return out != NULL;
 }
 
-void wait_queue_tell_end(struct wait_queue *queue, uint64_t to, uint64_t id,
+void wait_queue_tell_end(struct kvapp_node *node, uint64_t to, uint64_t id,
                          enum wait_end_reason reason)
 {
-    const uint64_t applied = reason == WAIT_TELL_AGAIN ? queue->served.from : 0;
+    const uint64_t applied = reason == WAIT_TELL_AGAIN ? node->waits.queue.served.from : 0;
     const struct unsent_end end = {.to = to,
                                    .message = {.id = id, .applied = applied, .reason = reason}};
-    if (!send_end(queue, &end)) {
-        buf_append(&queue->unsent, &end, sizeof end);
+    if (!send_end(node, &end)) {
+        buf_append(&node->waits.queue.unsent, &end, sizeof end);
     }
 }
 
 /* Tries again to send the messages, and drops those to the server `lost`. */
-static void send_unsent(struct wait_queue *queue, uint64_t lost)
+static void send_unsent(struct kvapp_node *node, uint64_t lost)
 {
-    struct buf *unsent = &queue->unsent;
+    struct buf *unsent = &node->waits.queue.unsent;
     size_t kept = 0;
     for (size_t at = 0; at < unsent->size; at += sizeof(struct unsent_end)) {
         struct unsent_end end;
         memcpy(&end, unsent->data + at, sizeof end);
-        if (end.to != lost && !send_end(queue, &end)) {
+        if (end.to != lost && !send_end(node, &end)) {
             memcpy(unsent->data + kept, &end, sizeof end);
             kept += sizeof end;
         }
@@ -50,8 +51,9 @@ static void send_unsent(struct wait_queue *queue, uint64_t lost)
 
 /* Ends a wait whose client has given up, unless a log entry may still serve it, or has served it.
  */
-static void end_wait(struct wait_queue *queue, uint64_t from, uint64_t id, uint64_t applied)
+static void end_wait(struct kvapp_node *node, uint64_t from, uint64_t id, uint64_t applied)
 {
+    struct wait_queue *queue = &node->waits.queue;
     struct queued_wait *wait = queued_wait_find(queue, id);
     if (wait != NULL && wait->takes_offers) {
         queued_wait_remove(queue, wait);
@@ -62,23 +64,23 @@ static void end_wait(struct wait_queue *queue, uint64_t from, uint64_t id, uint6
         if (wait != NULL) {
             queued_wait_remove(queue, wait);
         }
-        wait_queue_tell_end(queue, from, id, WAIT_ENDED);
+        wait_queue_tell_end(node, from, id, WAIT_ENDED);
     }
 }
 
 /* Adds the wait. If it is already known, its server has sent it again, and the answer to an offer
  * may be lost. */
-static void add_taker(struct wait_queue *queue, uint64_t from, const struct wait_message *message,
+static void add_taker(struct kvapp_node *node, uint64_t from, const struct wait_message *message,
                       struct queued_wait *known)
 {
     if (known == NULL) {
-        (void)queued_wait_new(queue, from, message);
+        (void)queued_wait_new(node, from, message);
     } else {
         const uint64_t cause = known->cause;
         queued_wait_end(known);
-        queued_wait_mark(queue, known, cause);
+        queued_wait_mark(&node->waits.queue, known, cause);
     }
-    queue->shared->more_work = true;
+    node->shared.more_work = true;
 }
 
 /*
@@ -86,53 +88,55 @@ static void add_taker(struct wait_queue *queue, uint64_t from, const struct wait
  * confirmed that the wait has ended. So the command is not logged if the message is of an earlier
  * term, or if the client's time was up when it was sent.
  */
-void wait_queue_add(struct wait_queue *queue, uint64_t from, const struct wait_message *message)
+void wait_queue_add(struct kvapp_node *node, uint64_t from, const struct wait_message *message)
 {
+    struct wait_queue *queue = &node->waits.queue;
     struct queued_wait *known = queued_wait_find(queue, message->id);
     if (queue->term == 0 || message->term != queue->term ||
-        (queue->is_local && from != queue->shared->config->id)) {
+        (queue->is_local && from != node->config.id)) {
         return; /* The server tells the next leader. */
     }
     if (message->takes_offers) {
-        add_taker(queue, from, message, known);
+        add_taker(node, from, message, known);
         return;
     }
     if (known != NULL) {
         known->has_given_up = false;
         known->is_lost = false;
     } else if (message->is_again && message->applied < queue->served.from) {
-        wait_queue_tell_end(queue, from, message->id, WAIT_TELL_AGAIN);
+        wait_queue_tell_end(node, from, message->id, WAIT_TELL_AGAIN);
         return;
     } else if (message->is_again &&
                served_waits_has(&queue->served, message->id, message->applied)) {
         return;
     } else {
-        (void)queued_wait_new(queue, from, message);
-        queue->shared->more_work = true;
+        (void)queued_wait_new(node, from, message);
+        node->shared.more_work = true;
     }
     if (message->is_over) {
-        end_wait(queue, from, message->id, message->applied);
+        end_wait(node, from, message->id, message->applied);
     }
 }
 
-void wait_queue_give_up(struct wait_queue *queue, uint64_t from,
+void wait_queue_give_up(struct kvapp_node *node, uint64_t from,
                         const struct wait_end_message *message)
 {
-    const struct queued_wait *wait = queued_wait_find(queue, message->id);
+    const struct queued_wait *wait = queued_wait_find(&node->waits.queue, message->id);
     if (wait == NULL || !wait->takes_offers) {
         /* A wait of a millisecond may end before the leader has served it. */
-        wait_queue_serve(queue);
+        wait_queue_serve(node);
     }
-    end_wait(queue, from, message->id, message->applied);
+    end_wait(node, from, message->id, message->applied);
 }
 
-void wait_queue_lost(struct wait_queue *queue, uint64_t from)
+void wait_queue_lost(struct kvapp_node *node, uint64_t from)
 {
+    struct wait_queue *queue = &node->waits.queue;
     struct peer_view peer;
     struct list *next;
-    const bool is_connected = shared_find_peer(queue->shared, from, &peer) && peer.is_connected;
+    const bool is_connected = shared_find_peer(&node->shared, from, &peer) && peer.is_connected;
     if (!is_connected) {
-        send_unsent(queue, from);
+        send_unsent(node, from);
     }
     for (struct list *at = queue->order.next; at != &queue->order; at = next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
@@ -154,17 +158,18 @@ void wait_queue_lost(struct wait_queue *queue, uint64_t from)
 
 /* ---- the turn ---- */
 
-static void open_queue(struct wait_queue *queue, bool is_local)
+static void open_queue(struct kvapp_node *node, bool is_local)
 {
-    queue->term = raft_term(queue->core->raft);
-    queue->is_local = is_local;
-    queue->has_begun = false;
-    queue->first_index = is_local ? 0 : raft_last_index(queue->core->raft);
+    node->waits.queue.term = raft_term(node->core.raft);
+    node->waits.queue.is_local = is_local;
+    node->waits.queue.has_begun = false;
+    node->waits.queue.first_index = is_local ? 0 : raft_last_index(node->core.raft);
 }
 
 /* All entries of earlier leaders are applied, so a wait that is still here was not served. */
-static void begin(struct wait_queue *queue)
+static void begin(struct kvapp_node *node)
 {
+    struct wait_queue *queue = &node->waits.queue;
     struct list *next;
     queue->has_begun = true;
     for (struct list *at = queue->order.next; at != &queue->order; at = next) {
@@ -174,18 +179,19 @@ static void begin(struct wait_queue *queue)
         next = at->next;
         if (wait->has_given_up) {
             queued_wait_remove(queue, wait);
-            wait_queue_tell_end(queue, from, id, WAIT_ENDED);
+            wait_queue_tell_end(node, from, id, WAIT_ENDED);
         }
     }
 }
 
 /* The state machine is another one: this server has begun, or loaded a snapshot. Entries that it
  * did not apply may have served waits of earlier versions' servers. */
-static void take_state(struct wait_queue *queue)
+static void take_state(struct kvapp_node *node)
 {
-    queue->kv = queue->machine->kv;
+    struct wait_queue *queue = &node->waits.queue;
+    queue->kv = node->machine.kv;
     queue->notes_written = false;
-    served_waits_reset(&queue->served, kv_applied_index(queue->machine->kv));
+    served_waits_reset(&queue->served, kv_applied_index(node->machine.kv));
     struct list *next;
     for (struct list *at = queue->order.next; at != &queue->order; at = next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
@@ -196,7 +202,7 @@ static void take_state(struct wait_queue *queue)
             queued_wait_mark(queue, wait, NO_CAUSE);
         } else {
             queued_wait_remove(queue, wait);
-            wait_queue_tell_end(queue, from, id, WAIT_TELL_AGAIN);
+            wait_queue_tell_end(node, from, id, WAIT_TELL_AGAIN);
         }
     }
 }
@@ -213,39 +219,40 @@ static void close_queue(struct wait_queue *queue)
 }
 
 /* Whether the leader has an earlier version and cannot offer anything. */
-static bool is_on_its_own(const struct wait_queue *queue)
+static bool is_on_its_own(const struct kvapp_node *node)
 {
     struct peer_view leader;
-    return queue->core->leader != 0 && queue->core->leader != queue->shared->config->id &&
-           CONTAINER_OF(queue, struct waits, queue)->own.count > 0 &&
-           shared_find_peer(queue->shared, queue->core->leader, &leader) && leader.is_reached &&
+    return node->core.leader != 0 && node->core.leader != node->config.id &&
+           node->waits.own.count > 0 &&
+           shared_find_peer(&node->shared, node->core.leader, &leader) && leader.is_reached &&
            leader.protocol < LEVEL_OFFERS;
 }
 
-void wait_queue_update(struct wait_queue *queue)
+void wait_queue_update(struct kvapp_node *node)
 {
-    const bool leads = raft_role(queue->core->raft) == RAFT_LEADER;
-    const bool is_local = !leads && is_on_its_own(queue);
-    const uint64_t term = leads || is_local ? raft_term(queue->core->raft) : 0;
+    struct wait_queue *queue = &node->waits.queue;
+    const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
+    const bool is_local = !leads && is_on_its_own(node);
+    const uint64_t term = leads || is_local ? raft_term(node->core.raft) : 0;
     if (queue->term != term || queue->is_local != is_local) {
         close_queue(queue);
         held_replies_step(queue);
         if (term != 0) {
-            open_queue(queue, is_local);
+            open_queue(node, is_local);
         }
     }
-    if (queue->kv != queue->machine->kv) {
-        take_state(queue);
+    if (queue->kv != node->machine.kv) {
+        take_state(node);
     }
     if (term != 0 && !queue->has_begun &&
-        kv_applied_index(queue->machine->kv) >= queue->first_index) {
-        begin(queue);
+        kv_applied_index(node->machine.kv) >= queue->first_index) {
+        begin(node);
     }
 }
 
-void wait_queue_flush(struct wait_queue *queue)
+void wait_queue_flush(struct kvapp_node *node)
 {
-    send_unsent(queue, 0);
+    send_unsent(node, 0);
 }
 
 void wait_queue_stop(struct wait_queue *queue)
@@ -256,9 +263,6 @@ void wait_queue_stop(struct wait_queue *queue)
 
 void wait_queue_init(struct wait_queue *queue, struct kvapp_node *node)
 {
-    queue->shared = &node->shared;
-    queue->core = &node->core;
-    queue->machine = &node->machine;
     caller_init(&queue->caller, node, wait_queue_on_served);
     queue->caller.has_many_clients = true;
     list_init(&queue->order);

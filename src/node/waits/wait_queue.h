@@ -23,14 +23,9 @@
 #include "node/waits/served_waits.h"
 #include "protocol/peer/waits.h"
 
-struct core;
-struct shared;
-struct state_machine;
+struct kvapp_node;
 
 struct wait_queue {
-    struct shared *shared;
-    const struct core *core;
-    struct state_machine *machine;
     struct caller caller; /* sends the commands that serve waits for servers of earlier versions */
     struct hash_table waits; /* struct queued_wait by id */
     struct hash_table keys;  /* struct waited_key */
@@ -55,26 +50,26 @@ void wait_queue_init(struct wait_queue *queue, struct kvapp_node *node);
 void wait_queue_done(struct wait_queue *queue);
 
 /* Adds the wait of a client of the server `from`. */
-void wait_queue_add(struct wait_queue *queue, uint64_t from, const struct wait_message *message);
+void wait_queue_add(struct kvapp_node *node, uint64_t from, const struct wait_message *message);
 
 /* The client of a wait has given up. */
-void wait_queue_give_up(struct wait_queue *queue, uint64_t from,
+void wait_queue_give_up(struct kvapp_node *node, uint64_t from,
                         const struct wait_end_message *message);
 
 /*
  * Leader: takes the command of a client that waits, before it is logged. If the command would find
  * nothing, answers it and returns true: an idle wait costs no log entry. `command` is any write.
  */
-bool wait_queue_answers(struct wait_queue *queue, const struct request *request,
+bool wait_queue_answers(struct kvapp_node *node, const struct request *request,
                         struct slice command);
 
 /* The entry `index` was applied. Returns the entry whose elements waiting clients may still get:
  * `index`; or, if `index` has served a wait, the earlier entry that stored the element. 0: no
  * client waits for them. */
-uint64_t wait_queue_written(struct wait_queue *queue, uint64_t index);
+uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index);
 
 /* An entry that was to serve a wait is applied. */
-void wait_queue_applied(struct wait_queue *queue, uint64_t id, uint64_t index,
+void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
                         const struct reply *reply);
 
 /* Returns the lowest entry whose elements are being given to waiting clients; UINT64_MAX: there is
@@ -85,14 +80,14 @@ uint64_t wait_queue_oldest_cause(const struct wait_queue *queue);
 bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct slice key);
 
 /* A connection with the server is lost, and with it perhaps messages. */
-void wait_queue_lost(struct wait_queue *queue, uint64_t from);
+void wait_queue_lost(struct kvapp_node *node, uint64_t from);
 
 /* Notices when this server begins or ceases to lead, or has another state machine. */
-void wait_queue_update(struct wait_queue *queue);
+void wait_queue_update(struct kvapp_node *node);
 /* Sends the messages that had to wait. */
-void wait_queue_flush(struct wait_queue *queue);
+void wait_queue_flush(struct kvapp_node *node);
 /* Serves waits whose keys have elements. */
-void wait_queue_serve(struct wait_queue *queue);
+void wait_queue_serve(struct kvapp_node *node);
 /* Returns when an offer will be late; UINT64_MAX: there is none. */
 uint64_t wait_queue_next_ms(const struct wait_queue *queue);
 /* The node stops. */

@@ -1,4 +1,5 @@
 /* Decides which wait gets which element: see wait_queue.h. */
+#include "node/node.h"
 #include "node/waits/queued_wait.h"
 #include "state/commands/call.h"
 #include "state/commands/reply_value.h"
@@ -12,8 +13,9 @@ enum { SILENT_HEARTBEATS = 6 };
 /* ---- serving ---- */
 
 /* An entry that should serve the wait found nothing, or was not logged. */
-static void queued_wait_not_served(struct wait_queue *queue, struct queued_wait *wait)
+static void queued_wait_not_served(struct kvapp_node *node, struct queued_wait *wait)
 {
+    struct wait_queue *queue = &node->waits.queue;
     const uint64_t from = wait->from;
     const uint64_t id = wait->id;
     const uint64_t cause = wait->cause;
@@ -22,7 +24,7 @@ static void queued_wait_not_served(struct wait_queue *queue, struct queued_wait 
         queued_wait_remove(queue, wait); /* If the client still waits, its server says so again. */
     } else if (wait->has_given_up && queue->has_begun) {
         queued_wait_remove(queue, wait);
-        wait_queue_tell_end(queue, from, id, WAIT_ENDED);
+        wait_queue_tell_end(node, from, id, WAIT_ENDED);
     } else {
         /* Others may be next. Consumers of other groups may have waited for this one. */
         queued_wait_mark(queue, wait, cause);
@@ -32,64 +34,64 @@ static void queued_wait_not_served(struct wait_queue *queue, struct queued_wait 
 void wait_queue_on_served(struct caller *caller, const struct request *request,
                           const struct result *result)
 {
-    struct wait_queue *queue = CONTAINER_OF(caller, struct wait_queue, caller);
-    struct queued_wait *wait = queued_wait_find(queue, request->id);
+    struct kvapp_node *node = caller->node;
+    struct queued_wait *wait = queued_wait_find(&node->waits.queue, request->id);
     const int status = result->reply.status;
     if (wait == NULL || status == 0 || status == KV_ERR_OUTCOME_UNKNOWN) {
         return;
     }
-    queued_wait_not_served(queue, wait); /* A later turn tries again. */
+    queued_wait_not_served(node, wait); /* A later turn tries again. */
 }
 
 /* Logs the command for a server that takes no offers. */
-static void serve(struct wait_queue *queue, struct queued_wait *wait, struct waited_key *key)
+static void serve(struct kvapp_node *node, struct queued_wait *wait, struct waited_key *key)
 {
     const struct request request = {
-        .caller = &queue->caller,
+        .caller = &node->waits.queue.caller,
         .id = wait->id,
-        .started_us = io_now_us(queue->shared->io),
+        .started_us = io_now_us(node->io),
         .size = (uint32_t)wait->command.size,
         .has_large_reply = true,
     };
-    queued_wait_begin(queue, wait, key);
+    queued_wait_begin(&node->waits.queue, wait, key);
     wait->is_new = false;
     request_accept(&request);
     submit_here(&request, buf_slice(&wait->command));
 }
 
 /* Whether the server has sent nothing for some time, so it may not answer an offer either. */
-static bool is_silent(const struct wait_queue *queue, uint64_t id)
+static bool is_silent(const struct kvapp_node *node, uint64_t id)
 {
     struct peer_view peer;
     const uint64_t silent_us =
-        1000 * SILENT_HEARTBEATS * (uint64_t)queue->shared->config->timing.heartbeat_ms;
-    return id != queue->shared->config->id && shared_find_peer(queue->shared, id, &peer) &&
-           peer.heard_us + silent_us < io_now_us(queue->shared->io);
+        1000 * SILENT_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+    return id != node->config.id && shared_find_peer(&node->shared, id, &peer) &&
+           peer.heard_us + silent_us < io_now_us(node->io);
 }
 
 /* Tells the wait's server what has happened to the key. Does nothing if that server cannot get
  * messages: when it is connected again, it sends its waits again. */
-static void offer(struct wait_queue *queue, const struct key_link *link,
+static void offer(struct kvapp_node *node, const struct key_link *link,
                   enum wait_offer_reason reason)
 {
     struct queued_wait *wait = link->wait;
     const struct wait_offer message = {
         .id = wait->id, .key = (uint32_t)(link - wait->keys), .reason = reason};
-    if (wait->from == queue->shared->config->id) {
-        queued_wait_begin(queue, wait, link->key);
-        waits_offered(CONTAINER_OF(queue, struct waits, queue), &message);
+    if (wait->from == node->config.id) {
+        queued_wait_begin(&node->waits.queue, wait, link->key);
+        waits_offered(node, &message);
     } else {
-        struct send_buffer *out = shared_send_buffer(queue->shared, wait->from);
+        struct send_buffer *out = shared_send_buffer(&node->shared, wait->from);
         if (out == NULL) {
             return;
         }
-        queued_wait_begin(queue, wait, link->key);
+        queued_wait_begin(&node->waits.queue, wait, link->key);
         wait_offer_encode(&message, send_buffer_begin(out));
         send_buffer_end(out);
     }
-    wait->late_ms = shared_now_ms(queue->shared) +
-                    SILENT_HEARTBEATS * (uint64_t)queue->shared->config->timing.heartbeat_ms;
-    if (is_silent(queue, wait->from)) {
+    wait->late_ms = shared_now_ms(&node->shared) +
+                    SILENT_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+    if (is_silent(node, wait->from)) {
         wait->is_late = true; /* If it answers, it may still get an element. */
         wait->cause = NO_CAUSE;
         list_remove(&wait->serving);
@@ -118,11 +120,11 @@ static void submit_parked(struct queued_wait *wait)
 
 /* Serves as many waits for the key as it has elements. A new wait of an earlier version's server is
  * also served if the key has another type, since its client gets an error. */
-static void serve_key(struct wait_queue *queue, struct waited_key *key)
+static void serve_key(struct kvapp_node *node, struct waited_key *key)
 {
     bool is_other = false;
     bool is_next = true; /* All longer waits have sent their commands. */
-    uint64_t left = wait_element_count(kv_store(queue->machine->kv), key->database,
+    uint64_t left = wait_element_count(kv_store(node->machine.kv), key->database,
                                        slice_of(key->bytes, key->size), key->type, &is_other);
     for (struct list *at = key->waits.next;
          at != &key->waits && (left > 0 || (is_other && key->older > 0) || key->parked > 0);
@@ -132,32 +134,28 @@ static void serve_key(struct wait_queue *queue, struct waited_key *key)
         if (wait->is_parked && wait->served_key == key && is_next) {
             submit_parked(wait);
         } else if (!wait->is_served && wait->takes_offers && left > 0) {
-            offer(queue, link, OFFER_ELEMENT);
+            offer(node, link, OFFER_ELEMENT);
         } else if (!wait->is_served && !wait->takes_offers && (left > 0 || wait->is_new)) {
-            serve(queue, wait, key);
+            serve(node, wait, key);
         }
         is_next = is_next && !is_awaited(wait, key);
         left -= left > 0 && is_taking(wait, key);
     }
 }
 
-static uint64_t cluster_ms(const struct wait_queue *queue)
-{
-    return cluster_clock_now_ms(&queue->caller.node->clock);
-}
-
 /* Notes when a client of XREADGROUP with CLAIM may find an entry that has become idle. */
-static void plan_claim(struct wait_queue *queue, uint64_t pause_ms)
+static void plan_claim(struct kvapp_node *node, uint64_t pause_ms)
 {
-    const uint64_t claim_ms = shared_now_ms(queue->shared) + pause_ms;
-    if (queue->claim_ms == 0 || claim_ms < queue->claim_ms) {
-        queue->claim_ms = claim_ms;
+    const uint64_t claim_ms = shared_now_ms(&node->shared) + pause_ms;
+    if (node->waits.queue.claim_ms == 0 || claim_ms < node->waits.queue.claim_ms) {
+        node->waits.queue.claim_ms = claim_ms;
     }
 }
 
-static void mark_claims(struct wait_queue *queue)
+static void mark_claims(struct kvapp_node *node)
 {
-    if (queue->claim_ms == 0 || queue->claim_ms > shared_now_ms(queue->shared)) {
+    struct wait_queue *queue = &node->waits.queue;
+    if (queue->claim_ms == 0 || queue->claim_ms > shared_now_ms(&node->shared)) {
         return;
     }
     queue->claim_ms = 0;
@@ -170,13 +168,14 @@ static void mark_claims(struct wait_queue *queue)
 }
 
 /* Serves the first of these waits from servers of earlier versions that would get a reply. */
-static void serve_older_readers(struct wait_queue *queue, struct waited_key *key)
+static void serve_older_readers(struct kvapp_node *node, struct waited_key *key)
 {
     for (struct list *at = key->waits.next; at != &key->waits; at = at->next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct key_link, link)->wait;
-        if (!wait->is_served && wait_can_read_group(kv_store(queue->machine->kv),
-                                                    buf_slice(&wait->command), cluster_ms(queue))) {
-            serve(queue, wait, key);
+        if (!wait->is_served &&
+            wait_can_read_group(kv_store(node->machine.kv), buf_slice(&wait->command),
+                                cluster_clock_now_ms(node))) {
+            serve(node, wait, key);
         }
         if (is_taking(wait, key)) {
             return;
@@ -186,7 +185,7 @@ static void serve_older_readers(struct wait_queue *queue, struct waited_key *key
 
 /* One consumer gets all new entries of a group, so one wait is served at a time. All of them learn
  * that the stream or the group is gone. `key` is the child of a stream. */
-static void serve_stream(struct wait_queue *queue, struct waited_key *key)
+static void serve_stream(struct kvapp_node *node, struct waited_key *key)
 {
     static const enum wait_offer_reason reasons[] = {
         [GROUP_HAS_ENTRIES] = OFFER_ELEMENT,
@@ -195,21 +194,21 @@ static void serve_stream(struct wait_queue *queue, struct waited_key *key)
     };
     const struct queued_wait *first = CONTAINER_OF(key->waits.next, struct key_link, link)->wait;
     if (!first->takes_offers) {
-        serve_older_readers(queue, key);
+        serve_older_readers(node, key);
         return;
     }
     uint64_t pause_ms;
     const enum group_state state =
-        wait_group_state(kv_store(queue->machine->kv), &first->reader,
-                         slice_of(key->bytes, key->size), cluster_ms(queue), &pause_ms);
+        wait_group_state(kv_store(node->machine.kv), &first->reader,
+                         slice_of(key->bytes, key->size), cluster_clock_now_ms(node), &pause_ms);
     if (pause_ms != 0) {
-        plan_claim(queue, pause_ms);
+        plan_claim(node, pause_ms);
     }
     for (struct list *at = key->waits.next; state != GROUP_HAS_NOTHING && at != &key->waits;
          at = at->next) {
         const struct key_link *link = CONTAINER_OF(at, struct key_link, link);
         if (!link->wait->is_served) {
-            offer(queue, link, reasons[state]);
+            offer(node, link, reasons[state]);
         }
         if (state == GROUP_HAS_ENTRIES && is_taking(link->wait, key)) {
             return;
@@ -218,18 +217,19 @@ static void serve_stream(struct wait_queue *queue, struct waited_key *key)
 }
 
 /* A wait whose server does not answer keeps its place, but others may take the element. */
-static void expire_offers(struct wait_queue *queue)
+static void expire_offers(struct kvapp_node *node)
 {
-    while (!list_empty(&queue->offered)) {
-        struct queued_wait *wait = CONTAINER_OF(queue->offered.next, struct queued_wait, serving);
+    while (!list_empty(&node->waits.queue.offered)) {
+        struct queued_wait *wait =
+            CONTAINER_OF(node->waits.queue.offered.next, struct queued_wait, serving);
         const uint64_t cause = wait->cause;
-        if (wait->late_ms > shared_now_ms(queue->shared)) {
+        if (wait->late_ms > shared_now_ms(&node->shared)) {
             break;
         }
         list_remove(&wait->serving);
         wait->is_late = true;
         wait->cause = NO_CAUSE;
-        queued_wait_mark(queue, wait, cause);
+        queued_wait_mark(&node->waits.queue, wait, cause);
     }
 }
 
@@ -245,35 +245,35 @@ uint64_t wait_queue_next_ms(const struct wait_queue *queue)
 /* ---- commands of waiting clients ---- */
 
 /* Whether the key has more elements than the longer waits will take. */
-static bool has_element_for(struct wait_queue *queue, uint8_t database, unsigned type,
+static bool has_element_for(struct kvapp_node *node, uint8_t database, unsigned type,
                             struct slice bytes, const struct queued_wait *wait)
 {
     bool is_other = false;
     uint64_t left =
-        wait_element_count(kv_store(queue->machine->kv), database, bytes, type, &is_other);
-    const struct waited_key *key = waited_key_find(queue, database, type, bytes);
+        wait_element_count(kv_store(node->machine.kv), database, bytes, type, &is_other);
+    const struct waited_key *key = waited_key_find(&node->waits.queue, database, type, bytes);
     if (is_other || key == NULL || wait != NULL || left > key->count) {
         return is_other || left > 0; /* The client of a key with another type gets an error. */
     }
     for (const struct list *at = key->waits.next; at != &key->waits && left > 0; at = at->next) {
         const struct queued_wait *other = CONTAINER_OF(at, struct key_link, link)->wait;
-        left -= is_taking(other, key) || (!other->is_served && !is_silent(queue, other->from));
+        left -= is_taking(other, key) || (!other->is_served && !is_silent(node, other->from));
     }
     return left > 0;
 }
 
-static bool finds_something(struct wait_queue *queue, const struct command *command,
+static bool finds_something(struct kvapp_node *node, const struct command *command,
                             struct slice bytes, const struct queued_wait *wait)
 {
     const struct command_row *row = call_row(command->number);
     struct command_keys keys;
     struct slice key;
     if (row->waits_for == TYPE_STREAM) {
-        return wait_can_read_group(kv_store(queue->machine->kv), bytes, cluster_ms(queue));
+        return wait_can_read_group(kv_store(node->machine.kv), bytes, cluster_clock_now_ms(node));
     }
     size_t left = command_waited_keys(command);
     for (command_keys_begin(&keys, command); left > 0 && command_keys_next(&keys, &key); left--) {
-        if (has_element_for(queue, keys.database, row->waits_for, key, wait)) {
+        if (has_element_for(node, keys.database, row->waits_for, key, wait)) {
             return true;
         }
     }
@@ -319,34 +319,36 @@ static bool take_command(struct wait_queue *queue, struct queued_wait *wait,
 
 /* The server lets a marker follow the commands that it has sent, and will send those again that are
  * not in the log before it (peers/forward.h). */
-static void refuse_parked(struct wait_queue *queue, uint64_t from)
+static void refuse_parked(struct kvapp_node *node, uint64_t from)
 {
     struct list *next;
-    for (struct list *at = queue->logged.next; at != &queue->logged; at = next) {
+    for (struct list *at = node->waits.queue.logged.next; at != &node->waits.queue.logged;
+         at = next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, serving);
         next = at->next;
         if (wait->is_parked && wait->from == from) {
-            queued_wait_not_served(queue, wait);
+            queued_wait_not_served(node, wait);
         }
     }
 }
 
-bool wait_queue_answers(struct wait_queue *queue, const struct request *request, struct slice bytes)
+bool wait_queue_answers(struct kvapp_node *node, const struct request *request, struct slice bytes)
 {
+    struct wait_queue *queue = &node->waits.queue;
     struct command command;
     if (operation_is_purge(bytes.data[0]) && request->context != 0) {
-        refuse_parked(queue, request->context);
+        refuse_parked(node, request->context);
     }
     if (queue->term == 0 || queue->is_local || request->caller == &queue->caller ||
         !names_wait(bytes, &command)) {
         return false;
     }
     struct queued_wait *wait = queued_wait_find(queue, (uint64_t)command.last);
-    if (!kv_is_suspended(queue->machine->kv) && !finds_something(queue, &command, bytes, wait)) {
+    if (!kv_is_suspended(node->machine.kv) && !finds_something(node, &command, bytes, wait)) {
         if (wait != NULL) {
-            queued_wait_not_served(queue, wait);
+            queued_wait_not_served(node, wait);
         }
-        const struct result nothing = waits_nothing(queue->machine->kv);
+        const struct result nothing = waits_nothing(node->machine.kv);
         request_finish(request, &nothing);
         return true;
     }
@@ -355,52 +357,53 @@ bool wait_queue_answers(struct wait_queue *queue, const struct request *request,
 
 /* ---- entries ---- */
 
-static bool is_stream_lost(struct wait_queue *queue, const struct waited_key *key)
+static bool is_stream_lost(struct kvapp_node *node, const struct waited_key *key)
 {
-    return !wait_has_type(kv_store(queue->machine->kv), key->database,
+    return !wait_has_type(kv_store(node->machine.kv), key->database,
                           slice_of(key->bytes, key->size), TYPE_STREAM);
 }
 
 /* The next entry may create the stream again, so its consumers must learn now that it was deleted.
  */
-static void tell_lost(struct wait_queue *queue, const struct key_link *link)
+static void tell_lost(struct kvapp_node *node, const struct key_link *link)
 {
     if (link->wait->takes_offers) {
-        offer(queue, link, OFFER_LOST_STREAM);
+        offer(node, link, OFFER_LOST_STREAM);
     }
 }
 
-static void stream_written(struct wait_queue *queue, struct waited_key *stream, uint64_t cause)
+static void stream_written(struct kvapp_node *node, struct waited_key *stream, uint64_t cause)
 {
-    const bool is_lost = is_stream_lost(queue, stream);
+    const bool is_lost = is_stream_lost(node, stream);
     for (struct list *at = stream->children.next; at != &stream->children; at = at->next) {
         struct waited_key *key = CONTAINER_OF(at, struct waited_key, sibling);
-        waited_key_mark(queue, key, cause);
+        waited_key_mark(&node->waits.queue, key, cause);
         for (struct list *one = key->waits.next; is_lost && one != &key->waits; one = one->next) {
-            tell_lost(queue, CONTAINER_OF(one, struct key_link, link));
+            tell_lost(node, CONTAINER_OF(one, struct key_link, link));
         }
     }
 }
 
 /* A command such as FLUSHALL may have written every key. */
-static void all_written(struct wait_queue *queue, uint64_t cause)
+static void all_written(struct kvapp_node *node, uint64_t cause)
 {
-    for (struct list *at = queue->order.next; at != &queue->order; at = at->next) {
+    for (struct list *at = node->waits.queue.order.next; at != &node->waits.queue.order;
+         at = at->next) {
         struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
-        queued_wait_mark(queue, wait, cause);
+        queued_wait_mark(&node->waits.queue, wait, cause);
         for (size_t i = 0; i < wait->key_count && wait->keys[i].key->type == TYPE_STREAM; i++) {
-            if (is_stream_lost(queue, wait->keys[i].key)) {
-                tell_lost(queue, &wait->keys[i]);
+            if (is_stream_lost(node, wait->keys[i].key)) {
+                tell_lost(node, &wait->keys[i]);
             }
         }
     }
 }
 
-static bool has_something(struct wait_queue *queue, const struct waited_key *key)
+static bool has_something(struct kvapp_node *node, const struct waited_key *key)
 {
     bool is_other = false;
     return key->type == TYPE_STREAM ||
-           wait_element_count(kv_store(queue->machine->kv), key->database,
+           wait_element_count(kv_store(node->machine.kv), key->database,
                               slice_of(key->bytes, key->size), key->type, &is_other) > 0;
 }
 
@@ -409,11 +412,12 @@ static bool is_served_from(const struct queued_wait *wait, const struct waited_k
     return wait->served_key != NULL && (wait->served_key == key || wait->served_key->parent == key);
 }
 
-uint64_t wait_queue_written(struct wait_queue *queue, uint64_t index)
+uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
 {
-    struct reader reader = reader_of(kv_take_written(queue->machine->kv, WAITS_FOR_ELEMENTS));
+    struct reader reader = reader_of(kv_take_written(node->machine.kv, WAITS_FOR_ELEMENTS));
     const struct queued_wait *served =
-        reader.left == 0 ? NULL : queued_wait_find(queue, kv_served_wait(queue->machine->kv));
+        reader.left == 0 ? NULL
+                         : queued_wait_find(&node->waits.queue, kv_served_wait(node->machine.kv));
     const uint64_t cause = served != NULL && served->cause != NO_CAUSE ? served->cause : index;
     bool is_waited = false;
     while (reader.left > 0) {
@@ -421,16 +425,20 @@ uint64_t wait_queue_written(struct wait_queue *queue, uint64_t index)
         const struct slice bytes = reader_sized(&reader);
         static const unsigned types[] = {TYPE_LIST, TYPE_SORTED_SET, TYPE_STREAM};
         for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
-            struct waited_key *key = waited_key_find(queue, database, types[i], bytes);
+            struct waited_key *key = waited_key_find(&node->waits.queue, database, types[i], bytes);
             /* What serves a wait only takes something from its key. */
             if (key == NULL || (served != NULL && is_served_from(served, key))) {
                 continue;
             }
-            (types[i] == TYPE_STREAM ? stream_written : waited_key_mark)(queue, key, cause);
-            is_waited = is_waited || has_something(queue, key);
+            if (types[i] == TYPE_STREAM) {
+                stream_written(node, key, cause);
+            } else {
+                waited_key_mark(&node->waits.queue, key, cause);
+            }
+            is_waited = is_waited || has_something(node, key);
         }
         if (database == WRITTEN_ALL) {
-            all_written(queue, cause);
+            all_written(node, cause);
             is_waited = true;
         }
     }
@@ -444,42 +452,43 @@ bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct
            waited_key_find(queue, database, TYPE_STREAM, key) != NULL;
 }
 
-void wait_queue_applied(struct wait_queue *queue, uint64_t id, uint64_t index,
+void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
                         const struct reply *reply)
 {
     const bool is_served = !reply_is_null(reply);
-    struct queued_wait *wait = queued_wait_find(queue, id);
+    struct queued_wait *wait = queued_wait_find(&node->waits.queue, id);
     if (is_served) {
-        served_waits_add(&queue->served, id, index);
+        served_waits_add(&node->waits.queue.served, id, index);
     }
     if (wait != NULL && is_served) {
         /* After an error the element is still there, and its writer waits for the next client. */
         const bool has_taken = reply->status == 0 && !waits_is_error(reply);
         wait->cause = has_taken ? NO_CAUSE : wait->cause;
-        queued_wait_remove(queue, wait);
+        queued_wait_remove(&node->waits.queue, wait);
     } else if (wait != NULL) {
-        queued_wait_not_served(queue, wait);
+        queued_wait_not_served(node, wait);
     }
 }
 
 /* ---- the turn ---- */
 
-void wait_queue_serve(struct wait_queue *queue)
+void wait_queue_serve(struct kvapp_node *node)
 {
+    struct wait_queue *queue = &node->waits.queue;
     /* Until it has begun, an entry of an earlier leader may still serve a wait. */
     const bool is_used = queue->has_begun && !list_empty(&queue->order);
     if (is_used != queue->notes_written) {
         queue->notes_written = is_used;
-        kv_note_written(queue->machine->kv, WAITS_FOR_ELEMENTS, is_used);
+        kv_note_written(node->machine.kv, WAITS_FOR_ELEMENTS, is_used);
     }
     if (!is_used) {
         queue->claim_ms = 0;
         return;
     }
-    expire_offers(queue);
-    mark_claims(queue);
+    expire_offers(node);
+    mark_claims(node);
     for (struct list *at = list_pop(&queue->ready); at != NULL; at = list_pop(&queue->ready)) {
         struct waited_key *key = CONTAINER_OF(at, struct waited_key, ready);
-        (key->type == TYPE_STREAM ? serve_stream : serve_key)(queue, key);
+        (key->type == TYPE_STREAM ? serve_stream : serve_key)(node, key);
     }
 }

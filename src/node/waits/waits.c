@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "node/node.h"
 #include "node/waits/own_wait.h"
 #include "state/commands/call.h"
 #include "state/commands/reply_value.h"
@@ -40,12 +41,12 @@ void own_wait_set_blocked(struct waits *waits, struct own_wait *wait, bool is_bl
 
 /* ---- the end of a wait ---- */
 
-void own_wait_forget(struct waits *waits, struct own_wait *wait)
+void own_wait_forget(struct kvapp_node *node, struct own_wait *wait)
 {
     if (wait->is_queued) {
-        buf_put_u64(&waits->forgotten, wait->id);
+        buf_put_u64(&node->waits.forgotten, wait->id);
         wait->is_queued = false;
-        waits->shared->more_work = true;
+        node->shared.more_work = true;
     }
 }
 
@@ -65,21 +66,21 @@ void own_wait_finish(struct waits *waits, struct own_wait *wait, const struct re
     request_finish(&request, result);
 }
 
-void own_wait_fail(struct waits *waits, struct own_wait *wait, int status)
+void own_wait_fail(struct kvapp_node *node, struct own_wait *wait, int status)
 {
     const struct result result = {.reply.status = status};
-    own_wait_forget(waits, wait);
-    own_wait_finish(waits, wait, &result);
+    own_wait_forget(node, wait);
+    own_wait_finish(&node->waits, wait, &result);
 }
 
-void own_wait_finish_with_error(struct waits *waits, struct own_wait *wait, struct slice text)
+void own_wait_finish_with_error(struct kvapp_node *node, struct own_wait *wait, struct slice text)
 {
     struct buf value = {0};
     buf_put_u8(&value, VALUE_ERROR);
     buf_put_sized(&value, text);
     const struct result result = {.reply = {.data = buf_slice(&value)}};
-    own_wait_forget(waits, wait);
-    own_wait_finish(waits, wait, &result);
+    own_wait_forget(node, wait);
+    own_wait_finish(&node->waits, wait, &result);
     buf_done(&value);
 }
 
@@ -133,12 +134,13 @@ void waits_add(const struct request *accepted, struct slice command, uint64_t ti
 {
     const struct request parked = request_park(accepted);
     const struct request *request = &parked;
-    struct waits *waits = &request->caller->node->waits;
+    struct kvapp_node *node = request->caller->node;
+    struct waits *waits = &node->waits;
     if (quarantine_rejects(&request->caller->node->quarantine, request, command)) {
         return;
     }
     if (request->is_read) {
-        stream_waits_add(&waits->streams, request, command, timeout_ms, waits->next_id++);
+        stream_waits_add(node, request, command, timeout_ms, waits->next_id++);
         return;
     }
     if (reject(waits, request, command)) {
@@ -146,7 +148,7 @@ void waits_add(const struct request *accepted, struct slice command, uint64_t ti
     }
     struct own_wait *wait = memory_new(1, sizeof *wait);
     wait->id = waits->next_id++;
-    wait->since_ms = shared_now_ms(waits->shared);
+    wait->since_ms = shared_now_ms(&node->shared);
     wait->request = *request;
     wait->command = with_id(command, wait->id);
     list_init(&wait->all);
@@ -158,41 +160,41 @@ void waits_add(const struct request *accepted, struct slice command, uint64_t ti
         heap_push(&waits->deadlines, &wait->deadline, wait->since_ms + timeout_ms);
     }
     request->caller->wait = wait->id;
-    waits->shared->more_work = true;
+    node->shared.more_work = true;
 }
 
-void own_wait_end(struct waits *waits, struct own_wait *wait, struct slice text)
+void own_wait_end(struct kvapp_node *node, struct own_wait *wait, struct slice text)
 {
     wait->is_ended = true;
     buf_clear(&wait->error);
     buf_append_slice(&wait->error, text);
-    own_wait_move(&waits->ended, wait);
-    waits->shared->more_work = true;
+    own_wait_move(&node->waits.ended, wait);
+    node->shared.more_work = true;
 }
 
 void waits_give_up(const struct caller *caller)
 {
-    struct waits *waits = &caller->node->waits;
-    if (caller->wait == 0 || stream_waits_give_up(&waits->streams, caller)) {
+    struct kvapp_node *node = caller->node;
+    if (caller->wait == 0 || stream_waits_give_up(node, caller)) {
         return;
     }
-    struct own_wait *wait = own_wait_find(waits, caller->wait);
+    struct own_wait *wait = own_wait_find(&node->waits, caller->wait);
     if (wait != NULL) {
-        own_wait_end(waits, wait, slice_of(NULL, 0));
+        own_wait_end(node, wait, slice_of(NULL, 0));
     }
 }
 
 /* Ends the wait with the error, unless its command is on the way. Returns whether it does. */
 static bool refuse(const struct caller *caller, struct slice error)
 {
-    struct waits *waits = &caller->node->waits;
-    if (caller->wait == 0 || stream_waits_refuse(&waits->streams, caller, error)) {
+    struct kvapp_node *node = caller->node;
+    if (caller->wait == 0 || stream_waits_refuse(node, caller, error)) {
         return caller->wait != 0;
     }
-    struct own_wait *wait = own_wait_find(waits, caller->wait);
+    struct own_wait *wait = own_wait_find(&node->waits, caller->wait);
     const bool may_end = wait != NULL && wait->state != WAIT_SENT && !wait->is_ended;
     if (may_end) {
-        own_wait_end(waits, wait, error);
+        own_wait_end(node, wait, error);
     }
     return may_end;
 }
@@ -208,15 +210,15 @@ void waits_forbid(const struct caller *caller, struct slice error)
 
 static void time_out(const struct caller *caller)
 {
-    struct waits *waits = &caller->node->waits;
-    if (caller->wait == 0 || stream_waits_time_out(&waits->streams, caller)) {
+    struct kvapp_node *node = caller->node;
+    if (caller->wait == 0 || stream_waits_time_out(node, caller)) {
         return;
     }
-    struct own_wait *wait = own_wait_find(waits, caller->wait);
+    struct own_wait *wait = own_wait_find(&node->waits, caller->wait);
     if (wait != NULL && !wait->is_timed_out && !wait->is_ended) {
-        heap_remove(&waits->deadlines, &wait->deadline);
-        heap_push(&waits->deadlines, &wait->deadline, 0);
-        waits->shared->more_work = true;
+        heap_remove(&node->waits.deadlines, &wait->deadline);
+        heap_push(&node->waits.deadlines, &wait->deadline, 0);
+        node->shared.more_work = true;
     }
 }
 
@@ -244,109 +246,107 @@ bool waits_is_blocked(const struct caller *caller)
 
 /* ---- entries ---- */
 
-uint64_t waits_applied(struct waits *waits, uint64_t index, const struct reply *reply)
+uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct reply *reply)
 {
-    const uint64_t cause =
-        waits->queue.notes_written ? wait_queue_written(&waits->queue, index) : 0;
-    const uint64_t id = kv_served_wait(waits->machine->kv);
+    const uint64_t cause = node->waits.queue.notes_written ? wait_queue_written(node, index) : 0;
+    const uint64_t id = kv_served_wait(node->machine.kv);
     if (id == 0) {
         return cause;
     }
-    wait_queue_applied(&waits->queue, id, index, reply);
-    struct own_wait *wait = own_wait_find(waits, id);
+    wait_queue_applied(node, id, index, reply);
+    struct own_wait *wait = own_wait_find(&node->waits, id);
     if (wait != NULL && waits_is_error(reply)) {
-        own_wait_refused(waits, wait);
+        own_wait_refused(node, wait);
     }
     if (MUTATION(take_unasked) && wait != NULL && wait->state == WAIT_QUEUED &&
         !reply_is_null(reply)) {
         const struct result result = {.reply = *reply};
-        own_wait_finish(waits, wait, &result);
+        own_wait_finish(&node->waits, wait, &result);
     }
     return cause;
 }
 
 /* ---- the turn ---- */
 
-static void end_ended(struct waits *waits)
+static void end_ended(struct kvapp_node *node)
 {
-    while (!list_empty(&waits->ended)) {
-        struct own_wait *wait = CONTAINER_OF(waits->ended.next, struct own_wait, link);
+    while (!list_empty(&node->waits.ended)) {
+        struct own_wait *wait = CONTAINER_OF(node->waits.ended.next, struct own_wait, link);
         if (wait->error.size > 0) {
             struct buf error = wait->error;
             wait->error = (struct buf){0};
-            own_wait_finish_with_error(waits, wait, buf_slice(&error));
+            own_wait_finish_with_error(node, wait, buf_slice(&error));
             buf_done(&error);
         } else {
-            own_wait_fail(waits, wait, KV_ERR_CONNECTION);
+            own_wait_fail(node, wait, KV_ERR_CONNECTION);
         }
     }
 }
 
-static void end_late(struct waits *waits)
+static void end_late(struct kvapp_node *node)
 {
     struct heap_node *first;
     size_t count = 0;
-    while ((first = heap_top(&waits->deadlines)) != NULL &&
-           first->key <= shared_now_ms(waits->shared)) {
+    while ((first = heap_top(&node->waits.deadlines)) != NULL &&
+           first->key <= shared_now_ms(&node->shared)) {
         if (count++ == TURN_WAITS_MAX) {
-            waits->shared->more_work = true;
+            node->shared.more_work = true;
             return;
         }
         struct own_wait *wait = CONTAINER_OF(first, struct own_wait, deadline);
         if (wait->state == WAIT_SENT) {
             wait->is_timed_out = true; /* The answer will come, as to any write. */
-            heap_remove(&waits->deadlines, &wait->deadline);
+            heap_remove(&node->waits.deadlines, &wait->deadline);
         } else if (wait->is_timed_out) {
-            own_wait_fail(waits, wait, KV_ERR_NO_LEADER);
+            own_wait_fail(node, wait, KV_ERR_NO_LEADER);
         } else if (!wait->found_nothing && wait->state == WAIT_UNSENT) {
             /* Its time was short, and the command is yet to be sent. */
-            own_wait_time_out(waits, wait);
+            own_wait_time_out(node, wait);
         } else {
-            own_wait_check_at_end(waits, wait);
+            own_wait_check_at_end(node, wait);
         }
     }
 }
 
 /* The server stops, and takes no element any more. */
-static void end_idle(struct waits *waits)
+static void end_idle(struct kvapp_node *node)
 {
     struct list *next;
-    stream_waits_stop(&waits->streams);
-    for (struct list *at = waits->all.next; at != &waits->all; at = next) {
+    stream_waits_stop(&node->waits.streams);
+    for (struct list *at = node->waits.all.next; at != &node->waits.all; at = next) {
         struct own_wait *wait = CONTAINER_OF(at, struct own_wait, all);
         next = at->next;
         if (wait->state != WAIT_SENT || MUTATION(stop_at_once)) {
-            own_wait_fail(waits, wait, KV_ERR_STOPPED);
+            own_wait_fail(node, wait, KV_ERR_STOPPED);
         }
     }
 }
 
 void waits_step(struct kvapp_node *node)
 {
-    struct waits *waits = &node->waits;
     /* The queue must be open before it hears of this server's own waits. */
-    wait_queue_update(&waits->queue);
-    wait_queue_flush(&waits->queue);
-    if (waits->shared->state == NODE_DRAINING) {
-        end_idle(waits);
+    wait_queue_update(node);
+    wait_queue_flush(node);
+    if (node->shared.state == NODE_DRAINING) {
+        end_idle(node);
     }
-    if (waits->own.count > 0 || waits->forgotten.size > 0) {
-        end_ended(waits);
-        waits_tell_untold(waits);
-        end_late(waits);
-        waits_tell_forgotten(waits);
+    if (node->waits.own.count > 0 || node->waits.forgotten.size > 0) {
+        end_ended(node);
+        waits_tell_untold(node);
+        end_late(node);
+        waits_tell_forgotten(node);
     }
-    if (!kv_is_suspended(waits->machine->kv)) {
-        wait_queue_serve(&waits->queue);
+    if (!kv_is_suspended(node->machine.kv)) {
+        wait_queue_serve(node);
     }
-    waits_send_unsent(waits);
-    held_replies_step(&waits->queue);
-    if (!kv_is_suspended(waits->machine->kv)) {
-        stream_waits_step(&waits->streams);
+    waits_send_unsent(node);
+    held_replies_step(&node->waits.queue);
+    if (!kv_is_suspended(node->machine.kv)) {
+        stream_waits_step(node);
     }
 }
 
-uint64_t waits_next_us(const struct kvapp_node *node)
+uint64_t waits_next_us(struct kvapp_node *node)
 {
     const struct waits *waits = &node->waits;
     const struct heap_node *first = heap_top(&waits->deadlines);
@@ -371,21 +371,17 @@ bool waits_is_drained(const struct kvapp_node *node)
 
 void waits_stop(struct kvapp_node *node)
 {
-    struct waits *waits = &node->waits;
-    wait_queue_stop(&waits->queue);
-    stream_waits_stop(&waits->streams);
-    while (!list_empty(&waits->all)) {
-        struct own_wait *wait = CONTAINER_OF(waits->all.next, struct own_wait, all);
-        own_wait_fail(waits, wait,
+    wait_queue_stop(&node->waits.queue);
+    stream_waits_stop(&node->waits.streams);
+    while (!list_empty(&node->waits.all)) {
+        struct own_wait *wait = CONTAINER_OF(node->waits.all.next, struct own_wait, all);
+        own_wait_fail(node, wait,
                       wait->state == WAIT_SENT ? KV_ERR_OUTCOME_UNKNOWN : KV_ERR_STOPPED);
     }
 }
 
 void waits_init(struct waits *waits, struct kvapp_node *node)
 {
-    waits->shared = &node->shared;
-    waits->core = &node->core;
-    waits->machine = &node->machine;
     caller_init(&waits->caller, node, waits_on_answer);
     waits->caller.has_many_clients = true;
     list_init(&waits->all);

@@ -31,9 +31,6 @@
 #include "protocol/peer/waits.h"
 
 struct waits {
-    struct shared *shared;
-    const struct core *core;
-    struct state_machine *machine;
     struct caller caller;  /* of the commands and reads for waits */
     size_t blocked_count;  /* of the own waits, those that have found nothing */
     struct hash_table own; /* struct own_wait by id */
@@ -61,18 +58,18 @@ void waits_start(struct waits *waits, uint64_t random);
 void waits_done(struct waits *waits);
 
 /* An entry was applied. Returns what wait_queue_written returns. */
-uint64_t waits_applied(struct waits *waits, uint64_t index, const struct reply *reply);
+uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct reply *reply);
 
 /* A connection from or to the server is lost. */
-void waits_lost(struct waits *waits, uint64_t id);
-int waits_received(struct waits *waits, uint64_t from, const struct frame *frame);
+void waits_lost(struct kvapp_node *node, uint64_t id);
+int waits_received(struct kvapp_node *node, uint64_t from, const struct frame *frame);
 /* Takes an offer of the leader, which may be this server. */
-void waits_offered(struct waits *waits, const struct wait_offer *offer);
+void waits_offered(struct kvapp_node *node, const struct wait_offer *offer);
 
 /* Sends commands, tells the leader of new waits, and ends those whose time is up. */
 void waits_step(struct kvapp_node *node);
 /* Returns when the next wait needs a turn; UINT64_MAX: never. */
-uint64_t waits_next_us(const struct kvapp_node *node);
+uint64_t waits_next_us(struct kvapp_node *node);
 /* Whether no client's command is on its way. Otherwise a server that stops gives it a moment. */
 bool waits_is_drained(const struct kvapp_node *node);
 void waits_stop(struct kvapp_node *node);

@@ -139,11 +139,11 @@ static void trap(struct state_machine *machine, void *context)
 
 /* The simulated operator knows that no server can apply the entry, which a real one has to guess.
  */
-static void force_void(struct crash_faults *faults, struct quarantine *quarantine)
+static void force_void(struct crash_faults *faults, struct kvapp_node *node)
 {
-    const struct testimony testimony = voiding_testimony(quarantine, faults->index, 0);
+    const struct testimony testimony = voiding_testimony(node, faults->index, 0);
     if (!testimony_is_proof(&testimony)) {
-        quarantine->forced_index = faults->index;
+        node->quarantine.forced_index = faults->index;
         faults->is_forced = true;
     }
 }
@@ -167,7 +167,7 @@ void crash_faults_before_turn(struct crash_faults *faults, struct server *server
         fix(faults);
     } else if (has_help && node->shared.state == NODE_SERVING && node->core.role == RAFT_LEADER &&
                node->quarantine.held.index == faults->index) {
-        force_void(faults, &node->quarantine);
+        force_void(faults, node);
     }
     const struct reference_log *log = faults->simulation->reference_log;
     const uint64_t held = crash_record_held_index(node->quarantine.record);

@@ -98,7 +98,7 @@ void etcd_duties_step(struct kvapp_node *node)
     history_compaction_step(front, map);
 }
 
-uint64_t etcd_duties_next_us(const struct kvapp_node *node)
+uint64_t etcd_duties_next_us(struct kvapp_node *node)
 {
     const struct front *front = front_of(node);
     return front->config->timing.paced ? UINT64_MAX : front->etcd->duties.wake_us;

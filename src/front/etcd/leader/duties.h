@@ -59,7 +59,7 @@ void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node);
 
 /* Call it once a turn, after entries were applied. */
 void etcd_duties_step(struct kvapp_node *node);
-uint64_t etcd_duties_next_us(const struct kvapp_node *node);
+uint64_t etcd_duties_next_us(struct kvapp_node *node);
 
 /* ---- duties.c: what the duties share ---- */
 
