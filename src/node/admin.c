@@ -143,28 +143,32 @@ static void follow_proposal(struct kvapp_node *node, struct admin_wait *wait, in
     }
 }
 
+struct plan_question admin_plan_question(const struct kvapp_node *node)
+{
+    struct plan_question question = {.present = newest_members(node),
+                                     .client_port_offset = node->config.client_port_offset};
+    for (size_t i = 0; i < question.present->count; i++) {
+        const uint64_t id = question.present->members[i].id;
+        question.views[i] = (struct plan_view){
+            .reachable = peer_is_reachable(node, id),
+            .caught_up = leadership_transfer_is_caught_up(node, id),
+            .address = id == node->config.id ? node->config.address : NULL,
+        };
+    }
+    return question;
+}
+
 static void change(struct kvapp_node *node, struct admin_wait *wait)
 {
-    const struct raft_membership *present = &raft_membership(node->core.raft)->membership;
-    if (present->joint) {
+    if (newest_members(node)->joint) {
         answer(node, wait, KV_ERR_BUSY,
                "a change of the members is under way: try again when it is done", NULL);
         return;
     }
-    struct plan_question question = {
-        .present = present,
-        .edits = wait->request.edits,
-        .edit_count = wait->request.edit_count,
-        .client_port_offset = node->config.client_port_offset,
-        .force = wait->request.force,
-    };
-    for (size_t i = 0; i < present->count; i++) {
-        question.views[i] = (struct plan_view){
-            .reachable = peer_is_reachable(node, present->members[i].id),
-            .caught_up = leadership_transfer_is_caught_up(node, present->members[i].id),
-            .address = present->members[i].id == node->config.id ? node->config.address : NULL,
-        };
-    }
+    struct plan_question question = admin_plan_question(node);
+    question.edits = wait->request.edits;
+    question.edit_count = wait->request.edit_count;
+    question.force = wait->request.force;
     struct admin_plan plan;
     char sentence[PLAN_SENTENCE_SIZE];
     int err = membership_plan_make(&question, &plan, sentence);

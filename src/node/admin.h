@@ -2,6 +2,7 @@
 #ifndef NODE_ADMIN_H
 #define NODE_ADMIN_H
 
+#include "node/members/membership_plan.h"
 #include "node/request.h"
 #include "protocol/native/admin.h"
 
@@ -33,6 +34,8 @@ struct admin {
 /* Takes an operator's request, which was accepted (request.h). */
 void admin_submit(struct kvapp_node *node, const struct request *request,
                   const struct admin_request *asked);
+/* Leader: describes the present members, without edits. */
+struct plan_question admin_plan_question(const struct kvapp_node *node);
 void admin_step(struct kvapp_node *node);
 void admin_snapshot_failed(struct kvapp_node *node, int err, const char *sentence);
 bool admin_is_drained(const struct kvapp_node *node);

@@ -107,7 +107,7 @@ static void warn_silent(const struct kvapp_node *node, const struct raft_member 
 
 static void watch_members(struct kvapp_node *node, uint64_t now_ms)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         struct alarm *alarm = &node->alarms.silent[i];

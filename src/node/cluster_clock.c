@@ -187,8 +187,7 @@ uint64_t cluster_clock_now_ms(struct kvapp_node *node)
         if (clock->asked_us != now_us) {
             clock->asked_us = now_us;
             cluster_clock_add_sample(clock, now_us, node->config.id, io_wall_ms(node->io));
-            cluster_clock_correct(clock, now_us, fresh_us(node),
-                                  &raft_membership(node->core.raft)->membership);
+            cluster_clock_correct(clock, now_us, fresh_us(node), newest_members(node));
         }
     }
     return cluster_clock_time_us(clock, now_us) / 1000;

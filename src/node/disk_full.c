@@ -145,7 +145,7 @@ static enum peer_disk report_of(const struct kvapp_node *node, uint64_t id)
 /* Returns the best state that the disks of a majority have. */
 static enum peer_disk look_at_quorum(const struct kvapp_node *node)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     size_t voters = 0;
     size_t counts[PEER_DISK_COUNT] = {0};
     for (size_t i = 0; i < membership->count; i++) {

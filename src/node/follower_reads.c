@@ -18,13 +18,16 @@
 /* bytes of one turn's questions; followers repeat dropped ones */
 enum { QUESTIONS_SIZE_MAX = 64 * 1024 };
 
-static void take_question(struct reads *reads, uint64_t from, uint64_t tag)
+int read_index_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    struct buf *questions = &reads->asked[READ_REMOTE];
-    if (questions->size < QUESTIONS_SIZE_MAX) {
+    struct read_index_request request;
+    const int err = read_index_request_decode(payload, &request);
+    struct buf *questions = &node->reads.asked[READ_REMOTE];
+    if (err == 0 && questions->size < QUESTIONS_SIZE_MAX) {
         buf_put_u64(questions, from);
-        buf_put_u64(questions, tag);
+        buf_put_u64(questions, request.tag);
     }
+    return err;
 }
 
 /* Gives the read index to all batches up to the tag. */
@@ -42,37 +45,21 @@ static void release(struct kvapp_node *node, uint64_t tag, uint64_t index)
     }
 }
 
-static void take_answer(struct kvapp_node *node, const struct read_index_response *response)
+int read_index_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
+    (void)from;
     struct reads *reads = &node->reads;
-    if (response->tag < reads->first_tag || response->tag >= reads->next_tag) {
-        return; /* The question came from an earlier process of this server. */
+    struct read_index_response response;
+    const int err = read_index_response_decode(payload, &response);
+    if (err != 0 || response.tag < reads->first_tag || response.tag >= reads->next_tag) {
+        return err; /* Such a tag is from a question of an earlier process of this server. */
     }
-    if (response->index != 0) {
-        release(node, response->tag, response->index);
-    } else if (response->tag == reads->sent_tag) {
-        /* The asked server does not lead. */
+    if (response.index != 0) {
+        release(node, response.tag, response.index);
+    } else if (response.tag == reads->sent_tag) { /* The asked server does not lead. */
         reads->retry_ms = shared_now_ms(&node->shared) + node->config.timing.heartbeat_ms;
     }
-}
-
-int read_index_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame)
-{
-    int err;
-    if (frame->type == FRAME_READ_INDEX_REQUEST) {
-        struct read_index_request request;
-        err = read_index_request_decode(frame->payload, &request);
-        if (err == 0) {
-            take_question(&node->reads, from, request.tag);
-        }
-        return err;
-    }
-    struct read_index_response response;
-    err = read_index_response_decode(frame->payload, &response);
-    if (err == 0) {
-        take_answer(node, &response);
-    }
-    return err;
+    return 0;
 }
 
 void read_index_ask(struct kvapp_node *node, uint64_t tag)

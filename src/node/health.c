@@ -1,5 +1,6 @@
 #include "node/health.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 #include "io/address.h"
 #include "node/interface/migration.h"
@@ -59,7 +60,7 @@ static bool votes(const struct raft_member *member)
 
 size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     size_t used = 0;
     size_t count = 0;
     for (size_t i = 0; i < membership->count; i++) {
@@ -115,7 +116,7 @@ static void check_member(const struct kvapp_node *node, const struct raft_member
 /* Only the leader is connected to all members and knows how much they have stored. */
 static void check_members(const struct kvapp_node *node, struct health *health)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         if (membership->members[i].id != node->config.id) {
             check_member(node, &membership->members[i], health);
@@ -145,7 +146,7 @@ static bool reaches_leader(const struct kvapp_node *node)
 static void check_leader(const struct kvapp_node *node, struct health *health)
 {
     char absent[500] = "";
-    if (reaches_leader(node) || raft_membership(node->core.raft)->membership.count == 0) {
+    if (reaches_leader(node) || newest_members(node)->count == 0) {
         return;
     }
     if (refusal(node) != NULL) {
@@ -268,12 +269,6 @@ static void check_lines(const struct shared *shared, struct health *health)
     }
 }
 
-/* A follower's cluster time may be a little behind that of the entries which it has applied. */
-static uint64_t time_since(uint64_t then_ms, uint64_t now_ms)
-{
-    return now_ms > then_ms ? now_ms - then_ms : 0;
-}
-
 static void find_last_backup(struct kvapp_node *node, struct last_backup *ret_backup)
 {
     *ret_backup = (struct last_backup){0};
@@ -287,10 +282,11 @@ static void find_last_backup(struct kvapp_node *node, struct last_backup *ret_ba
         return;
     }
     const uint64_t now_ms = cluster_clock_now_ms(node);
-    const uint64_t expected_for_ms = time_since(summary.expected_ms, now_ms);
+    /* A follower's cluster time may be a little behind that of the entries which it has applied. */
+    const uint64_t expected_for_ms = minus(now_ms, summary.expected_ms);
     const uint64_t limit_ms = 2 * summary.every_ms;
     memcpy(ret_backup->by, summary.by, sizeof summary.by);
-    ret_backup->age_ms = exists ? time_since(summary.taken_ms, now_ms) : expected_for_ms;
+    ret_backup->age_ms = exists ? minus(now_ms, summary.taken_ms) : expected_for_ms;
     ret_backup->every_ms = summary.every_ms;
     ret_backup->is_overdue =
         limit_ms != 0 && ret_backup->age_ms > limit_ms && expected_for_ms > limit_ms;

@@ -67,7 +67,7 @@ static bool is_better(const struct kvapp_node *node, uint64_t id, uint64_t than)
  * log. Returns 0 if no other voter is ready. */
 static uint64_t successor(const struct kvapp_node *node)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     uint64_t best = 0;
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];

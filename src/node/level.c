@@ -28,6 +28,11 @@ bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level
     return shared_find_peer(shared, id, &peer) && peer.is_reached && peer.protocol >= level;
 }
 
+struct send_buffer *level_send_buffer(const struct shared *shared, uint64_t id, uint32_t level)
+{
+    return level_is_spoken_by(shared, id, level) ? shared_send_buffer(shared, id) : NULL;
+}
+
 uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership)
 {
     uint32_t lowest = LEVEL_NEWEST;
@@ -84,7 +89,7 @@ static int refuse_before_finish(const struct kvapp_node *node, uint32_t level, c
                    "the cluster stays at feature level %" PRIu32 ", below %" PRIu32
                    ", so that the upgrade can be rolled back: run `kvapp client upgrade finish` "
                    "first",
-                   level_of(&raft_membership(node->core.raft)->membership), level);
+                   level_of(newest_members(node)), level);
     return KV_ERR_REFUSED;
 }
 
@@ -99,14 +104,13 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
 bool level_allows(const struct kvapp_node *node, struct slice command)
 {
     return node->level.used == LEVEL_NEWEST ||
-           encoded_command_level(command) <=
-               level_of(&raft_membership(node->core.raft)->membership);
+           encoded_command_level(command) <= level_of(newest_members(node));
 }
 
 /* Whether a new cluster has not yet logged the membership that also gives it the newest level. */
 static bool is_being_founded(const struct kvapp_node *node)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     bool is_recorded = false;
     for (size_t i = 0; i < membership->count; i++) {
         is_recorded = is_recorded || membership->members[i].incarnation != 0;
@@ -116,7 +120,7 @@ static bool is_being_founded(const struct kvapp_node *node)
 
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     if (level <= level_of(membership)) {
         return false;
     }

@@ -37,6 +37,8 @@ uint32_t level_of_peer(const struct kvapp_node *node, uint64_t id);
 /* Whether messages of this level may be sent on the present connection to the server. */
 bool level_is_spoken_by(const struct shared *shared, uint64_t id, uint32_t level);
 
+/* As shared_send_buffer, but also NULL if the server does not speak this level. */
+struct send_buffer *level_send_buffer(const struct shared *shared, uint64_t id, uint32_t level);
 /* Returns the highest level that all members understand; 0 if one member's level is not known. */
 uint32_t level_understood(const struct kvapp_node *node, const struct raft_membership *membership);
 

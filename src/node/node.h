@@ -125,6 +125,12 @@ struct kvapp_node {
     struct admin admin;
 };
 
+/* Returns the newest membership in the log, which may not be committed. */
+static inline const struct raft_membership *newest_members(const struct kvapp_node *node)
+{
+    return &raft_membership(node->core.raft)->membership;
+}
+
 /* ---- node.c ---- */
 
 /* Stops the node because of an error, which the sentence explains to a person. */

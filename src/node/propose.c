@@ -250,8 +250,7 @@ static void stage_request(struct kvapp_node *node, struct entry entry, struct sl
 {
     const uint64_t index = entry.index;
     const size_t size = entry.payload.size + messages.size;
-    if (node->level.used < LEVEL_DATABASES &&
-        level_of(&raft_membership(node->core.raft)->membership) < LEVEL_DATABASES) {
+    if (node->level.used < LEVEL_DATABASES && level_of(newest_members(node)) < LEVEL_DATABASES) {
         struct buf scratch = {0};
         entry.payload = command_for_one_database(entry.payload, &scratch);
         stage(node, entry, slice_of(NULL, 0), NULL, budget);

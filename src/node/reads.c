@@ -143,16 +143,6 @@ static uint64_t newest_write(const struct buf *records)
     return newest;
 }
 
-static void fail_records(const struct buf *records, int err)
-{
-    struct reader reader = reader_of(buf_slice(records));
-    struct request request;
-    struct slice command;
-    while (request_next(&reader, &request, &command)) {
-        request_fail(&request, err, NULL);
-    }
-}
-
 /* ---- the read index ---- */
 
 /* Makes a batch of the reads of one kind that have gathered. */
@@ -303,8 +293,8 @@ static void request_round(struct kvapp_node *node)
 static void reject_reads(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
-    fail_records(&reads->asked[READ_LEADER], KV_ERR_NOT_LEADER);
-    fail_records(&reads->asked[READ_LEASE], KV_ERR_NOT_LEADER);
+    request_fail_all(&reads->asked[READ_LEADER], KV_ERR_NOT_LEADER);
+    request_fail_all(&reads->asked[READ_LEASE], KV_ERR_NOT_LEADER);
     read_index_answer(node, &reads->asked[READ_REMOTE], 0);
     buf_clear(&reads->asked[READ_LEADER]);
     buf_clear(&reads->asked[READ_LEASE]);
@@ -455,7 +445,7 @@ void reads_fail(struct kvapp_node *node)
         if (batch->kind == READ_REMOTE) {
             read_index_answer(node, &batch->bytes, 0);
         } else {
-            fail_records(&batch->bytes, KV_ERR_NOT_LEADER);
+            request_fail_all(&batch->bytes, KV_ERR_NOT_LEADER);
         }
         put_spare(reads, batch);
     }
@@ -464,7 +454,7 @@ void reads_fail(struct kvapp_node *node)
 static void drop_batch(struct reads *reads, struct read_batch *batch, int err)
 {
     if (batch->kind != READ_REMOTE) {
-        fail_records(&batch->bytes, err);
+        request_fail_all(&batch->bytes, err);
     }
     put_spare(reads, batch);
 }
@@ -478,8 +468,8 @@ static void stop_answering(struct reads *reads)
     reads->answered = reads->answering.size;
     while (starved_reads_resume(reads)) {
     }
-    fail_records(&left, KV_ERR_STOPPED);
-    fail_records(&reads->resumed, KV_ERR_STOPPED);
+    request_fail_all(&left, KV_ERR_STOPPED);
+    request_fail_all(&reads->resumed, KV_ERR_STOPPED);
     buf_clear(&reads->resumed);
     buf_done(&left);
 }
@@ -488,7 +478,7 @@ void reads_stop(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
     for (size_t kind = 0; kind < READ_REMOTE; kind++) {
-        fail_records(&reads->asked[kind], KV_ERR_STOPPED);
+        request_fail_all(&reads->asked[kind], KV_ERR_STOPPED);
         buf_clear(&reads->asked[kind]);
     }
     stop_answering(reads);

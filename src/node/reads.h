@@ -99,7 +99,8 @@ uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);
 
 /* ---- follower_reads.c: between servers ---- */
 
-int read_index_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
+int read_index_take_request(struct kvapp_node *node, uint64_t from, struct slice payload);
+int read_index_take_response(struct kvapp_node *node, uint64_t from, struct slice payload);
 /* Asks the leader for the read index of all reads up to the tag, unless that is under way. */
 void read_index_ask(struct kvapp_node *node, uint64_t tag);
 /* Replies to the followers' questions in a batch's bytes; index 0: this server does not lead. */

@@ -156,11 +156,6 @@ void reads_drop_held(struct caller *caller)
 {
     struct buf held = caller->held;
     caller->held = (struct buf){0};
-    struct reader reader = reader_of(buf_slice(&held));
-    struct request request;
-    struct slice command;
-    while (request_next(&reader, &request, &command)) {
-        request_fail(&request, KV_ERR_CONNECTION, NULL);
-    }
+    request_fail_all(&held, KV_ERR_CONNECTION);
     buf_done(&held);
 }

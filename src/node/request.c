@@ -134,3 +134,13 @@ bool request_next(struct reader *records, struct request *ret_request, struct sl
     CHECK(!records->failed);
     return true;
 }
+
+void request_fail_all(const struct buf *records, int err)
+{
+    struct reader reader = reader_of(buf_slice(records));
+    struct request request;
+    struct slice command;
+    while (request_next(&reader, &request, &command)) {
+        request_fail(&request, err, NULL);
+    }
+}

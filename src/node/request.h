@@ -157,5 +157,7 @@ void request_look_up(const struct request *request, uint64_t now_us, struct time
 void request_append(struct buf *records, const struct request *request, struct slice command);
 /* Reads the next record; false at the end. */
 bool request_next(struct reader *records, struct request *ret_request, struct slice *ret_command);
+/* Ends the requests in all records with an error. */
+void request_fail_all(const struct buf *records, int err);
 
 #endif

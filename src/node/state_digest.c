@@ -41,7 +41,7 @@ void state_digest_send(struct kvapp_node *node)
     const struct state_digest digest = {.index = index, .digest = kv_digest(node->machine.kv)};
     digests->sent_index = index;
     digests->sent_ms = now_ms;
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         struct send_buffer *out = shared_send_buffer(&node->shared, membership->members[i].id);
         if (out != NULL) {
@@ -51,8 +51,9 @@ void state_digest_send(struct kvapp_node *node)
     }
 }
 
-int state_digest_receive(struct digests *digests, uint64_t from, struct slice payload)
+int state_digest_receive(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
+    struct digests *digests = &node->digest;
     struct state_digest digest;
     int err = state_digest_decode(payload, &digest);
     /* A newer digest does not replace the stored one: a follower that lags behind would never

@@ -15,7 +15,7 @@ struct digests {
 };
 
 void state_digest_send(struct kvapp_node *node);
-int state_digest_receive(struct digests *digests, uint64_t from, struct slice payload);
+int state_digest_receive(struct kvapp_node *node, uint64_t from, struct slice payload);
 /* Call it between two entries. Compares the state with the leader's digest, if that is for the last
  * applied entry. Returns false after a difference, which stops the node. */
 bool state_digest_matches(struct kvapp_node *node);

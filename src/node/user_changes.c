@@ -6,9 +6,7 @@
 
 static void tell_leader(struct kvapp_node *node, uint64_t index)
 {
-    struct send_buffer *out = level_is_spoken_by(&node->shared, node->core.leader, LEVEL_RIGHTS)
-                                  ? shared_send_buffer(&node->shared, node->core.leader)
-                                  : NULL;
+    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_RIGHTS);
     if (out != NULL) {
         users_applied_encode(index, send_buffer_begin(out));
         send_buffer_end(out);
@@ -35,7 +33,7 @@ bool user_changes_applied(struct kvapp_node *node, uint64_t index)
 
 int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     uint64_t index = 0;
     const int err = users_applied_decode(payload, &index);
     for (size_t i = 0; err == 0 && i < membership->count; i++) {
@@ -63,7 +61,7 @@ void user_changes_step(struct kvapp_node *node)
     if (list_empty(&changes->held.all)) {
         return;
     }
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     uint64_t oldest = UINT64_MAX; /* the first entry that a follower may lack */
     for (size_t i = 0; i < membership->count; i++) {
         const uint64_t id = membership->members[i].id;

@@ -247,7 +247,7 @@ static bool is_new(const struct kvapp_node *node)
 /* Notes that the member with this address has lost its data. Returns how many voters have. */
 static size_t count_lost(struct kvapp_node *node, const char *address)
 {
-    const struct raft_membership *present = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *present = newest_members(node);
     struct admission *admission = &node->peers->admission;
     const uint64_t now_us = io_now_us(node->io);
     size_t count = 0;
@@ -265,7 +265,7 @@ static size_t count_lost(struct kvapp_node *node, const char *address)
 static void explain_no_leader(struct kvapp_node *node, const char *address,
                               char ret_text[REFUSAL_TEXT_SIZE])
 {
-    const struct raft_membership *present = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *present = newest_members(node);
     size_t voters = 0;
     for (size_t i = 0; i < present->count; i++) {
         voters += present->members[i].voter;

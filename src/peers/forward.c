@@ -240,7 +240,7 @@ static void end_applied(struct kvapp_node *node, struct forwarded *forwarded)
     end(node, forwarded, &result);
 }
 
-static int take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
+int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct forward_response response;
     int err = forward_response_decode(payload, &response);
@@ -586,10 +586,4 @@ void forwards_start(struct kvapp_node *node, uint64_t random)
     caller_init(&forwards->markers_caller, node, on_marker_result);
     forward_admin_start(node);
     forwards->next_count = (random >> SLOT_BITS) / 2 + 1;
-}
-
-int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame)
-{
-    return frame->type == FRAME_FORWARD_REQUEST ? forward_take_request(node, from, frame->payload)
-                                                : take_response(node, from, frame->payload);
 }

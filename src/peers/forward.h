@@ -92,8 +92,7 @@ static inline bool forward_send(const struct request *client, struct slice comma
     return forward_send_checked(client, command, NULL);
 }
 
-/* Takes a forwarded request, or a response. */
-int forward_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
+int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice payload);
 
 /* See has_forwarded in node/callbacks.h. */
 bool forward_is_pending(const struct kvapp_node *node, struct slice payload);

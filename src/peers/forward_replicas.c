@@ -18,23 +18,16 @@ bool ask_for_replicas(const struct request *request)
 void forward_tell_replicas(struct kvapp_node *node, uint64_t to, uint64_t tag)
 {
     struct buf indexes = {0};
-    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *members = newest_members(node);
     const bool leads = raft_role(node->core.raft) == RAFT_LEADER;
-    struct send_buffer *out = peers_reply_buffer(node->peers, to);
     for (size_t i = 0; leads && i < members->count; i++) {
         if (members->members[i].id != node->config.id) {
             buf_put_u64(&indexes, raft_match_index(node->core.raft, members->members[i].id));
         }
     }
-    const struct forward_response response = {
-        .tag = tag,
-        .reply = {.status = leads ? 0 : KV_ERR_NOT_LEADER, .data = buf_slice(&indexes)},
-    };
-    if (out != NULL) {
-        forward_response_encode(&response, send_buffer_begin(out));
-        send_buffer_end(out);
-    } else {
-        inbound_close(node->peers, to, PEER_MESSAGES); /* as for a forwarded command: forward.c */
-    }
+    const struct request asked = {.id = tag, .context = to};
+    const struct result result = {
+        .reply = {.status = leads ? 0 : KV_ERR_NOT_LEADER, .data = buf_slice(&indexes)}};
+    forward_respond(&node->peers->forwards.caller, &asked, &result);
     buf_done(&indexes);
 }

@@ -89,8 +89,7 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
                          PEER_PROTOCOL_MIN, PEER_PROTOCOL_MAX, hello->protocol_min,
                          hello->protocol_max);
     }
-    const uint32_t level =
-        node->core.raft == NULL ? 0 : level_of(&raft_membership(node->core.raft)->membership);
+    const uint32_t level = node->core.raft == NULL ? 0 : level_of(newest_members(node));
     if (hello->protocol_max < level) {
         return EXPLAINED(
             KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,

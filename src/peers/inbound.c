@@ -119,19 +119,6 @@ void inbound_recheck_members(struct kvapp_node *node)
     }
 }
 
-/* Whether a peer may send this frame on a connection for messages. */
-static bool is_message(uint8_t type)
-{
-    return type <= RAFT_APPEND_RESPONSE || type == RAFT_TIMEOUT_NOW || type == FRAME_STATE_DIGEST ||
-           type == FRAME_READ_INDEX_REQUEST || type == FRAME_READ_INDEX_RESPONSE ||
-           type == FRAME_FORWARD_REQUEST || type == FRAME_FORWARD_RESPONSE || type == FRAME_CLOCK ||
-           type == FRAME_MEMORY || type == FRAME_SUBSCRIPTIONS || type == FRAME_PUBLICATION ||
-           type == FRAME_PUBSUB_PROGRESS || type == FRAME_WAIT || type == FRAME_WAIT_END ||
-           type == FRAME_WAIT_OFFER || type == FRAME_REPORT_REQUEST ||
-           type == FRAME_REPORT_RESPONSE || type == FRAME_USERS_APPLIED || type == FRAME_KEY_USES ||
-           type == FRAME_QUARANTINE_REPORT;
-}
-
 static int take_frame(void *context, const struct frame *frame)
 {
     struct inbound *inbound = context;
@@ -145,7 +132,7 @@ static int take_frame(void *context, const struct frame *frame)
         if (frame->type != FRAME_SNAPSHOT_OFFER) {
             return snapshot_receive_frame(inbound, frame);
         }
-    } else if (!is_message(frame->type)) {
+    } else if (frame->type > RAFT_APPEND_RESPONSE && !inbox_accepts(frame->type)) {
         return KV_ERR_MALFORMED;
     }
     if (node->peers->inbox.size > memory_share(&node->memory, INBOX_MAX) ||
@@ -281,13 +268,9 @@ static void on_accepted(struct io_accept *accept, struct io_stream *stream, int6
     io_receive_start(node->io, stream, &inbound->receive);
 }
 
-void inbound_init(struct peers *peers)
-{
-    peers->accept.on_done = on_accepted;
-}
-
 int inbound_listen(struct kvapp_node *node, const struct io_addresses *addresses)
 {
+    node->peers->accept.on_done = on_accepted;
     return io_listen_all(node->io, addresses, &node->peers->accept, &node->peers->listeners);
 }
 

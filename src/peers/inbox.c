@@ -55,46 +55,57 @@ static int take_raft_message(struct kvapp_node *node, uint64_t from, const struc
     return step_message(node, &message, entries);
 }
 
+typedef int message_taker(struct kvapp_node *node, uint64_t from, struct slice payload);
+
+/* The messages that one function takes. Those of Raft, waits and fronts are in take_message. */
+static message_taker *const takers[UINT8_MAX + 1] = {
+    [FRAME_SNAPSHOT_OFFER] = take_offer,
+    [FRAME_STATE_DIGEST] = state_digest_receive,
+    [FRAME_CLOCK] = cluster_clock_received,
+    [FRAME_MEMORY] = memory_reports_received,
+    [FRAME_KEY_USES] = key_uses_received,
+    [FRAME_QUARANTINE_REPORT] = quarantine_received,
+    [FRAME_USERS_APPLIED] = user_changes_received,
+    [FRAME_READ_INDEX_REQUEST] = read_index_take_request,
+    [FRAME_READ_INDEX_RESPONSE] = read_index_take_response,
+    [FRAME_FORWARD_REQUEST] = forward_take_request,
+    [FRAME_FORWARD_RESPONSE] = forward_take_response,
+    [FRAME_REPORT_REQUEST] = reports_take_request,
+    [FRAME_REPORT_RESPONSE] = reports_take_response,
+};
+
+static bool is_for_raft(uint8_t type)
+{
+    return type <= RAFT_APPEND_RESPONSE || type == RAFT_TIMEOUT_NOW;
+}
+
+static bool is_for_waits(uint8_t type)
+{
+    return type == FRAME_WAIT || type == FRAME_WAIT_END || type == FRAME_WAIT_OFFER;
+}
+
+bool inbox_accepts(uint8_t type)
+{
+    return is_for_raft(type) || (takers[type] != NULL && type != FRAME_SNAPSHOT_OFFER) ||
+           is_for_waits(type) || type == FRAME_SUBSCRIPTIONS || type == FRAME_PUBLICATION ||
+           type == FRAME_PUBSUB_PROGRESS;
+}
+
 static int take_message(struct kvapp_node *node, uint64_t from, const struct frame *frame)
 {
-    switch (frame->type) {
-    case FRAME_SNAPSHOT_OFFER:
-        return take_offer(node, from, frame->payload);
-    case FRAME_STATE_DIGEST:
-        return state_digest_receive(&node->digest, from, frame->payload);
-    case FRAME_CLOCK:
-        return cluster_clock_received(node, from, frame->payload);
-    case FRAME_MEMORY:
-        return memory_reports_received(node, from, frame->payload);
-    case FRAME_KEY_USES:
-        return key_uses_received(node, from, frame->payload);
-    case FRAME_QUARANTINE_REPORT:
-        return quarantine_received(node, from, frame->payload);
-    case FRAME_USERS_APPLIED:
-        return user_changes_received(node, from, frame->payload);
-    case FRAME_READ_INDEX_REQUEST:
-    case FRAME_READ_INDEX_RESPONSE:
-        return read_index_frame(node, from, frame);
-    case FRAME_FORWARD_REQUEST:
-    case FRAME_FORWARD_RESPONSE:
-        return forward_frame(node, from, frame);
-    case FRAME_SUBSCRIPTIONS: /* They are void if their connection was lost meanwhile. */
-        return inbound_is_connected(node->peers, from)
-                   ? node->peers->events->on_frame(node->front, from, frame)
-                   : 0;
-    case FRAME_PUBLICATION:
-    case FRAME_PUBSUB_PROGRESS:
-        return node->peers->events->on_frame(node->front, from, frame);
-    case FRAME_WAIT:
-    case FRAME_WAIT_END:
-    case FRAME_WAIT_OFFER:
-        return waits_received(node, from, frame);
-    case FRAME_REPORT_REQUEST:
-    case FRAME_REPORT_RESPONSE:
-        return reports_frame(node, from, frame);
-    default:
+    if (is_for_raft(frame->type)) {
         return take_raft_message(node, from, frame);
     }
+    if (takers[frame->type] != NULL) {
+        return takers[frame->type](node, from, frame->payload);
+    }
+    if (is_for_waits(frame->type)) {
+        return waits_received(node, from, frame);
+    }
+    /* Subscriptions are void if their connection was lost meanwhile. */
+    const bool is_void =
+        frame->type == FRAME_SUBSCRIPTIONS && !inbound_is_connected(node->peers, from);
+    return is_void ? 0 : node->peers->events->on_frame(node->front, from, frame);
 }
 
 /* A lost connection ends the waits that its server has told of, and the server tells them again. So
@@ -107,7 +118,7 @@ void inbox_drop_waits(struct kvapp_node *node, uint64_t from)
         const bool is_from = reader_u64(&reader) == from;
         const uint8_t type = reader_u8(&reader);
         (void)reader_sized(&reader);
-        if (is_from && (type == FRAME_WAIT || type == FRAME_WAIT_END || type == FRAME_WAIT_OFFER)) {
+        if (is_from && is_for_waits(type)) {
             put_u64(node->peers->inbox.data + at, NOBODY);
         }
     }

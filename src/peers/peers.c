@@ -143,7 +143,7 @@ void peers_update(struct kvapp_node *node)
             leave(node, i);
         }
     }
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         const struct raft_member *member = &membership->members[i];
         size_t slot = find_slot(node->peers, member->id);
@@ -387,8 +387,8 @@ void peers_free(struct peers *peers)
         outbound_done(&peers->join);
     }
     forwards_done(&peers->forwards);
-    reports_done(&peers->reports);
-    reports_done(&peers->histories);
+    reports_forget(&peers->reports);
+    reports_forget(&peers->histories);
     buf_done(&peers->inbox);
     free(peers);
 }
@@ -398,7 +398,6 @@ struct peers *peers_new(struct kvapp_node *node)
     struct peers *peers = memory_new(1, sizeof *peers);
     peers->node = node;
     list_init(&peers->inbound);
-    inbound_init(peers);
     reports_init(&peers->reports, node, REPORT_STATUS);
     reports_init(&peers->histories, node, REPORT_HISTORY);
     return peers;

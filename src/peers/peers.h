@@ -231,7 +231,6 @@ struct inbound {
     enum peer_purpose purpose;
 };
 
-void inbound_init(struct peers *peers);
 int inbound_listen(struct kvapp_node *node, const struct io_addresses *addresses);
 
 /* Returns a peer's open connection for one purpose, or NULL. */
@@ -281,6 +280,8 @@ bool handshake_awaits_first(const struct kvapp_node *node, uint64_t id);
 
 /* ---- inbox.c: received messages ---- */
 
+/* Whether a peer may send this type of frame on a connection for messages. */
+bool inbox_accepts(uint8_t type);
 /* Gives all received messages to their parts of the node. */
 void inbox_step(struct kvapp_node *node);
 void inbox_drop_waits(struct kvapp_node *node, uint64_t from);

@@ -28,13 +28,6 @@ static size_t find_missing(const struct plan_question *question, size_t lost)
     return nowhere;
 }
 
-static void drop(struct raft_membership *membership, size_t place)
-{
-    membership->count--;
-    memmove(&membership->members[place], &membership->members[place + 1],
-            (membership->count - place) * sizeof membership->members[0]);
-}
-
 /* ---- a server without data asks ---- */
 
 static int refuse_missing(const struct plan_question *question, size_t missing,
@@ -56,25 +49,11 @@ static void drop_learners(struct raft_membership *wanted, const char *address)
     size_t i = 0;
     while (i < wanted->count) {
         if (!wanted->members[i].voter && strcmp(wanted->members[i].address, address) == 0) {
-            drop(wanted, i);
+            membership_drop(wanted, i);
         } else {
             i++;
         }
     }
-}
-
-static void add_learner(struct raft_membership *wanted, uint64_t id, const char *address,
-                        bool is_kept)
-{
-    size_t place = wanted->count;
-    while (place > 0 && wanted->members[place - 1].id > id) {
-        wanted->members[place] = wanted->members[place - 1];
-        place--;
-    }
-    wanted->members[place] = (struct raft_member){.id = id, .keep_learner = is_kept};
-    (void)snprintf(wanted->members[place].address, sizeof wanted->members[place].address, "%s",
-                   address);
-    wanted->count++;
 }
 
 int replace_lost_admit(const struct plan_question *question, const char *address,
@@ -122,7 +101,7 @@ int replace_lost_admit(const struct plan_question *question, const char *address
         id += ID_STEP;
     } while (raft_find_member(present, id) != NULL);
     /* Raft promotes other learners by itself. This one is promoted in place of the lost server. */
-    add_learner(&wanted, id, address, is_kept);
+    membership_add_learner(&wanted, id, address, is_kept);
     *ret_wanted = wanted;
     *ret_id = id;
     return 0;
@@ -158,7 +137,7 @@ bool replace_lost_finish(const struct plan_question *question, struct raft_membe
             *ret_wanted = *present;
             ret_wanted->members[i].voter = true;
             ret_wanted->members[i].keep_learner = false;
-            drop(ret_wanted, lost);
+            membership_drop(ret_wanted, lost);
             return true;
         }
     }
@@ -167,26 +146,12 @@ bool replace_lost_finish(const struct plan_question *question, struct raft_membe
 
 /* ---- the leader ---- */
 
-static void fill_question(const struct kvapp_node *node, struct plan_question *ret_question)
-{
-    const struct raft_membership *present = &raft_membership(node->core.raft)->membership;
-    *ret_question = (struct plan_question){.present = present};
-    for (size_t i = 0; i < present->count; i++) {
-        const uint64_t id = present->members[i].id;
-        ret_question->views[i] = (struct plan_view){
-            .reachable = peer_is_reachable(node, id),
-            .caught_up = leadership_transfer_is_caught_up(node, id),
-        };
-    }
-}
-
 int replace_lost_propose(struct kvapp_node *node, const char *address, uint64_t *ret_id,
                          char sentence[PLAN_SENTENCE_SIZE])
 {
-    struct plan_question question;
+    const struct plan_question question = admin_plan_question(node);
     struct raft_membership wanted;
     uint64_t id = 0;
-    fill_question(node, &question);
     int err = question.present->joint
                   ? KV_ERR_BUSY
                   : replace_lost_admit(&question, address, &wanted, &id, sentence);
@@ -211,9 +176,8 @@ void replace_lost_step(struct kvapp_node *node)
         return;
     }
     node->peers->admission.replace_ms = now_ms + node->config.timing.election_max_ms;
-    struct plan_question question;
+    const struct plan_question question = admin_plan_question(node);
     struct raft_membership wanted;
-    fill_question(node, &question);
     if (!question.present->joint && replace_lost_finish(&question, &wanted)) {
         (void)step_change_members(node, &wanted); /* After an error it tries again later. */
     }

@@ -19,7 +19,7 @@ static struct reports *reports_for(struct kvapp_node *node, uint64_t tag)
     return (tag & TAG_HISTORY) != 0 ? &node->peers->histories : &node->peers->reports;
 }
 
-static void forget(struct reports *reports)
+void reports_forget(struct reports *reports)
 {
     reports->state = REPORTS_IDLE;
     for (size_t i = 0; i < reports->count; i++) {
@@ -41,7 +41,7 @@ static void on_timer(struct io_timer *timer)
     if (reports->state == REPORTS_ASKING) {
         finish(reports);
     } else {
-        forget(reports);
+        reports_forget(reports);
     }
 }
 
@@ -78,7 +78,7 @@ bool reports_collect(struct reports *reports)
     if (node->core.raft == NULL || node->shared.state == NODE_CLOSING) {
         return true; /* This server does not know the members yet, or is not connected any more. */
     }
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     reports->tag++;
     for (size_t i = 0; i < membership->count; i++) {
         const uint64_t id = membership->members[i].id;
@@ -89,7 +89,7 @@ bool reports_collect(struct reports *reports)
         }
     }
     if (has_all(reports)) {
-        forget(reports);
+        reports_forget(reports);
         return true; /* Nobody else can answer. */
     }
     reports->state = REPORTS_ASKING;
@@ -118,7 +118,7 @@ struct slice reports_of(const struct reports *reports, uint64_t id)
     return slice_of(NULL, 0);
 }
 
-static int take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
+int reports_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     uint64_t tag;
     const int err = report_request_decode(payload, &tag);
@@ -136,7 +136,7 @@ static int take_request(struct kvapp_node *node, uint64_t from, struct slice pay
 }
 
 /* A response that comes too late is dropped. */
-static int take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
+int reports_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct report_response response;
     const int err = report_response_decode(payload, &response);
@@ -157,12 +157,6 @@ static int take_response(struct kvapp_node *node, uint64_t from, struct slice pa
     return 0;
 }
 
-int reports_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame)
-{
-    return frame->type == FRAME_REPORT_REQUEST ? take_request(node, from, frame->payload)
-                                               : take_response(node, from, frame->payload);
-}
-
 void reports_init(struct reports *reports, struct kvapp_node *node, enum report_kind kind)
 {
     reports->node = node;
@@ -174,10 +168,5 @@ void reports_init(struct reports *reports, struct kvapp_node *node, enum report_
 void reports_stop(struct reports *reports)
 {
     io_timer_cancel(reports->node->io, &reports->timer);
-    forget(reports);
-}
-
-void reports_done(struct reports *reports)
-{
-    forget(reports);
+    reports_forget(reports);
 }

@@ -16,7 +16,6 @@
 #include "base/limits.h"
 #include "io/io.h"
 
-struct frame;
 struct front;
 struct kvapp_node;
 
@@ -45,7 +44,8 @@ struct reports {
 
 void reports_init(struct reports *reports, struct kvapp_node *node, enum report_kind kind);
 void reports_stop(struct reports *reports);
-void reports_done(struct reports *reports);
+/* Frees the reports. */
+void reports_forget(struct reports *reports);
 
 /* Returns whether the reports of all members are there that answer. If not, asks for them; they are
  * there when the state is not REPORTS_ASKING any more. */
@@ -54,7 +54,8 @@ bool reports_collect(struct reports *reports);
 /* Returns the newest report of a member; empty if it did not answer or was not asked. */
 struct slice reports_of(const struct reports *reports, uint64_t id);
 
-/* Takes a request or a response. Returns an error if it is malformed. */
-int reports_frame(struct kvapp_node *node, uint64_t from, const struct frame *frame);
+/* These return an error if the message is malformed. */
+int reports_take_request(struct kvapp_node *node, uint64_t from, struct slice payload);
+int reports_take_response(struct kvapp_node *node, uint64_t from, struct slice payload);
 
 #endif

@@ -228,7 +228,7 @@ static bool is_needed_by_member(const struct kvapp_node *node, uint32_t port)
         is_needed = is_needed || may_use_port(config, config->members.at[i].address, port);
     }
     if (node->core.raft != NULL) {
-        const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+        const struct raft_membership *membership = newest_members(node);
         for (size_t i = 0; i < membership->count; i++) {
             is_needed = is_needed || may_use_port(config, membership->members[i].address, port);
         }
@@ -322,7 +322,7 @@ static int open_default_http_port(struct kvapp_node *node)
 /* Closes the default HTTP port if a member needs it. */
 static void check_default_http_port(struct kvapp_node *node)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         if (gives_way(node, membership->members[i].address)) {
             front_close_http(node->front);

@@ -290,7 +290,7 @@ static void answer_comes(struct kvapp_node *node, uint64_t tag, uint64_t index)
     struct frame frame;
     size_t size;
     assert_int_equal(frame_decode(buf_slice(&bytes), &frame, &size), 0);
-    assert_int_equal(read_index_frame(node, 2, &frame), 0);
+    assert_int_equal(read_index_take_response(node, 2, frame.payload), 0);
     buf_done(&bytes);
 }
 

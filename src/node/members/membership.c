@@ -232,7 +232,7 @@ bool membership_is_removed(const struct core *core, uint64_t id, uint64_t its_in
 
 void membership_log_incarnations(struct kvapp_node *node)
 {
-    const struct raft_membership *present = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *present = newest_members(node);
     if (node->core.role != RAFT_LEADER || present->joint) {
         return;
     }

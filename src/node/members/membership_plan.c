@@ -81,6 +81,20 @@ static int check_address(struct draft *draft, const struct membership_edit *edit
     return 0;
 }
 
+void membership_add_learner(struct raft_membership *wanted, uint64_t id, const char *address,
+                            bool is_kept)
+{
+    size_t place = wanted->count;
+    while (place > 0 && wanted->members[place - 1].id > id) {
+        wanted->members[place] = wanted->members[place - 1];
+        place--;
+    }
+    wanted->members[place] = (struct raft_member){.id = id, .keep_learner = is_kept};
+    (void)snprintf(wanted->members[place].address, sizeof wanted->members[place].address, "%s",
+                   address);
+    wanted->count++;
+}
+
 static int add(struct draft *draft, const struct membership_edit *edit)
 {
     struct raft_membership *wanted = &draft->wanted;
@@ -96,17 +110,7 @@ static int add(struct draft *draft, const struct membership_edit *edit)
     if (err != 0) {
         return err;
     }
-    place = wanted->count;
-    while (place > 0 && wanted->members[place - 1].id > edit->id) {
-        wanted->members[place] = wanted->members[place - 1];
-        place--;
-    }
-    wanted->count++;
-    wanted->members[place] = (struct raft_member){
-        .id = edit->id,
-        .keep_learner = edit->operation == EDIT_ADD_KEPT,
-    };
-    memcpy(wanted->members[place].address, edit->address, sizeof edit->address);
+    membership_add_learner(wanted, edit->id, edit->address, edit->operation == EDIT_ADD_KEPT);
     return 0;
 }
 
@@ -142,12 +146,11 @@ static int move(struct draft *draft, struct raft_member *member, const struct me
     return 0;
 }
 
-static void drop(struct raft_membership *wanted, size_t place)
+void membership_drop(struct raft_membership *membership, size_t place)
 {
-    for (size_t i = place; i + 1 < wanted->count; i++) {
-        wanted->members[i] = wanted->members[i + 1];
-    }
-    wanted->count--;
+    membership->count--;
+    memmove(&membership->members[place], &membership->members[place + 1],
+            (membership->count - place) * sizeof membership->members[0]);
 }
 
 static int apply(struct draft *draft, const struct membership_edit *edit)
@@ -166,7 +169,7 @@ static int apply(struct draft *draft, const struct membership_edit *edit)
         return move(draft, &draft->wanted.members[place], edit);
     }
     CHECK(edit->operation == EDIT_REMOVE);
-    drop(&draft->wanted, place);
+    membership_drop(&draft->wanted, place);
     return 0;
 }
 

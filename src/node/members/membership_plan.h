@@ -37,4 +37,9 @@ struct plan_question {
 int membership_plan_make(const struct plan_question *question, struct admin_plan *ret_plan,
                          char sentence[PLAN_SENTENCE_SIZE]);
 
+/* Inserts a learner in the order of the ids. There must be room for it. */
+void membership_add_learner(struct raft_membership *wanted, uint64_t id, const char *address,
+                            bool is_kept);
+void membership_drop(struct raft_membership *membership, size_t place);
+
 #endif

@@ -113,14 +113,13 @@ void other_cluster_start(struct kvapp_node *node, const struct restored_membersh
 
 void other_cluster_note_members(struct kvapp_node *node)
 {
-    node->other_cluster.is_alone =
-        node->other_cluster.is_alone && raft_membership(node->core.raft)->membership.count == 1;
+    node->other_cluster.is_alone = node->other_cluster.is_alone && newest_members(node)->count == 1;
 }
 
 /* Whether the address is that of a member, or stands in --cluster. */
 static bool is_expected(const struct kvapp_node *node, const char *address)
 {
-    const struct raft_membership *membership = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *membership = newest_members(node);
     for (size_t i = 0; i < membership->count; i++) {
         if (strcmp(membership->members[i].address, address) == 0) {
             return true;

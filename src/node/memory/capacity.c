@@ -332,8 +332,7 @@ void memory_report_if_due(struct memory_account *memory)
 void memory_compare_members(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
-    memory_reports_compare(&memory->members, io_now_us(node->io),
-                           &raft_membership(node->core.raft)->membership);
+    memory_reports_compare(&memory->members, io_now_us(node->io), newest_members(node));
     /* A report does not tell the member's reserve, so this assumes the largest that it may be. */
     const struct peer_memory *nearest = &memory->members.nearest.memory;
     if (!memory->is_exhausted && !is_exhausted(nearest, nearest->size / RESERVE_PARTS)) {

@@ -83,11 +83,6 @@ void key_uses_note_command(struct kvapp_node *node, struct slice bytes)
 
 /* ---- other servers ---- */
 
-static const struct raft_membership *members_of(const struct kvapp_node *node)
-{
-    return &raft_membership(node->core.raft)->membership;
-}
-
 int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct key_uses *uses = &node->uses;
@@ -99,9 +94,9 @@ int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice paylo
     (void)key_uses_now(node);
     usage_merge(&uses->usage, message.entries);
     memory_reports_hear_held(&node->memory.members, io_now_us(node->io), from, message.held);
-    for (size_t i = 0; i < members_of(node)->count; i++) {
+    for (size_t i = 0; i < newest_members(node)->count; i++) {
         struct key_uses_peer *peer = &uses->peers[i];
-        if (members_of(node)->members[i].id == from &&
+        if (newest_members(node)->members[i].id == from &&
             (peer->id != from || peer->table != message.table)) {
             *peer = (struct key_uses_peer){.id = from, .table = message.table, .place = 0};
         }
@@ -122,12 +117,10 @@ static void tell_all(struct kvapp_node *node, bool with_entries)
 {
     struct key_uses *uses = &node->uses;
     struct buf part = {0};
-    for (size_t i = 0; i < members_of(node)->count; i++) {
-        const uint64_t id = members_of(node)->members[i].id;
+    for (size_t i = 0; i < newest_members(node)->count; i++) {
+        const uint64_t id = newest_members(node)->members[i].id;
         struct key_uses_peer *peer = &uses->peers[i];
-        struct send_buffer *out = level_is_spoken_by(&node->shared, id, LEVEL_SETTINGS)
-                                      ? shared_send_buffer(&node->shared, id)
-                                      : NULL;
+        struct send_buffer *out = level_send_buffer(&node->shared, id, LEVEL_SETTINGS);
         if (out == NULL) {
             continue;
         }
@@ -152,8 +145,8 @@ static bool has_something_to_tell(const struct kvapp_node *node)
 {
     const struct key_uses *uses = &node->uses;
     bool has = uses->usage.news.size > 0 || node->memory.held > 0 || uses->sent_held > 0;
-    for (size_t i = 0; i < members_of(node)->count; i++) {
-        has = has || (uses->peers[i].id == members_of(node)->members[i].id &&
+    for (size_t i = 0; i < newest_members(node)->count; i++) {
+        has = has || (uses->peers[i].id == newest_members(node)->members[i].id &&
                       uses->peers[i].place != SIZE_MAX);
     }
     return has;

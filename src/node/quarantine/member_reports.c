@@ -92,7 +92,7 @@ void quarantine_send_reports(struct kvapp_node *node)
         report.suspects[all++] =
             (struct reported_suspect){.fingerprint = quarantine->cleared.at[i].fingerprint};
     }
-    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *members = newest_members(node);
     for (size_t i = 0; i < members->count; i++) {
         const uint64_t id = members->members[i].id;
         struct send_buffer *out = shared_send_buffer(shared, id);
@@ -128,7 +128,7 @@ void quarantine_send_warning(const struct kvapp_node *node, const struct suspect
     uint8_t bytes[QUARANTINE_REPORT_SIZE_MAX];
     struct buf frame = {.data = bytes, .capacity = sizeof bytes}; /* The heap may be corrupt. */
     quarantine_report_encode(&report, &frame);
-    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *members = newest_members(node);
     for (size_t i = 0; i < members->count && report.suspect_count > 0; i++) {
         const uint64_t id = members->members[i].id;
         struct send_buffer *out = shared_send_buffer(&node->shared, id);

@@ -16,7 +16,7 @@ static const struct logged_decision *void_of(const struct quarantine *quarantine
 static bool force(struct kvapp_node *node, const struct admin_request *request, int *ret_status,
                   struct buf *text)
 {
-    if (level_of(&raft_membership(node->core.raft)->membership) < LEVEL_QUARANTINE) {
+    if (level_of(newest_members(node)) < LEVEL_QUARANTINE) {
         char sentence[512] = "a change of the members is under way: try again";
         *ret_status = level_raise_unless_held(node, LEVEL_QUARANTINE, sentence, sizeof sentence);
         if (*ret_status != 0) {

@@ -48,7 +48,7 @@ struct testimony voiding_testimony(const struct kvapp_node *node, uint64_t index
 /* Whether a majority of the voters is held at the entry, or with `counts_absent` may be. */
 static bool is_majority_held(const struct kvapp_node *node, uint64_t index, bool counts_absent)
 {
-    const struct raft_membership *members = &raft_membership(node->core.raft)->membership;
+    const struct raft_membership *members = newest_members(node);
     size_t voters = 0;
     size_t held = 0;
     for (size_t i = 0; i < members->count; i++) {

@@ -10,15 +10,6 @@ static uint64_t queue_server(const struct kvapp_node *node)
     return node->waits.queue.term != 0 ? node->config.id : node->core.leader;
 }
 
-/* Returns NULL if the leader cannot be reached now. */
-static struct send_buffer *leader_buffer(struct kvapp_node *node)
-{
-    return node->core.leader == 0 ||
-                   !level_is_spoken_by(&node->shared, node->core.leader, LEVEL_OFFERS)
-               ? NULL
-               : shared_send_buffer(&node->shared, node->core.leader);
-}
-
 /* Returns false if the leader cannot be reached now. */
 static bool tell_end(struct kvapp_node *node, uint64_t id)
 {
@@ -27,7 +18,7 @@ static bool tell_end(struct kvapp_node *node, uint64_t id)
         wait_queue_give_up(node, node->config.id, &message);
         return true;
     }
-    struct send_buffer *out = leader_buffer(node);
+    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_OFFERS);
     if (out != NULL) {
         wait_end_message_encode(&message, send_buffer_begin(out));
         send_buffer_end(out);
@@ -50,7 +41,7 @@ static bool tell(struct kvapp_node *node, struct own_wait *wait)
         wait_queue_add(node, node->config.id, &message);
         return true;
     }
-    struct send_buffer *out = leader_buffer(node);
+    struct send_buffer *out = level_send_buffer(&node->shared, node->core.leader, LEVEL_OFFERS);
     if (out != NULL) {
         wait->is_queued = true;
         wait_message_encode(&message, send_buffer_begin(out));

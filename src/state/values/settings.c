@@ -166,13 +166,10 @@ static struct slice configured_key(const char *name, char room[SETTING_SIZE_MAX]
 
 bool setting_is_configured(const struct map *map, const char *name, const char *value)
 {
-    if (map->database_count <= SETTINGS_DATABASE) {
-        return false;
-    }
     char key[SETTING_SIZE_MAX];
     struct item room;
     const struct item *item =
-        items_get(&map->databases[SETTINGS_DATABASE].items, configured_key(name, key), &room);
+        map_find_stored(map, SETTINGS_DATABASE, configured_key(name, key), &room);
     return item != NULL && slice_equal(item->value, slice_of_string(value));
 }
 
