@@ -1,46 +1,37 @@
 #include "kvapp/err.h"
 
-const char *kvapp_err_name(int err)
+struct err_texts {
+    const char *name;
+    const char *kind;
+    const char *sentence;
+};
+
+static struct err_texts texts_of(int err)
 {
     switch (err) {
     case 0:
-        return "OK";
+        return (struct err_texts){"OK", "none", "done"};
 #define KV_ERR_CASE(code, number, kind, sentence)                                                  \
     case number:                                                                                   \
-        return #code;
+        return (struct err_texts){#code, kind, sentence};
         KV_ERR_TABLE(KV_ERR_CASE)
 #undef KV_ERR_CASE
     default:
-        return "UNKNOWN";
+        return (struct err_texts){"UNKNOWN", "unknown", "an error that this version does not know"};
     }
+}
+
+const char *kvapp_err_name(int err)
+{
+    return texts_of(err).name;
 }
 
 const char *kvapp_err_kind(int err)
 {
-    switch (err) {
-    case 0:
-        return "none";
-#define KV_ERR_CASE(code, number, kind, sentence)                                                  \
-    case number:                                                                                   \
-        return kind;
-        KV_ERR_TABLE(KV_ERR_CASE)
-#undef KV_ERR_CASE
-    default:
-        return "unknown";
-    }
+    return texts_of(err).kind;
 }
 
 const char *kvapp_err_sentence(int err)
 {
-    switch (err) {
-    case 0:
-        return "done";
-#define KV_ERR_CASE(code, number, kind, sentence)                                                  \
-    case number:                                                                                   \
-        return sentence;
-        KV_ERR_TABLE(KV_ERR_CASE)
-#undef KV_ERR_CASE
-    default:
-        return "an error that this version does not know";
-    }
+    return texts_of(err).sentence;
 }

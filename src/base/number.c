@@ -1,6 +1,7 @@
 #include "base/number.h"
 
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "base/utf8.h"
 
 #include <errno.h>
@@ -257,10 +258,7 @@ static bool convert_double(struct slice text, double *ret_value, bool *ret_in_ra
     if (text.size >= sizeof copy) {
         return false;
     }
-    if (text.size > 0) {
-        memcpy(copy, text.data, text.size);
-    }
-    copy[text.size] = '\0';
+    text_copy(copy, sizeof copy, text);
     char *end;
     locale_t plain = plain_locale();
     errno = 0;

@@ -382,24 +382,16 @@ static void explain_owner(const char *path, char *sentence, size_t size)
     }
 }
 
-static void explain_error(int number, const char *path, char *sentence, size_t size)
+static const char *describe_error(int number)
 {
     switch (number) {
     case EISDIR:
-        (void)snprintf(sentence, size, "this is a directory; name the file in it");
-        break;
+        return "this is a directory; name the file in it";
     case ENOENT:
-        (void)snprintf(
-            sentence, size,
-            "there is no such file; check the path, which begins at the current directory "
-            "unless it begins with /");
-        break;
-    case EACCES:
-        explain_owner(path, sentence, size);
-        break;
+        return "there is no such file; check the path, which begins at the current directory "
+               "unless it begins with /";
     default:
-        (void)snprintf(sentence, size, "%s", strerror(number));
-        break;
+        return strerror(number);
     }
 }
 
@@ -410,10 +402,12 @@ size_t config_file_read(const char *path, config_mistake_fn mistake, void *conte
     *ret_file = NULL;
     int err = read_all(path, &bytes);
     size_t mistakes = 1;
-    if (err != 0) {
+    if (err == EACCES) {
         char sentence[SENTENCE_SIZE];
-        explain_error(err, path, sentence, sizeof sentence);
+        explain_owner(path, sentence, sizeof sentence);
         mistake(context, 0, sentence);
+    } else if (err != 0) {
+        mistake(context, 0, describe_error(err));
     } else {
         mistakes = config_file_parse(path, buf_slice(&bytes), mistake, context, ret_file);
     }

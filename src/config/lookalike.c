@@ -10,49 +10,34 @@ struct range {
     struct lookalike what;
 };
 
-#define NO_BREAK_SPACE                                                                             \
-    {                                                                                              \
-        "a no-break space", ' '                                                                    \
-    }
-#define INVISIBLE                                                                                  \
-    {                                                                                              \
-        "an invisible character", '\0'                                                             \
-    }
-#define SINGLE_QUOTE                                                                               \
-    {                                                                                              \
-        "a typographic quote", '\''                                                                \
-    }
-#define DOUBLE_QUOTE                                                                               \
-    {                                                                                              \
-        "a typographic quote", '"'                                                                 \
-    }
-#define DASH                                                                                       \
-    {                                                                                              \
-        "a typographic dash", '-'                                                                  \
-    }
+#define NO_BREAK_SPACE "a no-break space", ' '
+#define INVISIBLE "an invisible character", '\0'
+#define SINGLE_QUOTE "a typographic quote", '\''
+#define DOUBLE_QUOTE "a typographic quote", '"'
+#define DASH "a typographic dash", '-'
 
 static const struct range unicode[] = {
-    {0x00a0, 0x00a0, NO_BREAK_SPACE},
-    {0x00ad, 0x00ad, INVISIBLE},
+    {0x00a0, 0x00a0, {NO_BREAK_SPACE}},
+    {0x00ad, 0x00ad, {INVISIBLE}},
     {0x2000, 0x200a, {"a typographic space", ' '}},
-    {0x200b, 0x200f, INVISIBLE},
-    {0x2010, 0x2015, DASH},
-    {0x2018, 0x201b, SINGLE_QUOTE},
-    {0x201c, 0x201f, DOUBLE_QUOTE},
+    {0x200b, 0x200f, {INVISIBLE}},
+    {0x2010, 0x2015, {DASH}},
+    {0x2018, 0x201b, {SINGLE_QUOTE}},
+    {0x201c, 0x201f, {DOUBLE_QUOTE}},
     {0x2028, 0x2029, {"a line separator", ' '}},
-    {0x202a, 0x202e, INVISIBLE},
-    {0x202f, 0x202f, NO_BREAK_SPACE},
+    {0x202a, 0x202e, {INVISIBLE}},
+    {0x202f, 0x202f, {NO_BREAK_SPACE}},
     {0x205f, 0x205f, {"a typographic space", ' '}},
-    {0x2060, 0x206f, INVISIBLE},
-    {0x2212, 0x2212, DASH},
+    {0x2060, 0x206f, {INVISIBLE}},
+    {0x2212, 0x2212, {DASH}},
     {0x3000, 0x3000, {"a wide space", ' '}},
     {0xfeff, 0xfeff, {"a byte order mark", '\0'}},
 };
 
 /* The same characters in a file that Windows saved in its old encoding for western languages. */
 static const struct range windows[] = {
-    {0x82, 0x82, SINGLE_QUOTE}, {0x84, 0x84, DOUBLE_QUOTE}, {0x91, 0x92, SINGLE_QUOTE},
-    {0x93, 0x94, DOUBLE_QUOTE}, {0x96, 0x97, DASH},         {0xa0, 0xa0, NO_BREAK_SPACE},
+    {0x82, 0x82, {SINGLE_QUOTE}}, {0x84, 0x84, {DOUBLE_QUOTE}}, {0x91, 0x92, {SINGLE_QUOTE}},
+    {0x93, 0x94, {DOUBLE_QUOTE}}, {0x96, 0x97, {DASH}},         {0xa0, 0xa0, {NO_BREAK_SPACE}},
 };
 
 static struct lookalike find(const struct range *ranges, size_t count, uint32_t character)

@@ -15,6 +15,7 @@
 
 #include "base/address_list.h"
 #include "base/assert.h"
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/secret.h"
 #include "state/commands/call.h"
@@ -110,13 +111,12 @@ static size_t find_first_word(const struct slice *words, size_t count)
 static int refuse_option(const struct parser *parser, const struct option *option)
 {
     if (parser->options->subcommand == NULL) {
-        (void)snprintf(parser->error, parser->error_size, "--%s is not an option of this command%s",
-                       option->name,
-                       (option->owners & OWNER_CLIENT) == 0
-                           ? ""
-                           : ", but one of kvapp client outside the shell; write -- before words "
-                             "that begin with a dash");
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, parser->error, parser->error_size,
+                         "--%s is not an option of this command%s", option->name,
+                         (option->owners & OWNER_CLIENT) == 0
+                             ? ""
+                             : ", but one of kvapp client outside the shell; write -- before words "
+                               "that begin with a dash");
     }
     int used = snprintf(parser->error, parser->error_size, "--%s is an option of", option->name);
     const char *joint = "";
@@ -127,9 +127,8 @@ static int refuse_option(const struct parser *parser, const struct option *optio
             joint = " and";
         }
     }
-    (void)snprintf(parser->error + used, parser->error_size - (size_t)used, ", not of kvapp %s",
-                   parser->options->subcommand->name);
-    return KV_ERR_INVALID;
+    return EXPLAINED(KV_ERR_INVALID, parser->error + used, parser->error_size - (size_t)used,
+                     ", not of kvapp %s", parser->options->subcommand->name);
 }
 
 /* Returns the option that a mistyped word such as --data-dri or --data-dri=x means, or NULL. */
@@ -155,7 +154,7 @@ static void explain_word(const struct parser *parser, struct slice word)
     }
 }
 
-static int refuse_unknown(const struct parser *parser, struct slice word)
+static void describe_unknown(const struct parser *parser, struct slice word)
 {
     const struct subcommand *subcommand = parser->options->subcommand;
     const struct option *nearest = find_nearest(parser, word);
@@ -181,7 +180,6 @@ static int refuse_unknown(const struct parser *parser, struct slice word)
             (const char *)word.data, subcommand->name,
             subcommand->takes_arguments ? ", and -- goes before words that begin with a dash" : "");
     }
-    return KV_ERR_INVALID;
 }
 
 /* Reports an argument of redis-server that is no option of kvapp's server. */
@@ -195,8 +193,7 @@ static bool refuses_directive(const struct parser *parser, struct slice word,
         !redis_conf_explain(slice_of(name, strcspn(name, "=")), "--", clause)) {
         return false;
     }
-    (void)snprintf(parser->error, parser->error_size, "%s", clause);
-    return true;
+    return EXPLAINED(true, parser->error, parser->error_size, "%s", clause);
 }
 
 /* Sets the option in words[*at]. If its value is the next word, moves *at there. */
@@ -209,9 +206,9 @@ static int read_option(const struct parser *parser, const struct slice *words, s
         return KV_ERR_INVALID;
     }
     if (option == NULL) {
-        int err = refuse_unknown(parser, words[*at]);
+        describe_unknown(parser, words[*at]);
         explain_word(parser, words[*at]);
-        return err;
+        return KV_ERR_INVALID;
     }
     if ((option->owners & parser->owners) == 0) {
         return refuse_option(parser, option);
@@ -220,10 +217,9 @@ static int read_option(const struct parser *parser, const struct slice *words, s
     (void)snprintf(name, sizeof name, "--%s", option->name);
     if (!takes_value(option)) {
         if (value.data != NULL) {
-            (void)snprintf(parser->error, parser->error_size,
-                           "%s takes no value, but was given \"%.*s\"", name, shown(value),
-                           (const char *)value.data);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, parser->error, parser->error_size,
+                             "%s takes no value, but was given \"%.*s\"", name, shown(value),
+                             (const char *)value.data);
         }
         bool is_short = option->type == OPTION_SHORT_FORM;
         return parser_set(parser, is_short ? &option_table[option->means] : option, name,
@@ -234,9 +230,8 @@ static int read_option(const struct parser *parser, const struct slice *words, s
         value = slice_of_string(option->alone);
     } else if (value.data == NULL) {
         if (*at + 1 == count) {
-            (void)snprintf(parser->error, parser->error_size, "%s needs a value: %s %s", name, name,
-                           option->value_name);
-            return KV_ERR_INVALID;
+            return EXPLAINED(KV_ERR_INVALID, parser->error, parser->error_size,
+                             "%s needs a value: %s %s", name, name, option->value_name);
         }
         value = words[++*at];
     }
@@ -344,11 +339,10 @@ static int check_port(const struct options *options, enum option_id id, const ch
     }
     char name[CONFIG_PLACE_SIZE];
     find_place(options, id, name);
-    (void)snprintf(error, error_size,
-                   "%s: the client port of %s would be above 65535, because it is its port plus "
-                   "--client-port-offset, which is %u",
-                   name, address, offset);
-    return KV_ERR_INVALID;
+    return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                     "%s: the client port of %s would be above 65535, because it is its port plus "
+                     "--client-port-offset, which is %u",
+                     name, address, offset);
 }
 
 int options_check_ports(const struct options *options, char *error, size_t error_size)

@@ -8,6 +8,7 @@
 #include "config/options_internal.h"
 
 #include "base/edit_distance.h"
+#include "base/fixed_text.h"
 #include "config/config_file.h"
 #include "config/config_text.h"
 
@@ -94,8 +95,8 @@ static int read_variable(const struct parser *parser, const struct option *optio
                           OPTION_FROM_ENVIRONMENT);
     }
     if (mistake != NULL) {
-        (void)snprintf(parser->error, parser->error_size, "%s: %s", option->environment, mistake);
-        return KV_ERR_INVALID;
+        return EXPLAINED(KV_ERR_INVALID, parser->error, parser->error_size, "%s: %s",
+                         option->environment, mistake);
     }
     /* Quotes tell an empty value, which turns a cluster-wide setting off, from a missing one. */
     if (value.size == 0 && !(option->is_cluster_wide && strpbrk(text, "\"'") != NULL)) {

@@ -1,7 +1,8 @@
 #include "config/other_tools.h"
 
+#include "config/option_table.h"
+
 #include <stdio.h>
-#include <strings.h>
 
 static const struct other_word commands[] = {
     {"write|add|insert|store", "put <key> <value>", NULL},
@@ -59,24 +60,11 @@ static const struct other_word options[] = {
     {"n|db", NULL, "--keyspace 3 selects a database, as 'select 3' does in the shell"},
 };
 
-static bool is_one_of(struct slice name, const char *words)
-{
-    for (const char *at = words; *at != '\0';) {
-        size_t size = strcspn(at, "|");
-        if (size == name.size && strncasecmp((const char *)name.data, at, size) == 0) {
-            return true;
-        }
-        at += size;
-        at += *at == '|';
-    }
-    return false;
-}
-
 static const struct other_word *find_word(const struct other_word *rows, size_t count,
                                           struct slice name)
 {
     for (size_t i = 0; i < count; i++) {
-        if (is_one_of(name, rows[i].words)) {
+        if (option_choice_index(rows[i].words, name) >= 0) {
             return &rows[i];
         }
     }
@@ -90,9 +78,11 @@ const struct other_word *other_tools_command(struct slice name)
 
 bool other_tools_needs_connection(struct slice name)
 {
-    return is_one_of(name, "subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|"
-                           "monitor|multi|exec|discard|unwatch|reset|readonly|readwrite|sync|"
-                           "psync|replconf");
+    return option_choice_index(
+               "subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|"
+               "monitor|multi|exec|discard|unwatch|reset|readonly|readwrite|sync|"
+               "psync|replconf",
+               name) >= 0;
 }
 
 bool other_tools_option(struct slice word, const char *program, char *clause, size_t clause_size)
