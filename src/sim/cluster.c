@@ -1,5 +1,6 @@
 #include "sim/cluster.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "sim/checks/quorums.h"
@@ -170,10 +171,8 @@ void cluster_start(struct server *server)
     options.snapshot_entries = cluster->snapshot_entries;
     options.snapshot_rate = cluster->snapshot_rate;
     if (cluster->snapshot_entries != UINT32_MAX) {
-        uint64_t sector_size = sim_disk_get(server->host)->sector_size;
-        options.snapshot_bytes =
-            SNAPSHOT_SECTORS *
-            (sector_size > DISK_SECTOR_SIZE_MIN ? sector_size : (uint64_t)DISK_SECTOR_SIZE_MIN);
+        options.snapshot_bytes = SNAPSHOT_SECTORS * larger(sim_disk_get(server->host)->sector_size,
+                                                           DISK_SECTOR_SIZE_MIN);
     }
     options.etcd_progress_interval_ms = ETCD_PROGRESS_MS;
     options.log = log_line;
@@ -566,9 +565,6 @@ void cluster_begin(struct cluster *cluster)
 
 void cluster_free(struct cluster *cluster)
 {
-    if (cluster == NULL) {
-        return;
-    }
     sim_world_cancel(cluster->simulation->world, &cluster->look);
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         struct server *server = &cluster->servers[i];

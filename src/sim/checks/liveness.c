@@ -1,5 +1,6 @@
 #include "sim/checks/liveness.h"
 
+#include "base/amounts.h"
 #include "raft/membership.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
@@ -237,10 +238,8 @@ uint64_t liveness_transfers_us(const struct cluster *cluster)
     for (size_t i = 0; i < cluster->count; i++) {
         const struct kvapp_node *node = cluster->servers[i].node;
         if (node != NULL && node->core.storage != NULL) {
-            const uint64_t newest = internals_snapshot_size(node->core.storage);
-            const uint64_t sent = internals_transfer_size(node->peers);
-            size = newest > size ? newest : size;
-            size = sent > size ? sent : size;
+            size = larger(size, internals_snapshot_size(node->core.storage));
+            size = larger(size, internals_transfer_size(node->peers));
         }
     }
     return 2 * size * 1000 * 1000 / cluster->snapshot_rate;

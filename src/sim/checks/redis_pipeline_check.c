@@ -201,16 +201,6 @@ static bool end_refused(struct redis_pipeline *pipeline, const struct redis_repl
     return true;
 }
 
-/* Decodes the value at *used and advances *used. Returns the same as redis_reply_decode. */
-static int decode_next(struct slice bytes, struct redis_reply *ret_value, size_t *used)
-{
-    size_t size = 0;
-    int err =
-        redis_reply_decode(slice_of(bytes.data + *used, bytes.size - *used), ret_value, &size);
-    *used += err == 0 ? size : 0;
-    return err;
-}
-
 /* Checks the replies in EXEC's array, once all have arrived. Returns 0, KV_ERR_INCOMPLETE or
  * KV_ERR_MALFORMED. */
 static int check_executed(struct redis_pipeline *pipeline, struct slice bytes, size_t *ret_used)
@@ -220,7 +210,7 @@ static int check_executed(struct redis_pipeline *pipeline, struct slice bytes, s
     for (int pass = 0; pass < 2; pass++) {
         used = *ret_used;
         for (size_t i = 0; i < pipeline->within; i++) {
-            int err = decode_next(bytes, &value, &used);
+            int err = redis_reply_next(bytes, &value, &used);
             if (err == 0 && pass == 1 && (value.kind == '-' || !end_note(pipeline, &value))) {
                 err = KV_ERR_MALFORMED;
             }
@@ -266,8 +256,8 @@ static int check_both(struct slice bytes, struct redis_reply *ret_number, size_t
 {
     struct redis_reply found;
     int64_t before = 0;
-    int err = decode_next(bytes, &found, ret_used);
-    err = err != 0 ? err : decode_next(bytes, ret_number, ret_used);
+    int err = redis_reply_next(bytes, &found, ret_used);
+    err = err != 0 ? err : redis_reply_next(bytes, ret_number, ret_used);
     if (err == 0 && !found.null && !number_parse(found.text, &before)) {
         err = KV_ERR_MALFORMED;
     }

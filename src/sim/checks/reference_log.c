@@ -20,9 +20,6 @@ struct reference_log *reference_log_new(struct simulation *simulation)
 {
     struct reference_log *log = memory_new(1, sizeof *log);
     log->simulation = simulation;
-    log->seen_count = 1;
-    log->seen_capacity = 1024;
-    log->seen = memory_new(log->seen_capacity, sizeof *log->seen);
     log->committed_capacity = 1024;
     log->committed = memory_new(log->committed_capacity, sizeof *log->committed);
     log->reference = kv_new(&kv_options_default);
@@ -35,9 +32,6 @@ struct reference_log *reference_log_new(struct simulation *simulation)
 
 void reference_log_free(struct reference_log *log)
 {
-    if (log == NULL) {
-        return;
-    }
     for (uint64_t i = 0; i < log->seen_count; i++) {
         struct record *record = log->seen[i];
         while (record != NULL) {
@@ -131,11 +125,6 @@ const struct record *reference_log_add(struct reference_log *log, struct slice e
     return known;
 }
 
-static bool is_purge(struct slice bytes)
-{
-    return slice_equal(bytes, command_encoded_purge());
-}
-
 /* Checks the keys that have expired with this entry. */
 static void check_expired(const struct reference_log *log, const struct record *record)
 {
@@ -172,8 +161,9 @@ static void apply(struct reference_log *log, struct committed *committed)
         applied.command = NULL;
         reply = (struct reply){0};
     }
+    const bool is_purge = slice_equal(command, command_encoded_purge());
     model_apply(log->model, entry.index, entry.time_ms, command, expected);
-    if (is_purge(command) && unmodelled_client_exists(log->simulation)) {
+    if (is_purge && unmodelled_client_exists(log->simulation)) {
         expected->count = reply.count; /* The model does not know all keys that expire. */
     }
     committed->has_uploads = model_uploads_of(log->model)->count > 0;
@@ -193,7 +183,7 @@ static void apply(struct reference_log *log, struct committed *committed)
         bool stale = expected->status == KV_ERR_SEQUENCE_STALE;
         simulation_reached(log->simulation, stale ? REACHED_STALE : REACHED_DUPLICATE);
     }
-    if (is_purge(command)) {
+    if (is_purge) {
         simulation_reached(log->simulation, REACHED_PURGED);
     }
     clients_check_state(log->simulation, entry.index);

@@ -93,21 +93,28 @@ int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t
     return err;
 }
 
+int redis_reply_next(struct slice bytes, struct redis_reply *ret_value, size_t *used)
+{
+    size_t size = 0;
+    int err =
+        redis_reply_decode(slice_of(bytes.data + *used, bytes.size - *used), ret_value, &size);
+    *used += err == 0 ? size : 0;
+    return err;
+}
+
 int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size)
 {
     struct redis_reply first = {0};
     size_t used = 0;
     for (int64_t left = 1; left > 0; left--) {
         struct redis_reply value;
-        size_t size = 0;
-        const int err =
-            redis_reply_decode(slice_of(bytes.data + used, bytes.size - used), &value, &size);
+        const bool is_first = used == 0;
+        const int err = redis_reply_next(bytes, &value, &used);
         if (err != 0) {
             return err;
         }
-        first = used == 0 ? value : first;
+        first = is_first ? value : first;
         left += value.kind == '*' && !value.null ? value.number : 0;
-        used += size;
     }
     *ret_value = first;
     *ret_size = used;
@@ -118,14 +125,11 @@ size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, 
 {
     size_t used = 0;
     for (size_t i = 0; i < count; i++) {
-        size_t size = 0;
-        const int err = redis_reply_decode(slice_of(bytes.data + used, bytes.size - used),
-                                           &ret_values[i], &size);
+        const int err = redis_reply_next(bytes, &ret_values[i], &used);
         if (err == KV_ERR_INCOMPLETE) {
             return 0;
         }
         CHECK(err == 0);
-        used += size;
     }
     return used;
 }

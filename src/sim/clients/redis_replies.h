@@ -14,6 +14,9 @@ struct redis_reply {
 /* Decodes the first value. Returns 0 and its size, KV_ERR_INCOMPLETE or KV_ERR_MALFORMED. */
 int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
 
+/* Decodes the value at *used and advances *used. Returns the same as redis_reply_decode. */
+int redis_reply_next(struct slice bytes, struct redis_reply *ret_value, size_t *used);
+
 /* The same, but the size includes all elements of an array. */
 int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
 

@@ -27,6 +27,7 @@ struct model_collection {
 
 /* A command that is being executed. */
 struct model_call {
+    const char *name;
     struct model_collections *collections;
     uint8_t database;
     struct slice arguments[ARGUMENTS_MAX]; /* without the command's name */
@@ -228,24 +229,16 @@ static void hgetall(struct model_call *call)
     }
 }
 
-static void put_names(const struct model_call *call, enum reply_value_kind kind)
+/* SMEMBERS, and LRANGE and ZRANGE of all elements. */
+static void put_names(struct model_call *call)
 {
+    const enum reply_value_kind kind =
+        strcmp(call->name, "smembers") == 0 ? VALUE_SET : VALUE_ARRAY;
     const struct model_collection *collection = collection_of(call, call->arguments[0]);
     (void)reply_put_many(call->reply, kind, collection->count);
     for (size_t i = 0; i < collection->count; i++) {
         reply_put_bytes(call->reply, collection->elements[i].name);
     }
-}
-
-static void smembers(struct model_call *call)
-{
-    put_names(call, VALUE_SET);
-}
-
-/* LRANGE and ZRANGE of all elements. */
-static void range(struct model_call *call)
-{
-    put_names(call, VALUE_ARRAY);
 }
 
 /* ---- queues ---- */
@@ -255,24 +248,15 @@ static bool is_left(struct slice word)
     return slice_is_word(word, "left");
 }
 
-static void push(struct model_call *call, bool is_at_left)
+static void push(struct model_call *call)
 {
+    const bool is_at_left = strcmp(call->name, "lpush") == 0;
     struct model_collection *list = collection_of(call, call->arguments[0]);
     for (size_t i = 1; i < call->count; i++) {
         insert(list, is_at_left ? 0 : list->count,
                (struct model_element){.name = call->arguments[i]});
     }
     reply_put_integer(call->reply, (int64_t)list->count);
-}
-
-static void lpush(struct model_call *call)
-{
-    push(call, true);
-}
-
-static void rpush(struct model_call *call)
-{
-    push(call, false);
 }
 
 static void lmove(struct model_call *call)
@@ -297,8 +281,10 @@ static void lmove(struct model_call *call)
 }
 
 /* Pops from the first key that has elements; the last argument is the timeout. */
-static void pop(struct model_call *call, bool is_at_left, bool has_score)
+static void pop(struct model_call *call)
 {
+    const bool is_at_left = strcmp(call->name, "brpop") != 0;
+    const bool has_score = strcmp(call->name, "bzpopmin") == 0;
     for (size_t i = 0; i + 1 < call->count; i++) {
         struct model_collection *collection = collection_of(call, call->arguments[i]);
         if (collection->count > 0) {
@@ -314,21 +300,6 @@ static void pop(struct model_call *call, bool is_at_left, bool has_score)
         }
     }
     reply_put_null_array(call->reply);
-}
-
-static void blpop(struct model_call *call)
-{
-    pop(call, true, false);
-}
-
-static void brpop(struct model_call *call)
-{
-    pop(call, false, false);
-}
-
-static void bzpopmin(struct model_call *call)
-{
-    pop(call, true, true);
 }
 
 /* FUNCTION LOAD REPLACE with a library, which no key shows. */
@@ -350,22 +321,22 @@ static const struct {
     const char *name;
     void (*execute)(struct model_call *call);
 } commands[] = {
-    {"blmove", lmove},        {"blpop", blpop},       {"brpop", brpop},
-    {"bzpopmin", bzpopmin},   {"hdel", remove_names}, {"hget", hget},
+    {"blmove", lmove},        {"blpop", pop},         {"brpop", pop},
+    {"bzpopmin", pop},        {"hdel", remove_names}, {"hget", hget},
     {"hgetall", hgetall},     {"hset", hset},         {"hpexpire", hpexpire},
-    {"hsetex", hsetex},       {"lmove", lmove},       {"lpush", lpush},
-    {"lrange", range},        {"rpush", rpush},       {"sadd", sadd},
-    {"smembers", smembers},   {"srem", remove_names}, {"zadd", zadd},
-    {"zrange", range},        {"zrem", remove_names}, {"function|load", fload},
+    {"hsetex", hsetex},       {"lmove", lmove},       {"lpush", push},
+    {"lrange", put_names},    {"rpush", push},        {"sadd", sadd},
+    {"smembers", put_names},  {"srem", remove_names}, {"zadd", zadd},
+    {"zrange", put_names},    {"zrem", remove_names}, {"function|load", fload},
     {"acl|setuser", succeed}, {"kv.config", succeed},
 };
 
 bool model_collections_call(struct model_collections *collections, const struct command *command,
                             struct slice *ret_value)
 {
-    const char *name = call_row(command->number)->name;
     struct reader reader = reader_of(command->arguments);
     struct model_call call = {
+        .name = call_row(command->number)->name,
         .collections = collections,
         .database = command->database,
         .reply = &collections->reply,
@@ -375,7 +346,7 @@ bool model_collections_call(struct model_collections *collections, const struct 
     }
     buf_clear(call.reply);
     for (size_t i = 0; i < sizeof commands / sizeof commands[0]; i++) {
-        if (strcmp(name, commands[i].name) == 0) {
+        if (strcmp(call.name, commands[i].name) == 0) {
             commands[i].execute(&call);
             *ret_value = buf_slice(call.reply);
             return true;

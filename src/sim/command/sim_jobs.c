@@ -4,6 +4,8 @@
  */
 #include "sim/command/sim.h"
 
+#include "tools/common/destination.h"
+
 #include <errno.h>
 #include <limits.h>
 #include <poll.h>
@@ -32,11 +34,7 @@ struct worker {
 
 static bool send_message(int pipe, const struct message *message)
 {
-    ssize_t written = -1;
-    do {
-        written = write(pipe, message, sizeof *message);
-    } while (written < 0 && errno == EINTR);
-    return written == sizeof *message;
+    return destination_write(pipe, slice_of(message, sizeof *message));
 }
 
 /* Returns the options for run `number` of a plan. */

@@ -500,9 +500,6 @@ struct faults *faults_new(struct simulation *simulation)
 
 void faults_free(struct faults *faults)
 {
-    if (faults == NULL) {
-        return;
-    }
     struct sim_world *world = faults->simulation->world;
     for (size_t i = 0; i < FAULT_COUNT; i++) {
         sim_world_cancel(world, &faults->kinds[i].inject);

@@ -104,11 +104,8 @@ struct memory_faults *memory_faults_new(struct simulation *simulation)
 
 void memory_faults_free(struct memory_faults *faults)
 {
-    if (faults != NULL) {
-        sim_world_cancel(faults->simulation->world, &faults->inject);
-        sim_world_cancel(faults->simulation->world, &faults->give_back);
-        free(faults);
-    }
+    memory_faults_heal(faults);
+    free(faults);
 }
 
 uint64_t memory_faults_cache_room(const struct memory_faults *faults)

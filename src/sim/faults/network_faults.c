@@ -299,17 +299,12 @@ static void inject_reset(struct network_faults *faults)
     }
 }
 
-static void set_accept_errors(struct network_faults *faults, size_t server, uint32_t ppm)
-{
-    sim_host_accept_errors(faults->hosts[server], ppm);
-}
-
 static void inject_accept(struct network_faults *faults)
 {
     struct simulation *simulation = faults->simulation;
     size_t server = simulation_draw(simulation, 0, faults->server_count - 1);
     uint32_t ppm = (uint32_t)simulation_draw_wide(simulation, 1000, SIM_PPM);
-    set_accept_errors(faults, server, ppm);
+    sim_host_accept_errors(faults->hosts[server], ppm);
     sim_world_schedule(simulation->world, &faults->accept, draw_hold(faults));
 }
 
@@ -317,32 +312,23 @@ static void accept_again(struct sim_event *event)
 {
     struct network_faults *faults = CONTAINER_OF(event, struct network_faults, accept);
     for (size_t i = 0; i < FIRST_CLIENT; i++) {
-        set_accept_errors(faults, i, 0);
+        sim_host_accept_errors(faults->hosts[i], 0);
     }
 }
 
+typedef void (*inject_fn)(struct network_faults *faults);
+
+static const inject_fn injectors[FAULT_COUNT] = {
+    [FAULT_PARTITION] = inject_partition, [FAULT_CUT_OFF] = inject_cut_off,
+    [FAULT_LINK] = inject_link,           [FAULT_RESET] = inject_reset,
+    [FAULT_ACCEPT] = inject_accept,
+};
+
 void network_faults_inject(struct network_faults *faults, enum simulation_fault kind)
 {
+    CHECK(injectors[kind] != NULL);
     faults->server_count = faults->simulation->cluster->count;
-    switch (kind) {
-    case FAULT_PARTITION:
-        inject_partition(faults);
-        break;
-    case FAULT_CUT_OFF:
-        inject_cut_off(faults);
-        break;
-    case FAULT_LINK:
-        inject_link(faults);
-        break;
-    case FAULT_RESET:
-        inject_reset(faults);
-        break;
-    case FAULT_ACCEPT:
-        inject_accept(faults);
-        break;
-    default:
-        UNREACHABLE();
-    }
+    injectors[kind](faults);
 }
 
 /* ---- creation and end ---- */

@@ -377,34 +377,24 @@ static void inject_membership(struct operators *operators)
 
 static void inject_transfer(struct operators *operators)
 {
-    struct operator_command *command = &operators->transfer;
-    if (command->busy) {
-        return;
-    }
-    bool anyone = simulation_chance(operators->simulation, 30);
-    command->request = (struct admin_request){
-        .verb = ADMIN_TRANSFER,
-        .target = anyone ? 0 : draw_member(operators),
-    };
-    SIMULATION_TRACE(operators->simulation, "operator", "wants %" PRIu64 " to lead",
-                     command->request.target);
-    send_command(command);
+    const uint64_t id = simulation_chance(operators->simulation, 30) ? 0 : draw_member(operators);
+    SIMULATION_TRACE(operators->simulation, "operator", "wants %" PRIu64 " to lead", id);
+    CHECK(operator_transfer(operators, id));
 }
 
 static void inject_upgrade(struct operators *operators)
 {
-    struct operator_command *command = &operators->transfer;
-    if (!command->busy) {
-        command->request = (struct admin_request){.verb = ADMIN_UPGRADE};
-        SIMULATION_TRACE(operators->simulation, "operator", "ends the upgrade");
-        send_command(command);
-    }
+    SIMULATION_TRACE(operators->simulation, "operator", "ends the upgrade");
+    operators->transfer.request = (struct admin_request){.verb = ADMIN_UPGRADE};
+    send_command(&operators->transfer);
 }
 
 void operator_inject(struct operators *operators, enum simulation_fault kind)
 {
     if (kind == FAULT_MEMBERSHIP) {
         inject_membership(operators);
+    } else if (operators->transfer.busy) {
+        return;
     } else if (kind == FAULT_UPGRADE) {
         inject_upgrade(operators);
     } else {
@@ -568,9 +558,6 @@ struct operators *operator_new(struct simulation *simulation)
 
 void operator_free(struct operators *operators)
 {
-    if (operators == NULL) {
-        return;
-    }
     sim_world_cancel(operators->simulation->world, &operators->maintain);
     sim_world_cancel(operators->simulation->world, &operators->next);
     end_process(operators);

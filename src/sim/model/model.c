@@ -47,9 +47,6 @@ struct model *model_new(void)
 
 void model_free(struct model *model)
 {
-    if (model == NULL) {
-        return;
-    }
     for (size_t i = 0; i < model->key_count; i++) {
         free(model->keys[i].versions);
     }
@@ -557,41 +554,30 @@ static struct model_reply close_session(struct model *model, uint64_t id)
     return (struct model_reply){0};
 }
 
-static void apply_command(struct model *model, uint64_t index, struct slice bytes,
-                          struct model_reply *ret_reply)
+static struct model_reply apply_command(struct model *model, uint64_t index, struct slice bytes)
 {
     struct command command;
-    int err = command_decode(bytes, &command);
-    if (err != 0) {
-        ret_reply->status = err;
-        return;
-    }
-    if (model_uploads_answer(&model->uploads, index, &command, ret_reply)) {
-        return;
+    struct model_reply reply = {.status = command_decode(bytes, &command)};
+    if (reply.status != 0 || model_uploads_answer(&model->uploads, index, &command, &reply)) {
+        return reply;
     }
     switch (command.operation) {
     case OPERATION_OPEN_SESSION:
         model_session_open(&model->sessions, index);
-        ret_reply->revision = index;
-        break;
+        return (struct model_reply){.revision = index};
     case OPERATION_CLOSE_SESSION:
-        *ret_reply = close_session(model, command.session);
-        break;
+        return close_session(model, command.session);
     default:
-        *ret_reply = command.session == 0 ? apply_any(model, index, &command)
-                                          : apply_in_session(model, index, &command);
-        break;
+        return command.session == 0 ? apply_any(model, index, &command)
+                                    : apply_in_session(model, index, &command);
     }
 }
 
 void model_apply(struct model *model, uint64_t index, uint64_t time_ms, struct slice bytes,
                  struct model_reply *ret_reply)
 {
-    *ret_reply = (struct model_reply){0};
     advance(model, index, time_ms);
-    if (bytes.size > 0) {
-        apply_command(model, index, bytes, ret_reply);
-    }
+    *ret_reply = bytes.size > 0 ? apply_command(model, index, bytes) : (struct model_reply){0};
     if (model->series_index != index) { /* The entry has ended the series, if there was one. */
         model->series_index = 0;
         model->series_count = 0;

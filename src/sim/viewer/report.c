@@ -14,6 +14,7 @@
  */
 #include "sim/viewer/report.h"
 
+#include "base/amounts.h"
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
@@ -159,41 +160,33 @@ static void on_line(void *context, enum trace_level level, const char *line)
 
 /* ---- logs ---- */
 
-static void describe_command(struct slice bytes, char text[LABEL_SIZE])
-{
-    struct command command;
-    if (command_decode(bytes, &command) != 0) {
-        (void)snprintf(text, LABEL_SIZE, "a command");
-        return;
-    }
-    const struct slice key = command.key;
-    (void)snprintf(text, LABEL_SIZE, "%s %.*s", command_name(&command),
-                   (int)(key.size < LABEL_SIZE / 2 ? key.size : LABEL_SIZE / 2),
-                   key.size > 0 ? (const char *)key.data : "");
-}
-
-static void describe(const struct record *record, char text[LABEL_SIZE])
+/* Returns the label of an entry, which may be in `text`. */
+static const char *describe(const struct record *record, char text[LABEL_SIZE])
 {
     struct entry entry;
+    struct command command;
     size_t size = 0;
-    (void)snprintf(text, LABEL_SIZE, "?");
     if (record->encoded.size == 0 || entry_decode(record->encoded, &entry, &size) != 0) {
-        return;
+        return "?";
     }
     switch (entry.kind) {
     case ENTRY_NOOP:
-        (void)snprintf(text, LABEL_SIZE, "no-op");
-        return;
+        return "no-op";
     case ENTRY_MEMBERSHIP:
-        (void)snprintf(text, LABEL_SIZE, "members");
-        return;
+        return "members";
     case ENTRY_DECISION:
-        (void)snprintf(text, LABEL_SIZE, "quarantine");
-        return;
+        return "quarantine";
     default:
-        describe_command(entry_command(entry.kind, entry.payload), text);
-        return;
+        break;
     }
+    if (command_decode(entry_command(entry.kind, entry.payload), &command) != 0) {
+        return "a command";
+    }
+    const struct slice key = command.key;
+    (void)snprintf(text, LABEL_SIZE, "%s %.*s", command_name(&command),
+                   (int)least(key.size, LABEL_SIZE / 2),
+                   key.size > 0 ? (const char *)key.data : "");
+    return text;
 }
 
 /* Updates what is known of a log. Returns the first entry that has changed. */
@@ -224,9 +217,8 @@ static void put_log(struct buf *out, const struct known *known, uint64_t from)
     for (uint64_t index = from; index <= known->log_count; index++) {
         const struct record *record = known->log[index - 1];
         char text[LABEL_SIZE];
-        describe(record, text);
         buf_print(out, "%s[%" PRIu64 ",", index == from ? "" : ",", record->term);
-        utf8_put_json_string(slice_of_string(text), out);
+        utf8_put_json_string(slice_of_string(describe(record, text)), out);
         buf_print(out, "]");
     }
     buf_print(out, "]");

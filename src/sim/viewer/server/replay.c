@@ -111,13 +111,10 @@ static void add_event(struct replay *replay, struct slice line)
 {
     static const char at[] = "{\"at\":";
     struct event event = {0};
-    uint64_t at_us = 0;
     const uint8_t *comma = memchr(line.data, ',', line.size);
-    if (comma != NULL &&
-        number_parse_digits(
-            slice_of(line.data + sizeof at - 1, (size_t)(comma - line.data) - (sizeof at - 1)),
-            &at_us)) {
-        event.at_us = at_us;
+    if (comma != NULL) {
+        const uint8_t *digits = line.data + sizeof at - 1;
+        (void)number_parse_digits(slice_of(digits, (size_t)(comma - digits)), &event.at_us);
     }
     buf_append_slice(&replay->text, line);
     event.end = replay->text.size;

@@ -184,12 +184,9 @@ static void answer_secret(struct web *web, const struct http_request *request,
     uint64_t numbers[WORDS_MAX] = {0};
     enum watch_verb verb = WATCH_WRITE;
     bool are_numbers = true;
-    for (size_t i = 1; i < count; i++) {
+    for (size_t i = 1; i < count && are_numbers; i++) {
         are_numbers = (is_word(words[0], "order") && i == 2) ||
                       number_parse_digits(words[i], &numbers[i - 1]);
-        if (!are_numbers) {
-            break;
-        }
     }
     if (!posts && count == 3 && is_word(words[0], "run") && are_numbers) {
         answer_run(web, numbers, answer);
