@@ -90,10 +90,8 @@ static void note_key(struct activity *activity, uint8_t database, struct slice k
 static void note_client(struct activity *activity, const struct client_connection *connection,
                         struct slice name, unsigned kind, uint64_t weight)
 {
-    char address[ADDRESS_SIZE_MAX] = "";
-    if (connection->stream != NULL) {
-        io_stream_peer(connection->stream, address);
-    }
+    const struct client_address peer = connection_peer(connection);
+    const char *address = peer.text;
     const char *port = strrchr(address, ':');
     buf_clear(&activity->name);
     buf_append(&activity->name, address, port == NULL ? strlen(address) : (size_t)(port - address));

@@ -44,14 +44,11 @@ struct buf *audit_begin(const struct client_connection *connection, const char *
         return NULL;
     }
     struct buf *record = memory_new(1, sizeof *record);
-    char address[ADDRESS_SIZE_MAX] = "";
-    if (connection->stream != NULL) {
-        io_stream_peer(connection->stream, address);
-    }
+
     put_time(front, record);
     audit_number(record, "node", front->config->id);
     audit_text(record, "event", slice_of_string(event));
-    audit_text(record, "address", slice_of_string(address));
+    audit_text(record, "address", slice_of_string(connection_peer(connection).text));
     if (connection->user != NULL) {
         audit_text(record, "user", slice_of_string(connection->user));
     }

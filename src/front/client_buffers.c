@@ -52,7 +52,7 @@ static void measure_sockets(struct front *front, bool do_matter)
     struct list *all = &front->clients->connections;
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
-        const bool is_open = connection->stream != NULL && !connection->closing;
+        const bool is_open = connection_is_open(connection);
         connection->socket_memory =
             do_matter && is_open ? io_stream_memory(front->io, connection->stream) : 0;
     }
@@ -108,14 +108,13 @@ static void shrink(struct client_connection *connection)
 void client_buffers_evict(struct client_connection *connection)
 {
     struct front *front = connection->front;
-    char address[ADDRESS_SIZE_MAX];
     char own[SIZE_TEXT];
     char all[SIZE_TEXT];
-    io_stream_peer(connection->stream, address);
     TRACE(front->trace, TRACE_WARN,
           "closing the connection of %s, which holds %s of requests and unread replies: memory is "
           "short, and clients take %s; fix that client or add memory",
-          address, number_describe_size(client_buffers_of(connection), own),
+          connection_peer(connection).text,
+          number_describe_size(client_buffers_of(connection), own),
           number_describe_size(front->memory->clients.buffers, all));
     front->buffers.evicted++;
     io_stream_discard_on_close(front->io, connection->stream);
@@ -155,7 +154,7 @@ static void reclaim(struct front *front, uint64_t now_us)
          at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         const size_t before = client_buffers_of(connection);
-        if (connection->stream == NULL || connection->closing) {
+        if (!connection_is_open(connection)) {
             freed += connection->closing ? before : 0;
             continue;
         }

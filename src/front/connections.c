@@ -47,7 +47,7 @@ static void on_closed(struct io_close *close)
 
 void connection_abort(struct client_connection *connection)
 {
-    if (connection->closing || connection->stream == NULL) {
+    if (!connection_is_open(connection)) {
         return;
     }
     connection->closing = true;
@@ -65,6 +65,15 @@ void connection_abort(struct client_connection *connection)
     }
     list_remove(&connection->stuck);
     io_stream_close(connection->front->io, connection->stream, &connection->close);
+}
+
+struct client_address connection_peer(const struct client_connection *connection)
+{
+    struct client_address peer = {""};
+    if (connection->stream != NULL) {
+        io_stream_peer(connection->stream, peer.text);
+    }
+    return peer;
 }
 
 /* ---- replies ---- */
@@ -101,8 +110,7 @@ void connection_mark_dirty(struct client_connection *connection)
 
 struct buf *connection_reply_begin(struct client_connection *connection)
 {
-    bool is_gone = connection->stream == NULL || connection->closing;
-    return is_gone ? NULL : send_buffer_begin(&connection->out);
+    return connection_is_open(connection) ? send_buffer_begin(&connection->out) : NULL;
 }
 
 void connection_reply_end(struct client_connection *connection)
@@ -201,9 +209,8 @@ static bool take_bytes(struct client_connection *connection, struct slice bytes)
 
 static void refuse(struct client_connection *connection, const char *sentence)
 {
-    char peer[ADDRESS_SIZE_MAX];
-    io_stream_peer(connection->stream, peer);
-    TRACE(connection->front->trace, TRACE_WARN, "refused the client %s: %s", peer, sentence);
+    TRACE(connection->front->trace, TRACE_WARN, "refused the client %s: %s",
+          connection_peer(connection).text, sentence);
     connection->protocol->refuse(connection, sentence);
 }
 
@@ -275,10 +282,8 @@ static bool begin(struct client_connection *connection, struct slice bytes)
 static void receive_failed(struct client_connection *connection, int64_t result)
 {
     if (result == IO_ERR_TLS) {
-        char peer[ADDRESS_SIZE_MAX];
-        io_stream_peer(connection->stream, peer);
-        TRACE(connection->front->trace, TRACE_WARN, "TLS with the client %s failed: %s", peer,
-              io_tls_error(connection->stream));
+        TRACE(connection->front->trace, TRACE_WARN, "TLS with the client %s failed: %s",
+              connection_peer(connection).text, io_tls_error(connection->stream));
     }
     connection_abort(connection);
 }
@@ -346,7 +351,7 @@ static bool is_done(const struct client_connection *connection)
 
 static void flush(struct client_connection *connection)
 {
-    if (connection->closing || connection->stream == NULL) {
+    if (!connection_is_open(connection)) {
         return;
     }
     if (connection->unfinished > 0) {
@@ -476,7 +481,7 @@ static bool make_room(struct port *port)
     const struct list *all = &port->connections;
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
-        if (!connection->closing && connection->stream != NULL) {
+        if (connection_is_open(connection)) {
             connection_abort(connection);
             return true;
         }

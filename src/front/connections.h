@@ -157,4 +157,16 @@ void connection_end(struct client_connection *connection);
 /* Closes the connection at once, whatever it still has to send. */
 void connection_abort(struct client_connection *connection);
 
+static inline bool connection_is_open(const struct client_connection *connection)
+{
+    return connection->stream != NULL && !connection->closing;
+}
+
+struct client_address {
+    char text[ADDRESS_SIZE_MAX];
+};
+
+/* Returns the address of the client, which is empty once the stream is closed. */
+struct client_address connection_peer(const struct client_connection *connection);
+
 #endif

@@ -120,12 +120,12 @@ static const struct command_row *find_tried(const struct handler_call *call,
 {
     const struct command_row *row = redis_find(redis_index_of(call->front), tried);
     if (row == NULL) {
-        resp_error(call->writer, "ERR Command '%.*s' not found", SLICE_ARGS(tried->arguments[0]));
-        return NULL;
+        return WITH_ERROR(NULL, call->writer, "ERR Command '%.*s' not found",
+                          SLICE_ARGS(tried->arguments[0]));
     }
     if (!command_row_fits_arity(row, tried->count)) {
-        resp_error(call->writer, "ERR wrong number of arguments for '%s' command", row->name);
-        return NULL;
+        return WITH_ERROR(NULL, call->writer, "ERR wrong number of arguments for '%s' command",
+                          row->name);
     }
     return row;
 }
@@ -253,52 +253,32 @@ static void cmd_acl_log(const struct handler_call *call)
 
 /* ---- ACL SETUSER ---- */
 
-/* Makes a request of "acl setuser NAME" and the rules. It is valid until the next one. */
-static void put_request(struct redis_server *server, struct slice rules,
-                        struct resp_request *request)
-{
-    struct buf *words = &server->prepared_words;
-    buf_clear(words);
-    buf_append(words, request->arguments, 3 * sizeof(struct slice));
-    struct reader reader = reader_of(rules);
-    while (reader.left > 0) {
-        const struct slice rule = reader_sized(&reader);
-        buf_append(words, &rule, sizeof rule);
-    }
-    *request = (struct resp_request){
-        .arguments = (const struct slice *)words->data,
-        .count = words->size / sizeof(struct slice),
-    };
-}
-
 bool acl_prepare(struct client_connection *connection, struct resp_request *request,
                  const struct resp_writer *writer)
 {
     struct redis_server *server = connection->front->redis;
     const struct slice name = request->arguments[2];
     if (access_has_blanks(name)) {
-        resp_error(writer, "ERR Usernames can't contain spaces or null characters");
-        return false;
+        return WITH_ERROR(false, writer, "ERR Usernames can't contain spaces or null characters");
     }
     size_t open;
     buf_clear(&server->prepared);
     if (!user_prepare_rules(request->arguments + 3, request->count - 3, &server->prepared, &open)) {
         const struct slice rule = request->arguments[3 + open];
-        resp_error(writer, "ERR Unmatched parenthesis in acl selector starting at '%.*s'.",
-                   SLICE_ARGS(rule));
-        return false;
+        return WITH_ERROR(false, writer,
+                          "ERR Unmatched parenthesis in acl selector starting at '%.*s'.",
+                          SLICE_ARGS(rule));
     }
     const struct slice rules = buf_slice(&server->prepared);
     char error[ACL_ERROR_SIZE];
     if (!acl_check_rules(connection, name, rules, error)) {
         redis_of(connection)->request.form.flags |=
             rules.size > USER_RULES_SIZE_MAX ? FORM_EXCEEDS_LIMIT : 0;
-        resp_error(writer, "ERR %s", error);
-        return false;
+        return WITH_ERROR(false, writer, "ERR %s", error);
     }
     /* Who sets the first password of `default` need not log in again. */
     connection->has_logged_in = true;
-    put_request(server, rules, request);
+    *request = redis_prepared_request(connection->front, request->arguments, 3, rules);
     return true;
 }
 

@@ -24,8 +24,7 @@ static void cmd_cluster_info(const struct handler_call *call)
               "\r\ncluster_my_epoch:%" PRIu64 "\r\n",
               has_leader ? SLOTS : 0, has_leader ? 0 : SLOTS, members_list(call->front, 0, members),
               view_of(call->front->node).term, view_of(call->front->node).term);
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(call->writer, &text);
 }
 
 static void cmd_cluster_keyslot(const struct handler_call *call)
@@ -69,8 +68,7 @@ static void cmd_cluster_nodes(const struct handler_call *call)
                   view_of(front->node).term, is_reachable ? "connected" : "disconnected",
                   leads ? " 0-16383" : "");
     }
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(call->writer, &text);
 }
 
 /* Lists the leader first, as clients expect it. Returns 0 after appending an error if there is no

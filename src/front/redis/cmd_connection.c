@@ -39,12 +39,11 @@ static bool read_hello(const struct handler_call *call)
     int64_t version = call->redis->version;
     if (request->count > 1) {
         if (!number_parse(request->arguments[1], &version)) {
-            resp_error(writer, "ERR Protocol version is not an integer or out of range");
-            return false;
+            return WITH_ERROR(false, writer,
+                              "ERR Protocol version is not an integer or out of range");
         }
         if (version != 2 && version != 3) {
-            resp_error(writer, "NOPROTO unsupported protocol version");
-            return false;
+            return WITH_ERROR(false, writer, "NOPROTO unsupported protocol version");
         }
     }
     for (size_t i = 2; i < request->count; i++) {
@@ -61,17 +60,16 @@ static bool read_hello(const struct handler_call *call)
             }
             i += 1;
         } else {
-            resp_error(writer, "ERR Syntax error in HELLO option '%.*s'",
-                       SLICE_ARGS(request->arguments[i]));
-            return false;
+            return WITH_ERROR(false, writer, "ERR Syntax error in HELLO option '%.*s'",
+                              SLICE_ARGS(request->arguments[i]));
         }
     }
     if (login_is_missing(call->connection)) {
-        resp_error(writer, "NOAUTH HELLO must be called with the client already authenticated, "
-                           "otherwise the HELLO AUTH <user> <pass> option can be used to "
-                           "authenticate the client and select the RESP protocol version at the "
-                           "same time");
-        return false;
+        return WITH_ERROR(false, writer,
+                          "NOAUTH HELLO must be called with the client already authenticated, "
+                          "otherwise the HELLO AUTH <user> <pass> option can be used to "
+                          "authenticate the client and select the RESP protocol version at the "
+                          "same time");
     }
     call->redis->version = (unsigned)version;
     pubsub_update_mode(call->redis);

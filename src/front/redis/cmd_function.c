@@ -19,21 +19,9 @@ static bool put_request(struct client_connection *connection, struct slice optio
     if (!request_job_succeeded(job, writer)) {
         return false;
     }
-    struct buf *words = &connection->front->redis->prepared_words;
-    buf_clear(words);
-    buf_append(words, request->arguments, 2 * sizeof(struct slice));
-    if (option.size > 0) {
-        buf_append(words, &option, sizeof option);
-    }
-    struct reader reader = reader_of(request_job_libraries(job));
-    while (reader.left > 0) {
-        const struct slice word = reader_sized(&reader);
-        buf_append(words, &word, sizeof word);
-    }
-    *request = (struct resp_request){
-        .arguments = (const struct slice *)words->data,
-        .count = words->size / sizeof(struct slice),
-    };
+    const struct slice first[] = {request->arguments[0], request->arguments[1], option};
+    *request = redis_prepared_request(connection->front, first, option.size > 0 ? 3 : 2,
+                                      request_job_libraries(job));
     return true;
 }
 
@@ -45,8 +33,7 @@ static bool prepare_load(struct client_connection *connection, struct resp_reque
     for (size_t i = 2; i < last; i++) {
         const struct slice word = request->arguments[i];
         if (!argument_is(request, i, "replace")) {
-            resp_error(writer, "ERR Unknown option given: %.*s", SLICE_ARGS(word));
-            return false;
+            return WITH_ERROR(false, writer, "ERR Unknown option given: %.*s", SLICE_ARGS(word));
         }
     }
     return put_request(connection, last > 2 ? request->arguments[2] : slice_of(NULL, 0), request,
@@ -64,9 +51,9 @@ static bool prepare_restore(struct client_connection *connection, struct resp_re
     }
     if (has_policy && !argument_is(request, 3, "flush") && !argument_is(request, 3, "append") &&
         !argument_is(request, 3, "replace")) {
-        resp_error(writer, "ERR Wrong restore policy given, value should be either FLUSH, APPEND "
-                           "or REPLACE.");
-        return false;
+        return WITH_ERROR(false, writer,
+                          "ERR Wrong restore policy given, value should be either FLUSH, APPEND "
+                          "or REPLACE.");
     }
     return put_request(connection, has_policy ? request->arguments[3] : slice_of_string("append"),
                        request, writer);

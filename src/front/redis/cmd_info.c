@@ -37,8 +37,7 @@ void info_write(struct front *front, const struct resp_request *request,
             statistics_write_info(front, section, &text);
         }
     }
-    resp_verbatim(writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(writer, &text);
 }
 
 /* ---- rows ---- */

@@ -206,8 +206,7 @@ static void cmd_latency_graph(const struct handler_call *call)
         put_bars(samples + at, columns, min, max, &text);
         put_labels(samples + at, columns, io_wall_ms(call->front->io) / 1000, &text);
     }
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(call->writer, &text);
 }
 
 /* ---- LATENCY DOCTOR ---- */
@@ -262,8 +261,7 @@ static void cmd_latency_doctor(const struct handler_call *call)
         buf_print(&text, "No event of this server took %" PRIu32 " ms or longer.\n",
                   front->options->latency_monitor_ms);
     }
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(call->writer, &text);
     buf_done(&events);
     buf_done(&advice);
 }

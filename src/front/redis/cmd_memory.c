@@ -59,8 +59,7 @@ static void cmd_memory_doctor(const struct handler_call *call)
     if (text.size == 0) {
         buf_print(&text, "All members have enough memory.\n");
     }
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(call->writer, &text);
 }
 
 static void cmd_memory_purge(const struct handler_call *call)
@@ -81,8 +80,7 @@ static void cmd_memory_malloc_stats(const struct handler_call *call)
 #else
     buf_print(&text, "Stats not supported for the current allocator");
 #endif
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(call->writer, &text);
 }
 
 /* ---- rows ---- */

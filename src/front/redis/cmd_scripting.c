@@ -243,22 +243,19 @@ static void cmd_script_flush(const struct handler_call *call)
 }
 
 /* Takes a SCRIPT KILL or FUNCTION KILL, which the leader answers. */
-static enum redis_taken take_kill(struct client_connection *connection,
-                                  struct resp_request *request, const struct resp_writer *writer)
+static enum redis_taken take_kill(struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    const enum redis_id id = redis_id(redis->request.form.row);
-    (void)request;
-    (void)writer;
+    const enum redis_id id = redis_id(call->redis->request.form.row);
     if (id != REDIS_SCRIPT_KILL && id != REDIS_FUNCTION_KILL) {
         return REDIS_NOT_HANDLED;
     }
-    if (redis->batch.command_count > 0) {
+    if (call->redis->batch.command_count > 0) {
         return REDIS_NEXT_BATCH;
     }
     const uint8_t kill[] = {SCRIPT_KILL, id == REDIS_FUNCTION_KILL};
-    add_request(&redis->request, slice_of(kill, sizeof kill), pipeline_batch_out(&redis->batch));
-    redis->batch.is_complete = true;
+    add_request(&call->redis->request, slice_of(kill, sizeof kill),
+                pipeline_batch_out(&call->redis->batch));
+    call->redis->batch.is_complete = true;
     return REDIS_TAKEN;
 }
 

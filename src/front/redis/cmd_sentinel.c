@@ -2,21 +2,12 @@
  * Redis's group "sentinel". Clients ask a Sentinel for the address of the master. Every server
  * answers as one, and any name that a client gives means the only master, the leader.
  */
+#include "base/fixed_text.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/members.h"
 
 #include <stdio.h>
-
-/* Returns the master's name that the request gives, or the usual one. */
-static void read_master_name(const struct resp_request *request, char ret_name[MASTER_NAME_SIZE])
-{
-    (void)snprintf(ret_name, MASTER_NAME_SIZE, MASTER_NAME_USUAL);
-    if (request->count > 2 && request->arguments[2].size < MASTER_NAME_SIZE) {
-        memcpy(ret_name, request->arguments[2].data, request->arguments[2].size);
-        ret_name[request->arguments[2].size] = '\0';
-    }
-}
 
 static void put_instance(struct front *front, const struct member_address *member, const char *name,
                          const char *kind, const struct resp_writer *writer)
@@ -50,8 +41,11 @@ static void note_name(const struct handler_call *call)
 
 static void put_master(const struct handler_call *call, const struct member_address *leader)
 {
-    char name[MASTER_NAME_SIZE];
-    read_master_name(call->request, name);
+    const struct resp_request *request = call->request;
+    char name[MASTER_NAME_SIZE] = MASTER_NAME_USUAL;
+    if (request->count > 2 && request->arguments[2].size < sizeof name) {
+        text_copy(name, sizeof name, request->arguments[2]);
+    }
     put_instance(call->front, leader, name, "master", call->writer);
 }
 

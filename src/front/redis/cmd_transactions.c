@@ -187,8 +187,7 @@ static enum redis_taken take_watch(struct client_connection *connection,
     struct redis_connection *redis = redis_of(connection);
     struct pipeline_batch *batch = &redis->batch;
     if (redis->mode == REDIS_MODE_MULTI) {
-        resp_error(writer, "ERR WATCH inside MULTI is not allowed");
-        return REDIS_TAKEN;
+        return WITH_ERROR(REDIS_TAKEN, writer, "ERR WATCH inside MULTI is not allowed");
     }
     if (!check_watched(redis, request->count - 1, writer)) {
         redis->transaction.has_failed_watch = true;
@@ -205,8 +204,8 @@ static enum redis_taken take_watch(struct client_connection *connection,
         if (command_check(&command) != 0) {
             commands->size = before;
             redis->transaction.has_failed_watch = true;
-            resp_error(writer, "ERR a watched key can have at most %d bytes", KEY_SIZE_MAX);
-            return REDIS_TAKEN;
+            return WITH_ERROR(REDIS_TAKEN, writer, "ERR a watched key can have at most %d bytes",
+                              KEY_SIZE_MAX);
         }
         command_encode_into_batch(&command, commands);
     }
@@ -296,12 +295,11 @@ static enum redis_taken queue_request(struct client_connection *connection,
     const struct command_row *row = redis->request.form.row;
     const bool needs_store = redis_needs_store(row);
     if ((row->flags & ROW_NO_MULTI) != 0) {
-        resp_error(writer, "ERR Command not allowed inside a transaction");
-        return REDIS_REJECTED;
+        return WITH_ERROR(REDIS_REJECTED, writer, "ERR Command not allowed inside a transaction");
     }
     if ((row->flags & ROW_DENYOOM) != 0 && needs_store && lacks_space(connection->front)) {
-        resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
-        return REDIS_REJECTED;
+        return WITH_ERROR(REDIS_REJECTED, writer,
+                          "OOM command not allowed when used memory > 'maxmemory'.");
     }
     if (redis_redirect_write(connection, row, request, writer)) {
         return REDIS_REJECTED;
@@ -395,8 +393,7 @@ static enum redis_taken take_exec(struct client_connection *connection,
     struct pipeline_batch *batch = &redis->batch;
     struct pipeline_batch *queued = &redis->transaction.queued;
     if (redis->mode != REDIS_MODE_MULTI) {
-        resp_error(writer, "ERR EXEC without MULTI");
-        return REDIS_TAKEN;
+        return WITH_ERROR(REDIS_TAKEN, writer, "ERR EXEC without MULTI");
     }
     if (!check_exec(redis, writer)) {
         reset(connection);
@@ -448,58 +445,51 @@ static void take_discard(struct redis_connection *redis, const struct resp_write
     }
 }
 
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+static enum redis_taken before(struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    const struct command_row *row = redis->request.form.row;
-    if (redis->mode == REDIS_MODE_SUBSCRIBED) {
+    if (call->redis->mode == REDIS_MODE_SUBSCRIBED) {
         return REDIS_NOT_HANDLED; /* cmd_pubsub.c rejects what it may not send. */
     }
-    switch (redis_id(row)) {
+    switch (redis_id(call->row)) {
     case REDIS_MULTI:
-        take_multi(redis, writer);
+        take_multi(call->redis, call->writer);
         return REDIS_TAKEN;
     case REDIS_EXEC:
-        return take_exec(connection, writer);
+        return take_exec(call->connection, call->writer);
     case REDIS_DISCARD:
-        take_discard(redis, writer);
+        take_discard(call->redis, call->writer);
         return REDIS_TAKEN;
     case REDIS_WATCH:
-        return take_watch(connection, request, writer);
+        return take_watch(call->connection, call->request, call->writer);
     case REDIS_KV_FENCE:
-        return take_fence(redis, request, writer);
+        return take_fence(call->redis, call->request, call->writer);
     case REDIS_QUIT:
     case REDIS_RESET:
         return REDIS_NOT_HANDLED;
     default:
-        return redis->mode == REDIS_MODE_MULTI ? queue_request(connection, request, writer)
-                                               : REDIS_NOT_HANDLED;
+        return call->redis->mode == REDIS_MODE_MULTI
+                   ? queue_request(call->connection, call->request, call->writer)
+                   : REDIS_NOT_HANDLED;
     }
 }
 
 /* A request that is rejected makes the open transaction fail. */
-static void taken(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void taken(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    const struct command_row *row = redis->request.form.row;
-    const enum redis_id id = row == NULL ? REDIS_FOR_STORE : redis_id(row);
-    (void)request;
-    (void)writer;
-    if (!redis->request.is_rejected || redis->mode == REDIS_MODE_SUBSCRIBED) {
+    const enum redis_id id = call->row == NULL ? REDIS_FOR_STORE : redis_id(call->row);
+    if (!call->redis->request.is_rejected || call->redis->mode == REDIS_MODE_SUBSCRIBED) {
         return;
     }
     if (id == REDIS_EXEC) {
-        reset(connection);
+        reset(call->connection);
     }
-    if (redis->mode == REDIS_MODE_MULTI) {
-        redis->transaction.is_aborted = true;
-        redis->lacks_room = false;
-        pipeline_batch_clear(&redis->transaction.queued);
+    if (call->redis->mode == REDIS_MODE_MULTI) {
+        call->redis->transaction.is_aborted = true;
+        call->redis->lacks_room = false;
+        pipeline_batch_clear(&call->redis->transaction.queued);
     }
     /* The next transaction must not run without the protection that the client asked for. */
-    redis->transaction.has_failed_watch |= id == REDIS_KV_FENCE || id == REDIS_WATCH;
+    call->redis->transaction.has_failed_watch |= id == REDIS_KV_FENCE || id == REDIS_WATCH;
 }
 
 static bool watches(const struct redis_connection *redis)

@@ -156,7 +156,7 @@ static void end_waits(struct redis_server *server, uint64_t now_ms)
         struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
         const struct redis_wait *wait = redis->wait;
         CHECK(wait != NULL);
-        if (redis->connection->stream == NULL || redis->connection->closing) {
+        if (!connection_is_open(redis->connection)) {
             redis->wait = NULL;
         } else if (wait->is_over(redis->connection)) {
             redis->wait = NULL;
@@ -197,7 +197,7 @@ void redis_stop(struct kvapp_node *node)
     for (struct list *at = list_pop(waiting); at != NULL; at = list_pop(waiting)) {
         struct redis_connection *redis = CONTAINER_OF(at, struct redis_connection, waiting);
         redis->wait = NULL;
-        if (redis->connection->stream != NULL && !redis->connection->closing) {
+        if (connection_is_open(redis->connection)) {
             redis_reply_without_store(redis->connection, KV_ERR_STOPPED);
         }
     }

@@ -189,9 +189,10 @@ struct redis_server {
     /* What INFO last found, for the time in which a long command makes the keys unreadable. */
     uint64_t average_ttl_ms[DATABASES];
     struct slowlog slowlog;
-    struct slowlog served_slowlog; /* blocking commands that are not in `slowlog` yet */
-    struct buf prepared;           /* of a request that was changed (acl_prepare): its rules, */
-    struct buf prepared_words;     /* and its arguments, struct slice */
+    struct slowlog served_slowlog;  /* blocking commands that are not in `slowlog` yet */
+    struct buf prepared;            /* of a request that was changed (acl_prepare): its rules, */
+    struct buf prepared_words;      /* and its arguments, struct slice */
+    struct resp_request substitute; /* see redis_substitute */
     struct prng chance; /* for commands that choose elements: SPOP, RANDOMKEY and others */
     struct script_cache script_cache; /* scripts that clients have sent */
     struct lua_interpreter interpreter;
@@ -354,5 +355,15 @@ size_t large_replies_memory(const struct client_connection *connection);
 
 /* Removes the gaps behind the first `kept_size` bytes, since no client gets their strings. */
 void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size);
+
+static inline struct pubsub *pubsub_of(const struct front *front)
+{
+    return &front->redis->pubsub;
+}
+
+static inline struct tracking *tracking_of(const struct front *front)
+{
+    return &front->redis->tracking;
+}
 
 #endif

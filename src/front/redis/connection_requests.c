@@ -128,9 +128,9 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
     }
     redis_untranslate(redis_of(connection), batch, writer);
     record->form.flags = FORM_EXCEEDS_LIMIT;
-    resp_error(writer, "ERR the request is too large: it may have %d bytes of keys and values",
-               LARGE_COMMANDS_SIZE_MAX);
-    return false;
+    return WITH_ERROR(false, writer,
+                      "ERR the request is too large: it may have %d bytes of keys and values",
+                      LARGE_COMMANDS_SIZE_MAX);
 }
 
 /* Whether the leader, which may be another server, runs requests with these traits together. */
@@ -242,6 +242,15 @@ static const char *quarantine_refusal(struct client_connection *connection,
     return refusal != NULL ? refusal : view_refusal(connection->front->node, &text);
 }
 
+static struct handler_call call_of(struct client_connection *connection,
+                                   const struct resp_request *request,
+                                   const struct resp_writer *writer)
+{
+    struct redis_connection *redis = redis_of(connection);
+    return (struct handler_call){connection, redis, connection->front, redis->request.form.row,
+                                 request,    writer};
+}
+
 /* Checks a request, and executes or translates it. */
 static enum redis_taken handle(struct client_connection *connection,
                                const struct redis_feature *const *features,
@@ -258,11 +267,11 @@ static enum redis_taken handle(struct client_connection *connection,
         }
     } else if (redis_of(connection)->request_text.size > RESP_REQUEST_SIZE_MAX &&
                !may_be_large(form->row)) {
-        resp_error(writer,
-                   "ERR the request is larger than %d bytes, which is the limit for administrative "
-                   "commands",
-                   RESP_REQUEST_SIZE_MAX);
-        return REDIS_REJECTED;
+        return WITH_ERROR(
+            REDIS_REJECTED, writer,
+            "ERR the request is larger than %d bytes, which is the limit for administrative "
+            "commands",
+            RESP_REQUEST_SIZE_MAX);
     }
     const char *refusal = quarantine_refusal(connection, &request);
     if (refusal != NULL) {
@@ -273,9 +282,12 @@ static enum redis_taken handle(struct client_connection *connection,
         return REDIS_NEXT_BATCH;
     }
     for (; *features != NULL; features++) {
-        const enum redis_taken taken = (*features)->before == NULL
-                                           ? REDIS_NOT_HANDLED
-                                           : (*features)->before(connection, &request, writer);
+        if ((*features)->before == NULL) {
+            continue;
+        }
+        struct handler_call call = call_of(connection, &request, writer);
+        const enum redis_taken taken = (*features)->before(&call);
+        request = *call.request;
         if (taken != REDIS_NOT_HANDLED) {
             return taken;
         }
@@ -312,7 +324,8 @@ static void end_request(struct client_connection *connection,
     record->is_silent = redis->reply_off || redis->reply_skip > 0;
     for (; *features != NULL; features++) {
         if ((*features)->taken != NULL) {
-            (*features)->taken(connection, request, writer);
+            const struct handler_call call = call_of(connection, request, writer);
+            (*features)->taken(&call);
         }
     }
     pipeline_batch_add(&redis->batch, record, redis->request_text, buf_slice(writer->out));

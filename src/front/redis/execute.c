@@ -95,3 +95,29 @@ void put_number_string(const struct resp_writer *writer, uint64_t number)
     (void)snprintf(text, sizeof text, "%" PRIu64, number);
     resp_bulk_string(writer, text);
 }
+
+void put_text_and_free(const struct resp_writer *writer, struct buf *text)
+{
+    resp_verbatim(writer, buf_slice(text));
+    buf_done(text);
+}
+
+void redis_substitute(struct handler_call *call, struct resp_request request)
+{
+    call->front->redis->substitute = request;
+    call->request = &call->front->redis->substitute;
+    call->redis->request.form.row = redis_find(redis_index_of(call->front), &request);
+}
+
+struct resp_request redis_prepared_request(struct front *front, const struct slice *first,
+                                           size_t count, struct slice rest)
+{
+    struct buf *words = &front->redis->prepared_words;
+    buf_clear(words);
+    buf_append(words, first, count * sizeof *first);
+    for (struct reader reader = reader_of(rest); reader.left > 0; count++) {
+        const struct slice word = reader_sized(&reader);
+        buf_append(words, &word, sizeof word);
+    }
+    return (struct resp_request){.arguments = (const struct slice *)words->data, .count = count};
+}

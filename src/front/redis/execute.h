@@ -61,6 +61,16 @@ void refuse_subcommand(const struct resp_request *request, const char *command,
 /* Appends a number as a string, as Redis does in some replies. */
 void put_number_string(const struct resp_writer *writer, uint64_t number);
 
+/* For a feature's `before`: puts another request in the place of the client's. */
+void redis_substitute(struct handler_call *call, struct resp_request request);
+
+/* Returns a request of `count` words and the sized words in `rest`, valid until the next one. */
+struct resp_request redis_prepared_request(struct front *front, const struct slice *first,
+                                           size_t count, struct slice rest);
+
+/* Appends the text as a verbatim string, and frees it. */
+void put_text_and_free(const struct resp_writer *writer, struct buf *text);
+
 /* ---- cmd_acl.c ---- */
 
 /* Prepares an ACL SETUSER for the log: without passwords, and without rules that are wrong in every

@@ -12,6 +12,7 @@
 #include "front/redis/pipeline_batch.h"
 
 struct account;
+struct handler_call;
 struct client_connection;
 struct front;
 struct redis_connection;
@@ -55,13 +56,11 @@ struct redis_feature {
     /* Whether the next two functions also want the connection's requests for the store. Only other
      * requests may change that while a batch is filled. A plain SET thus costs no call. */
     bool (*watches)(const struct redis_connection *redis);
-    /* The request has passed redis_check. The function may put another one in its place. */
-    enum redis_taken (*before)(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer);
+    /* The request has passed redis_check. The function may call redis_substitute. */
+    enum redis_taken (*before)(struct handler_call *call);
     /* The request was rejected, executed, queued or translated, and is about to enter the batch.
      * `request` is as it was received; the writer has the reply if that is ready. */
-    void (*taken)(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer);
+    void (*taken)(const struct handler_call *call);
 
     /* ---- a batch ---- */
     /* Its commands are about to be sent, or its reads to be answered. Returns false after it has

@@ -1,5 +1,6 @@
 #include "front/redis/info.h"
 
+#include "base/amounts.h"
 #include "base/prng.h"
 #include "front/front.h"
 #include "front/redis/members.h"
@@ -166,7 +167,7 @@ static uint64_t average_ttl_ms(const struct items *items, uint64_t now_ms)
     const uint64_t candidates = items->expiring + items->of_fields;
     const uint64_t for_sample = 1 + candidates / SAMPLE_SIZE;
     const uint64_t for_probes = candidates > PROBES_MAX ? items_count(items) / PROBES_MAX : 1;
-    const uint64_t stride = for_sample > for_probes ? for_sample : for_probes;
+    const uint64_t stride = larger(for_sample, for_probes);
     struct prng chance;
     prng_init(&chance, candidates);
     double sum_ms = 0;

@@ -102,8 +102,7 @@ static bool is_allowed(struct client_connection *connection, const struct comman
     const char *abort =
         redis_id(row) == REDIS_EXEC ? "EXECABORT Transaction discarded because of: " : "";
     if (login_is_missing(connection) && (row->flags & ROW_NO_AUTH) == 0) {
-        resp_error(writer, "%sNOAUTH Authentication required.", abort);
-        return false;
+        return WITH_ERROR(false, writer, "%sNOAUTH Authentication required.", abort);
     }
     size_t place;
     const struct account *account = connection->account;
@@ -132,19 +131,18 @@ static bool is_allowed(struct client_connection *connection, const struct comman
 }
 
 /* Checks a request of a connection with limits. */
-static enum redis_taken check(struct client_connection *connection, struct resp_request *request,
-                              const struct resp_writer *writer)
+static enum redis_taken check(struct handler_call *call)
 {
     static const struct redis_wait one_turn = {.is_over = redis_wait_is_due,
                                                .end = redis_mark_ready};
-    const struct command_row *row = redis_of(connection)->request.form.row;
-    if (connection->limits == NULL) {
+    if (call->connection->limits == NULL) {
         return REDIS_NOT_HANDLED;
     }
-    if (waits_for_users(connection, row, request)) {
-        return redis_delay(connection, &one_turn, front_now_ms(connection->front) + 1);
+    if (waits_for_users(call->connection, call->row, call->request)) {
+        return redis_delay(call->connection, &one_turn, front_now_ms(call->front) + 1);
     }
-    return is_allowed(connection, row, request, writer) ? REDIS_NOT_HANDLED : REDIS_REJECTED;
+    return is_allowed(call->connection, call->row, call->request, call->writer) ? REDIS_NOT_HANDLED
+                                                                                : REDIS_REJECTED;
 }
 
 /* ---- rights that change while a request is on its way ---- */
@@ -272,8 +270,8 @@ bool login_with(struct client_connection *connection, const struct resp_request 
     }
     login_note_wrong(connection, name);
     note_refusal(connection, "auth", request->arguments[0], name);
-    resp_error(writer, "WRONGPASS invalid username-password pair or user is disabled.");
-    return false;
+    return WITH_ERROR(false, writer,
+                      "WRONGPASS invalid username-password pair or user is disabled.");
 }
 
 static void end_delay(struct client_connection *connection)
@@ -299,22 +297,18 @@ static enum redis_taken take_after_read(struct redis_connection *redis)
 }
 
 /* Takes the requests that need the present users, and those that log in. */
-static enum redis_taken take(struct client_connection *connection, struct resp_request *request,
-                             const struct resp_writer *writer)
+static enum redis_taken take(struct handler_call *call)
 {
     static const struct redis_wait after_guesses = {.is_over = redis_wait_is_due, .end = end_delay};
-    struct redis_connection *redis = redis_of(connection);
-    const struct command_row *row = redis->request.form.row;
     struct slice name;
     struct slice password;
-    (void)writer;
-    switch (redis_id(row)) {
+    switch (redis_id(call->row)) {
     case REDIS_ACL_DRYRUN:
     case REDIS_ACL_GETUSER:
     case REDIS_ACL_LIST:
     case REDIS_ACL_USERS:
     case REDIS_FUNCTION_STATS:
-        return take_after_read(redis);
+        return take_after_read(call->redis);
     case REDIS_AUTH:
     case REDIS_HELLO:
     case REDIS_RESET:
@@ -322,24 +316,24 @@ static enum redis_taken take(struct client_connection *connection, struct resp_r
     default:
         return REDIS_NOT_HANDLED;
     }
-    if (redis->batch.command_count > 0) {
+    if (call->redis->batch.command_count > 0) {
         /* The batch may be checked again, so it must have one user. The replies within its
          * transactions have the connection's version of the protocol. */
         return REDIS_NEXT_BATCH;
     }
-    if (redis_id(row) == REDIS_RESET || !find_credentials(row, request, &name, &password)) {
+    if (redis_id(call->row) == REDIS_RESET ||
+        !find_credentials(call->row, call->request, &name, &password)) {
         return REDIS_NOT_HANDLED;
     }
-    const uint64_t delay_ms = redis->is_delay_over ? 0 : login_delay_ms(connection);
+    const uint64_t delay_ms = call->redis->is_delay_over ? 0 : login_delay_ms(call->connection);
     if (delay_ms > 0) {
-        return redis_delay(connection, &after_guesses, front_now_ms(connection->front) + delay_ms);
+        return redis_delay(call->connection, &after_guesses, front_now_ms(call->front) + delay_ms);
     }
-    redis->is_delay_over = false;
+    call->redis->is_delay_over = false;
     /* Perhaps this server has not heard of the user yet, or of a new password. */
-    const bool follows =
-        !view_is_leader(connection->front->node) && view_leader(connection->front->node) != 0;
-    return follows || !accounts_accept(login_accounts(connection), name, password)
-               ? take_after_read(redis)
+    const bool follows = !view_is_leader(call->front->node) && view_leader(call->front->node) != 0;
+    return follows || !accounts_accept(login_accounts(call->connection), name, password)
+               ? take_after_read(call->redis)
                : REDIS_NOT_HANDLED;
 }
 

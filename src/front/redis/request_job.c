@@ -311,12 +311,9 @@ static bool watches(const struct redis_connection *redis)
     return redis->job != NULL;
 }
 
-static void taken(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void taken(const struct handler_call *call)
 {
-    (void)request;
-    (void)writer;
-    drop_job(connection);
+    drop_job(call->connection);
 }
 
 static void init(struct front *front)

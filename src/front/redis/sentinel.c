@@ -9,6 +9,7 @@
  */
 #include "front/redis/sentinel.h"
 
+#include "base/fixed_text.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 
@@ -26,9 +27,7 @@ void sentinel_note_name(struct sentinel *sentinel, struct slice name)
             return;
         }
     }
-    char *place = sentinel->names[sentinel->name_count++ % MASTER_NAMES_MAX];
-    memcpy(place, name.data, name.size);
-    place[name.size] = '\0';
+    text_copy(sentinel->names[sentinel->name_count++ % MASTER_NAMES_MAX], MASTER_NAME_SIZE, name);
 }
 
 static void publish(struct front *front, const char *channel, const struct buf *text)

@@ -8,18 +8,6 @@
 
 enum { SAMPLE_US = 100 * 1000 };
 
-void server_stats_init(struct server_stats *stats, const struct redis_index *index)
-{
-    command_stats_init(&stats->commands_at_reset, index);
-    command_stats_init(&stats->scripts, index);
-}
-
-void server_stats_done(struct server_stats *stats)
-{
-    command_stats_done(&stats->commands_at_reset);
-    command_stats_done(&stats->scripts);
-}
-
 /* ---- rates ---- */
 
 void server_stats_step(struct front *front)
@@ -172,13 +160,15 @@ void server_stats_reset(struct front *front)
 static void init(struct front *front)
 {
     command_stats_init(&front->redis->command_stats, redis_index_of(front));
-    server_stats_init(&front->redis->stats, redis_index_of(front));
+    command_stats_init(&front->redis->stats.commands_at_reset, redis_index_of(front));
+    command_stats_init(&front->redis->stats.scripts, redis_index_of(front));
 }
 
 static void done(struct front *front)
 {
     command_stats_done(&front->redis->command_stats);
-    server_stats_done(&front->redis->stats);
+    command_stats_done(&front->redis->stats.commands_at_reset);
+    command_stats_done(&front->redis->stats.scripts);
 }
 
 const struct redis_feature stats_feature = {.init = init, .step = server_stats_step, .done = done};

@@ -43,9 +43,6 @@ struct server_stats {
     size_t next_rate;
 };
 
-void server_stats_init(struct server_stats *stats, const struct redis_index *index);
-void server_stats_done(struct server_stats *stats);
-
 /* Measures the rates. Call it once a turn, and before server_stats_rate. */
 void server_stats_step(struct front *front);
 

@@ -29,11 +29,6 @@ struct slow_entry {
     struct buf texts;
 };
 
-static size_t smaller(size_t one, size_t other)
-{
-    return one < other ? one : other;
-}
-
 /* ---- adding ---- */
 
 /* Appends an argument; of a long one the first bytes and how many more there are. */
@@ -154,7 +149,7 @@ static void put_steps(struct reader steps, const struct resp_writer *writer)
 void slowlog_put(const struct slowlog *slowlog, size_t count, bool has_steps,
                  const struct resp_writer *writer)
 {
-    count = smaller(count, slowlog->count);
+    count = least(count, slowlog->count);
     resp_array(writer, count);
     const struct slow_entry *entry = slowlog->newest;
     for (size_t i = 0; i < count; i++, entry = entry->older) {

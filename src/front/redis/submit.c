@@ -71,7 +71,7 @@ static void on_result(struct client_connection *connection, const struct request
     if (status == KV_ERR_CONNECTION) {
         connection_abort(connection); /* The client left while it waited: it gets no error. */
     }
-    if (connection->stream == NULL || connection->closing) {
+    if (!connection_is_open(connection)) {
         continuation_drop(connection->front->loans, &result->reply);
         pipeline_batch_clear(&redis->batch);
     } else if (status != 0 && retry_after(&redis->sent.retry, request, status) == RETRY_AGAIN) {

@@ -20,6 +20,9 @@ void resp_status_of(const struct resp_writer *writer, struct slice text);
 /* The text starts with the kind of error: "ERR no such key". CR and LF at its end are left out. */
 void resp_error(const struct resp_writer *writer, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* Appends an error and evaluates to `result`. It is a macro for the same reason as EXPLAINED. */
+#define WITH_ERROR(result, writer, ...) (resp_error(writer, __VA_ARGS__), (result))
 /* Returns the size of an error's text without CR and LF at its end. */
 size_t resp_error_size(struct slice text);
 

@@ -6,6 +6,7 @@
  */
 #include "tools/inspect/inspect.h"
 
+#include "base/amounts.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "io/io.h"
@@ -113,10 +114,7 @@ static size_t fill_unreadable(struct pieces *pieces, int error, size_t wanted)
 {
     uint64_t at = pieces->offset + pieces->held;
     size_t page = READ_PAGE_SIZE - (size_t)(at % READ_PAGE_SIZE);
-    size_t left = pieces->size > at ? (size_t)(pieces->size - at) : 0;
-    size_t size = wanted - pieces->held;
-    size = size < page ? size : page;
-    size = size < left ? size : left;
+    size_t size = least(least(wanted - pieces->held, page), minus(pieces->size, at));
     memset(pieces->bytes + pieces->held, READ_FILLER, size);
     if (pieces->unreadable == 0) {
         pieces->unreadable = error;
@@ -323,8 +321,7 @@ static void judge_slot(struct inspection *inspection, unsigned slot, struct slic
                         "copy %u of term and vote %s", slot, what);
     }
     uint64_t space = offset + VOTE_RECORD_SIZE;
-    uint64_t end = offset + VOTE_SLOT_SPACING < file.size ? offset + VOTE_SLOT_SPACING : file.size;
-    size_t rest = space < end ? (size_t)(end - space) : 0;
+    size_t rest = minus(least(offset + VOTE_SLOT_SPACING, file.size), space);
     size_t wrong = slice_first_nonzero(slice_of(file.data + (rest > 0 ? space : 0), rest));
     if (wrong < rest) {
         inspection_find(inspection, VERDICT_UNUSED, "VOTE", space + wrong,

@@ -11,6 +11,7 @@
  */
 #include "tools/inspect/inspect.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "storage/log_walk.h"
 
@@ -479,8 +480,7 @@ static void find_missing(struct log_inspection *walk, uint64_t number)
 static void drop_torn(struct inspection *inspection)
 {
     size_t kept = 0;
-    size_t count =
-        inspection->finding_count < FINDINGS_MAX ? inspection->finding_count : FINDINGS_MAX;
+    size_t count = least(inspection->finding_count, FINDINGS_MAX);
     for (size_t i = 0; i < count; i++) {
         if (inspection->findings[i].verdict != VERDICT_TORN) {
             inspection->findings[kept++] = inspection->findings[i];

@@ -1,6 +1,7 @@
 /* The subcommand `kvapp client`: executes one command, or starts the shell. */
 #include "tools/common/cli.h"
 
+#include "base/fixed_text.h"
 #include "base/text_encoding.h"
 #include "config/config_file.h"
 #include "config/lookalike.h"
@@ -303,13 +304,12 @@ static bool use_file(const struct options *options, char *error, size_t error_si
         return true;
     }
     if (options->argument_count > 0) {
-        (void)snprintf(error, error_size, "--file has the commands, so there can be no other one");
-        return false;
+        return EXPLAINED(false, error, error_size,
+                         "--file has the commands, so there can be no other one");
     }
     const int file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0 || dup2(file, STDIN_FILENO) < 0) {
-        (void)snprintf(error, error_size, "%s cannot be read: %s", path, strerror(errno));
-        return false;
+        return EXPLAINED(false, error, error_size, "%s cannot be read: %s", path, strerror(errno));
     }
     if (file != STDIN_FILENO) {
         (void)close(file);

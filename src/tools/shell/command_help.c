@@ -117,15 +117,13 @@ enum exit_status command_help_run(struct cli *cli, const struct cli_call *call)
         command_help_print_list(cli->output.out, output_program(&cli->output));
         return EXIT_DONE;
     }
-    json_t *object = json_object();
     json_t *commands = json_array();
     struct cli_row_command scratch;
     const struct cli_command *command = NULL;
     for (size_t i = 0; (command = cli_command_at(i, &scratch)) != NULL; i++) {
-        CHECK(json_array_append_new(commands, json_string(command->name)) == 0);
+        output_add(commands, json_string(command->name));
     }
-    CHECK(json_object_set_new(object, "commands", commands) == 0);
-    output_json(&cli->output, object);
+    output_json(&cli->output, json_pack("{s:o}", "commands", commands));
     return EXIT_DONE;
 }
 

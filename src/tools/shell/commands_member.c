@@ -26,11 +26,6 @@ enum {
 
 /* ---- arguments ---- */
 
-static bool is_word(struct slice word, const char *text)
-{
-    return slice_equal(word, slice_of_string(text));
-}
-
 static bool parse_id(struct cli *cli, struct slice word, uint64_t *ret_id)
 {
     static const struct option id = {.type = OPTION_U64, .min = 1, .max = INT64_MAX};
@@ -494,7 +489,7 @@ enum exit_status commands_member_run(struct cli *cli, const struct cli_call *cal
 {
     for (size_t i = 0; i < PART_COUNT; i++) {
         const struct part *part = &parts[i];
-        if (!is_word(call->arguments[0], part->name)) {
+        if (!slice_is_word(call->arguments[0], part->name)) {
             continue;
         }
         if (call->count != part->argument_count || has_misplaced_flag(part, call)) {
@@ -509,7 +504,7 @@ enum exit_status commands_member_leader(struct cli *cli, const struct cli_call *
 {
     uint64_t to = 0;
     uint64_t leader = 0;
-    if (!is_word(call->arguments[0], "transfer")) {
+    if (!slice_is_word(call->arguments[0], "transfer")) {
         return cli_show_usage(cli, call->command);
     }
     if (call->count == 2 && !parse_id(cli, call->arguments[1], &to)) {
@@ -579,7 +574,7 @@ enum exit_status commands_member_upgrade(struct cli *cli, const struct cli_call 
 {
     struct kvapp_levels levels;
     bool raise = call->count == 1;
-    if (raise && !is_word(call->arguments[0], "finish")) {
+    if (raise && !slice_is_word(call->arguments[0], "finish")) {
         return cli_show_usage(cli, call->command);
     }
     int status = kvapp_upgrade(cli->client, raise, &levels);

@@ -89,8 +89,8 @@ static int split_quoted(struct splitter *splitter, uint8_t quote)
             return err;
         }
     }
-    (void)refuse(splitter, "a quote is not closed");
-    return KV_ERR_INCOMPLETE;
+    return EXPLAINED(KV_ERR_INCOMPLETE, splitter->error, splitter->error_size,
+                     "a quote is not closed");
 }
 
 static void split_bare(struct splitter *splitter)

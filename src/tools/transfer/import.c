@@ -9,6 +9,7 @@
 #include "tools/transfer/progress.h"
 #include "tools/transfer/transfer.h"
 
+#include "base/amounts.h"
 #include "base/escape.h"
 #include "base/memory.h"
 #include "io/io.h"
@@ -154,8 +155,7 @@ static int open_file(struct import *import, const char *word)
 static void print_key(const struct rdb_key *key)
 {
     struct buf name = {0};
-    const struct slice begin =
-        slice_of(key->name.data, key->name.size < 200 ? key->name.size : 200);
+    const struct slice begin = slice_of(key->name.data, least(key->name.size, 200));
     escape_text(begin, &name);
     (void)fprintf(stderr, "\"%.*s\"%s", (int)name.size, (const char *)name.data,
                   begin.size < key->name.size ? "..." : "");

@@ -1,5 +1,6 @@
 #include "tools/transfer/import_keys.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
 #include "state/commands/call.h"
@@ -236,8 +237,7 @@ static bool begin_large(struct importing *importing)
         }
     }
     const size_t room = SHORT_KEY_SIZE_MAX - (sizeof unfinished - 1);
-    buf_append(&importing->unfinished, key->name.data,
-               key->name.size < room ? key->name.size : room);
+    buf_append(&importing->unfinished, key->name.data, least(key->name.size, room));
     buf_append_slice(&importing->unfinished, slice_of_string(unfinished));
     return true;
 }

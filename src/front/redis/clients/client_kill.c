@@ -28,8 +28,7 @@ static bool read_id(struct slice text, const struct resp_writer *writer, uint64_
 static bool read_age(struct slice text, const struct resp_writer *writer, int64_t *ret_age_s)
 {
     if (!number_parse(text, ret_age_s)) {
-        resp_error(writer, "ERR maxage is not an integer or out of range");
-        return false;
+        return WITH_ERROR(false, writer, "ERR maxage is not an integer or out of range");
     }
     if (*ret_age_s <= 0) {
         resp_error(writer, "ERR maxage should be greater than 0");
@@ -42,8 +41,7 @@ static bool read_user(const struct handler_call *call, const struct slice *name,
 {
     filter->user = name;
     if (accounts_find(&call->front->users->accounts, *name) == NULL) {
-        resp_error(call->writer, "ERR No such user '%.*s'", SLICE_ARGS(*name));
-        return false;
+        return WITH_ERROR(false, call->writer, "ERR No such user '%.*s'", SLICE_ARGS(*name));
     }
     return true;
 }
@@ -56,8 +54,7 @@ static bool read_filter(const struct handler_call *call, struct filter *filter)
         const struct slice *value = &request->arguments[i + 1];
         bool is_right = true;
         if (i + 1 == request->count) {
-            resp_error(call->writer, "ERR syntax error");
-            return false;
+            return WITH_ERROR(false, call->writer, "ERR syntax error");
         }
         if (argument_is(request, i, "id")) {
             is_right = read_id(*value, call->writer, &filter->id);
@@ -75,8 +72,7 @@ static bool read_filter(const struct handler_call *call, struct filter *filter)
                    (redis_argument_is(*value, "yes") || redis_argument_is(*value, "no"))) {
             filter->skips_caller = redis_argument_is(*value, "yes");
         } else {
-            resp_error(call->writer, "ERR syntax error");
-            return false;
+            return WITH_ERROR(false, call->writer, "ERR syntax error");
         }
         if (!is_right) {
             return false;
@@ -92,14 +88,11 @@ static bool is_text(const struct slice *wanted, const char *text)
 
 static bool fits(const struct filter *filter, const struct client_connection *client)
 {
-    char peer[ADDRESS_SIZE_MAX] = "";
-    if (filter->address != NULL) {
-        io_stream_peer(client->stream, peer);
-    }
     const uint64_t age_ms = front_now_ms(client->front) - redis_of(client)->opened_ms;
     return age_ms / 1000 >= (uint64_t)filter->age_s &&
            (filter->id == 0 || filter->id == redis_of(client)->id) &&
-           client_has_type(redis_of(client), filter->type) && is_text(filter->address, peer) &&
+           client_has_type(redis_of(client), filter->type) &&
+           (filter->address == NULL || is_text(filter->address, connection_peer(client).text)) &&
            is_text(filter->own_address, client->front->config->client_address) &&
            is_text(filter->user, client->account->name);
 }
@@ -109,7 +102,7 @@ static bool fits(const struct filter *filter, const struct client_connection *cl
 static bool kill_one(const struct client_connection *caller, const struct filter *filter,
                      struct client_connection *client)
 {
-    if (!client_is_open(client) || !fits(filter, client) ||
+    if (!connection_is_open(client) || !fits(filter, client) ||
         (client == caller && filter->skips_caller)) {
         return false;
     }

@@ -37,13 +37,13 @@ bool client_set_name(struct redis_connection *redis, struct slice name,
                      const struct resp_writer *writer)
 {
     if (name.size > NAME_SIZE_MAX) {
-        resp_error(writer, "ERR Client names cannot be longer than %d bytes.", NAME_SIZE_MAX);
-        return false;
+        return WITH_ERROR(false, writer, "ERR Client names cannot be longer than %d bytes.",
+                          NAME_SIZE_MAX);
     }
     if (!is_name(name)) {
-        resp_error(writer,
-                   "ERR Client names cannot contain spaces, newlines or special characters.");
-        return false;
+        return WITH_ERROR(
+            false, writer,
+            "ERR Client names cannot contain spaces, newlines or special characters.");
     }
     set_buffer(&redis->name, name);
     return true;
@@ -105,11 +105,9 @@ void client_describe(const struct client_connection *connection, struct buf *out
     const struct pipeline_batch *queued = &redis->transaction.queued;
     size_t queued_size = queued->commands.size + queued->requests.size + queued->bytes.size;
     size_t unsent = send_buffer_size(&connection->out);
-    char peer[ADDRESS_SIZE_MAX];
     char flags[FLAGS_MAX];
-    io_stream_peer(connection->stream, peer);
-    buf_print(out, "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=", redis->id, peer,
-              connection->front->config->client_address,
+    buf_print(out, "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=", redis->id,
+              connection_peer(connection).text, connection->front->config->client_address,
               io_stream_descriptor(connection->front->io, connection->stream));
     buf_append_slice(out, buf_slice(&redis->name));
     buf_print(out,
@@ -132,13 +130,17 @@ void client_describe(const struct client_connection *connection, struct buf *out
     buf_append_slice(out, buf_slice(&redis->library_version));
 }
 
+static void put_line(const struct client_connection *client, struct buf *text)
+{
+    client_describe(client, text);
+    buf_print(text, "\n");
+}
+
 static void cmd_client_info(const struct handler_call *call)
 {
     struct buf text = {0};
-    client_describe(call->connection, &text);
-    buf_print(&text, "\n");
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_line(call->connection, &text);
+    put_text_and_free(call->writer, &text);
 }
 
 /* ---- the type of a client ---- */
@@ -159,8 +161,7 @@ bool client_read_type(struct slice name, const struct resp_writer *writer,
             return true;
         }
     }
-    resp_error(writer, "ERR Unknown client type '%.*s'", SLICE_ARGS(name));
-    return false;
+    return WITH_ERROR(false, writer, "ERR Unknown client type '%.*s'", SLICE_ARGS(name));
 }
 
 bool client_has_type(const struct redis_connection *redis, enum client_type type)
@@ -171,11 +172,6 @@ bool client_has_type(const struct redis_connection *redis, enum client_type type
     return type == CLIENT_ANY || type == own;
 }
 
-bool client_is_open(const struct client_connection *client)
-{
-    return client->stream != NULL && !client->closing;
-}
-
 struct redis_connection *redis_find_client(const struct front *front, uint64_t id)
 {
     struct hash_node *found = hash_table_find(&front->redis->ids, id);
@@ -183,14 +179,14 @@ struct redis_connection *redis_find_client(const struct front *front, uint64_t i
         return NULL;
     }
     struct redis_connection *redis = CONTAINER_OF(found, struct redis_connection, by_id);
-    return client_is_open(redis->connection) ? redis : NULL;
+    return connection_is_open(redis->connection) ? redis : NULL;
 }
 
 struct client_connection *client_next(const struct list *all, const struct list **at)
 {
     while ((*at = (*at)->next) != all) {
         struct client_connection *client = CONTAINER_OF(*at, struct client_connection, link);
-        if (client->protocol == &redis_protocol && client_is_open(client)) {
+        if (client->protocol == &redis_protocol && connection_is_open(client)) {
             return client;
         }
     }
@@ -211,23 +207,15 @@ static bool check_list(const struct handler_call *call, enum client_type *ret_ty
         int64_t id = 0; /* Redis accepts any number, even an id that no client can have. */
         for (size_t i = 3; i < request->count; i++) {
             if (!number_parse(request->arguments[i], &id)) {
-                resp_error(call->writer, "ERR Invalid client ID");
-                return false;
+                return WITH_ERROR(false, call->writer, "ERR Invalid client ID");
             }
         }
         return true;
     }
     if (request->count != 2) {
-        resp_error(call->writer, "ERR syntax error");
-        return false;
+        return WITH_ERROR(false, call->writer, "ERR syntax error");
     }
     return true;
-}
-
-static void put_line(const struct client_connection *client, struct buf *text)
-{
-    client_describe(client, text);
-    buf_print(text, "\n");
 }
 
 /* As in Redis, the lines have the order of the ids. An id that is repeated is listed only once, so
@@ -273,8 +261,7 @@ static void cmd_client_list(const struct handler_call *call)
     } else {
         list_by_type(call->front, type, &text);
     }
-    resp_verbatim(call->writer, buf_slice(&text));
-    buf_done(&text);
+    put_text_and_free(call->writer, &text);
 }
 
 /* ---- other CLIENT subcommands ---- */

@@ -16,7 +16,6 @@ enum client_type {
 bool client_read_type(struct slice name, const struct resp_writer *writer,
                       enum client_type *ret_type);
 bool client_has_type(const struct redis_connection *redis, enum client_type type);
-bool client_is_open(const struct client_connection *client);
 
 /* Returns the next Redis client after `at` in the list of all connections, or NULL. */
 struct client_connection *client_next(const struct list *all, const struct list **at);

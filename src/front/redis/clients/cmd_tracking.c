@@ -44,8 +44,7 @@ static bool read_prefix(struct slice text, struct options *options,
                         const struct resp_writer *writer)
 {
     if (text.size > KEY_SIZE_MAX) {
-        resp_error(writer, "ERR a prefix can have at most %d bytes", KEY_SIZE_MAX);
-        return false;
+        return WITH_ERROR(false, writer, "ERR a prefix can have at most %d bytes", KEY_SIZE_MAX);
     }
     options->prefixes[options->prefix_count++] = text;
     return true;
@@ -74,8 +73,7 @@ static bool read_options(const struct handler_call *call, struct options *option
         } else if (argument_is(request, i, "noloop")) {
             options->is_no_loop = true;
         } else {
-            resp_error(call->writer, "ERR syntax error");
-            return false;
+            return WITH_ERROR(false, call->writer, "ERR syntax error");
         }
     }
     return true;

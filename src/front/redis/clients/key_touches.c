@@ -20,15 +20,11 @@ static bool watches(const struct redis_connection *redis)
     return key_uses_are_noted(redis->connection->front->node);
 }
 
-static void taken(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void taken(const struct handler_call *call)
 {
-    const struct redis_connection *redis = redis_of(connection);
-    const struct command_row *row = redis->request.form.row;
-    (void)writer;
-    if (watches(redis) && !redis->request.is_rejected && row != NULL &&
-        (!redis->is_no_touch || strcmp(row->name, "touch") == 0)) {
-        touch_keys(connection->front, redis->request.database, row, request);
+    if (watches(call->redis) && !call->redis->request.is_rejected && call->row != NULL &&
+        (!call->redis->is_no_touch || strcmp(call->row->name, "touch") == 0)) {
+        touch_keys(call->front, call->redis->request.database, call->row, call->request);
     }
 }
 

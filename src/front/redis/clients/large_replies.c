@@ -137,11 +137,9 @@ static void forget(struct client_connection *connection)
 static void give_up(struct large_reply *reply)
 {
     struct client_connection *connection = reply->connection;
-    char address[ADDRESS_SIZE_MAX];
-    io_stream_peer(connection->stream, address);
     TRACE(connection->front->trace, TRACE_WARN,
           "closing the connection of %s: node %" PRIu64 " does not send the rest of a large reply",
-          address, reply->writer.loan.server);
+          connection_peer(connection).text, reply->writer.loan.server);
     forget(connection);
     connection_abort(connection);
 }
@@ -325,7 +323,7 @@ static void ask(struct large_replies *all, struct large_reply *reply,
 static bool serve(struct large_replies *all, struct large_reply *reply, uint64_t now_ms)
 {
     const struct loan_question question = next_question(reply);
-    if (reply->connection->stream == NULL || reply->connection->closing) {
+    if (!connection_is_open(reply->connection)) {
         forget(reply->connection);
         return false;
     }

@@ -125,11 +125,9 @@ static void show(struct front *front, struct slice line, const struct redis_conn
 static void show_request(struct client_connection *connection, uint8_t database,
                          const struct resp_request *request, struct buf *own)
 {
-    char client[ADDRESS_SIZE_MAX];
     struct buf line = {0};
     if ((redis_find(redis_index_of(connection->front), request)->flags & ROW_ADMIN) == 0) {
-        io_stream_peer(connection->stream, client);
-        put_request(connection->front, database, client, request, &line);
+        put_request(connection->front, database, connection_peer(connection).text, request, &line);
         show(connection->front, buf_slice(&line), redis_of(connection), own);
         buf_done(&line);
     }
@@ -137,19 +135,17 @@ static void show_request(struct client_connection *connection, uint8_t database,
 
 /* Shows a request that is executed now. A transaction is shown with its reply, so later requests
  * wait for that. */
-static void taken(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void taken(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    if (!is_watched(connection->front) || redis->request.is_rejected ||
-        redis->request.is_uncounted) {
+    if (!is_watched(call->front) || call->redis->request.is_rejected ||
+        call->redis->request.is_uncounted) {
         return;
     }
-    if (redis->request.kind == REPLY_EXEC) {
-        redis->batch.is_complete = true;
+    if (call->redis->request.kind == REPLY_EXEC) {
+        call->redis->batch.is_complete = true;
     } else {
-        show_request(connection, redis_database(redis), request,
-                     redis->request.kind == REPLY_READY ? writer->out : NULL);
+        show_request(call->connection, redis_database(call->redis), call->request,
+                     call->redis->request.kind == REPLY_READY ? call->writer->out : NULL);
     }
 }
 
@@ -213,17 +209,13 @@ static bool may_listen(const struct redis_connection *redis, const struct accoun
                            &place) == USER_MAY);
 }
 
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+static enum redis_taken before(struct handler_call *call)
 {
-    const struct command_row *row = redis_of(connection)->request.form.row;
-    (void)request;
-    if (listens(redis_of(connection)) == 0 ||
-        (!pause_may_write(row) && (row->flags & ROW_READS) == 0)) {
+    if (listens(call->redis) == 0 ||
+        (!pause_may_write(call->row) && (call->row->flags & ROW_READS) == 0)) {
         return REDIS_NOT_HANDLED;
     }
-    resp_error(writer, "ERR Replica can't interact with the keyspace");
-    return REDIS_REJECTED;
+    return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR Replica can't interact with the keyspace");
 }
 
 static void cmd_monitor(const struct handler_call *call)

@@ -67,20 +67,18 @@ static bool is_over(struct client_connection *connection)
     return connection->ended || front_now_ms(connection->front) >= pause_of(connection)->until_ms;
 }
 
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+static enum redis_taken before(struct handler_call *call)
 {
     static const struct redis_wait paused = {
         .is_over = is_over, .end = redis_end_delay, .is_blocked = true};
-    struct client_pause *pause = pause_of(connection);
-    (void)writer;
-    if (front_now_ms(connection->front) >= pause->until_ms) {
+    struct client_pause *pause = pause_of(call->connection);
+    if (front_now_ms(call->front) >= pause->until_ms) {
         *pause = (struct client_pause){0};
         return REDIS_NOT_HANDLED;
     }
     return pause->is_for_all ||
-                   may_request_write(connection, redis_of(connection)->request.form.row, request)
-               ? redis_delay(connection, &paused, 0)
+                   may_request_write(call->connection, call->redis->request.form.row, call->request)
+               ? redis_delay(call->connection, &paused, 0)
                : REDIS_NOT_HANDLED;
 }
 

@@ -15,15 +15,9 @@ enum {
     KEY_WORK = 64, /* to check and encode a key for one client of a prefix */
     EVICTION_WORK_MAX = 20 * 1000 * MESSAGE_WORK, /* per turn, for keys that leave a full table */
     FREED_MAX = 1000,                             /* keys that are freed in one turn */
-    KEPT_SIZE = 16 * 1024,                        /* bytes that empty buffers may keep */
 };
 
 #define NO_INDEX UINT64_MAX /* no write */
-
-static struct tracking *tracking_of(const struct front *front)
-{
-    return &front->redis->tracking;
-}
 
 /* ---- on and off ---- */
 
@@ -316,8 +310,7 @@ static void broadcast(struct tracking *tracking, struct tracked_prefix *prefix)
         }
     }
     buf_done(&array);
-    buf_clear(&prefix->keys);
-    buf_shrink(&prefix->keys, KEPT_SIZE);
+    redis_clear_buffer(&prefix->keys);
 }
 
 /* ---- the turn ---- */
@@ -410,10 +403,8 @@ static void step(struct front *front)
     }
     tracking->work = 0;
     limit_table(front);
-    buf_clear(&tracking->text);
-    buf_shrink(&tracking->text, KEPT_SIZE);
-    buf_clear(&tracking->room);
-    buf_shrink(&tracking->room, KEPT_SIZE);
+    redis_clear_buffer(&tracking->text);
+    redis_clear_buffer(&tracking->room);
 }
 
 static void init(struct front *front)

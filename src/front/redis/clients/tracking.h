@@ -99,10 +99,8 @@ struct tracking_client *tracking_find_reader(const struct front *front, uint64_t
 
 /* ---- tracking_reads.c: see struct redis_feature ---- */
 
-enum redis_taken tracking_before(struct client_connection *connection, struct resp_request *request,
-                                 const struct resp_writer *writer);
-void tracking_taken(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer);
+enum redis_taken tracking_before(struct handler_call *call);
+void tracking_taken(const struct handler_call *call);
 void tracking_before_replies(const struct redis_answered *answered);
 void tracking_after_replies(const struct redis_answered *answered);
 

@@ -7,11 +7,6 @@
 
 enum { ANY_REVISION = 1 /* A copy may lack the writes of any entry. */ };
 
-static struct tracking *tracking_of(const struct front *front)
-{
-    return &front->redis->tracking;
-}
-
 /* ---- requests ---- */
 
 /* An EXEC has a batch of its own, so that its invalidations can come right after its reply. */
@@ -22,14 +17,11 @@ static bool is_exec_of_reader(const struct redis_connection *redis)
            redis_id(row) == REDIS_EXEC;
 }
 
-enum redis_taken tracking_before(struct client_connection *connection, struct resp_request *request,
-                                 const struct resp_writer *writer)
+enum redis_taken tracking_before(struct handler_call *call)
 {
-    const struct tracking_client *client = redis_of(connection)->tracking;
-    struct redis_request *record = &redis_of(connection)->request;
-    (void)request;
-    (void)writer;
-    if (is_exec_of_reader(redis_of(connection)) && redis_of(connection)->batch.command_count > 0) {
+    const struct tracking_client *client = call->redis->tracking;
+    struct redis_request *record = &call->redis->request;
+    if (is_exec_of_reader(call->redis) && call->redis->batch.command_count > 0) {
         return REDIS_NEXT_BATCH;
     }
     record->is_tracked =
@@ -39,23 +31,21 @@ enum redis_taken tracking_before(struct client_connection *connection, struct re
 }
 
 /* CLIENT CACHING concerns only the next request, or the next transaction. */
-void tracking_taken(struct client_connection *connection, const struct resp_request *request,
-                    const struct resp_writer *writer)
+void tracking_taken(const struct handler_call *call)
 {
-    struct redis_connection *redis = redis_of(connection);
-    const struct command_row *row = redis->request.form.row;
-    struct tracking_client *client = redis->tracking;
-    (void)writer;
+    struct tracking_client *client = call->redis->tracking;
     if (client == NULL) {
         return;
     }
-    redis->batch.is_complete = redis->batch.is_complete || is_exec_of_reader(redis);
-    const bool is_of_client = row != NULL && strncmp(row->name, "client|", 7) == 0;
-    if (is_of_client && redis->request.is_uncounted && redis_id(row) == REDIS_CLIENT_CACHING) {
+    call->redis->batch.is_complete =
+        call->redis->batch.is_complete || is_exec_of_reader(call->redis);
+    const bool is_of_client = call->row != NULL && strncmp(call->row->name, "client|", 7) == 0;
+    if (is_of_client && call->redis->request.is_uncounted &&
+        redis_id(call->row) == REDIS_CLIENT_CACHING) {
         client->has_chosen = client->has_chosen ||
-                             (client->is_opt_in && argument_is(request, 2, "yes")) ||
-                             (client->is_opt_out && argument_is(request, 2, "no"));
-    } else if (redis->mode != REDIS_MODE_MULTI && !is_of_client) {
+                             (client->is_opt_in && argument_is(call->request, 2, "yes")) ||
+                             (client->is_opt_out && argument_is(call->request, 2, "no"));
+    } else if (call->redis->mode != REDIS_MODE_MULTI && !is_of_client) {
         client->has_chosen = false;
     }
 }

@@ -75,10 +75,8 @@ size_t large_value_begin(struct client_connection *connection, const struct resp
 struct slice large_value_refer(struct redis_uploads *uploads, struct resp_request *request);
 
 /* These are the functions of the feature. */
-enum redis_taken large_value_check(struct client_connection *connection,
-                                   struct resp_request *request, const struct resp_writer *writer);
-void large_value_taken(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer);
+enum redis_taken large_value_check(struct handler_call *call);
+void large_value_taken(const struct handler_call *call);
 
 /* ---- large_command.c ---- */
 

@@ -2,6 +2,7 @@
  * Uploads the command of a batch that is too large for a log entry. A request for the leader to
  * run, such as a script, is not logged itself. It is uploaded only to reach another server.
  */
+#include "base/amounts.h"
 #include "front/redis/large/large.h"
 
 #include "front/front.h"
@@ -52,10 +53,8 @@ static void send_next(struct client_connection *connection)
 {
     const struct redis_connection *redis = redis_of(connection);
     const size_t at = redis->uploads->sent_size;
-    const size_t left = redis->sent.command.bytes.size - at;
-    const size_t size = upload_part_size(connection);
-    upload_send(connection,
-                slice_of(redis->sent.command.bytes.data + at, left < size ? left : size), on_part);
+    const size_t size = least(redis->sent.command.bytes.size - at, upload_part_size(connection));
+    upload_send(connection, slice_of(redis->sent.command.bytes.data + at, size), on_part);
 }
 
 static void wait_for_room(struct client_connection *connection)

@@ -207,15 +207,13 @@ size_t large_value_begin(struct client_connection *connection, const struct resp
 
 /* ---- the whole request ---- */
 
-enum redis_taken large_value_check(struct client_connection *connection,
-                                   struct resp_request *request, const struct resp_writer *writer)
+enum redis_taken large_value_check(struct handler_call *call)
 {
-    const struct redis_uploads *uploads = redis_of(connection)->uploads;
-    (void)request;
+    const struct redis_uploads *uploads = call->redis->uploads;
     if (uploads == NULL || uploads->error.size == 0) {
         return REDIS_NOT_HANDLED;
     }
-    buf_append_slice(writer->out, buf_slice(&uploads->error));
+    buf_append_slice(call->writer->out, buf_slice(&uploads->error));
     return REDIS_REJECTED;
 }
 
@@ -235,12 +233,9 @@ struct slice large_value_refer(struct redis_uploads *uploads, struct resp_reques
     return buf_slice(&uploads->references);
 }
 
-void large_value_taken(struct client_connection *connection, const struct resp_request *request,
-                       const struct resp_writer *writer)
+void large_value_taken(const struct handler_call *call)
 {
-    struct redis_uploads *uploads = redis_of(connection)->uploads;
-    (void)request;
-    (void)writer;
+    struct redis_uploads *uploads = call->redis->uploads;
     if (uploads != NULL) {
         buf_clear(&uploads->places);
         buf_clear(&uploads->references);

@@ -222,7 +222,7 @@ static void run(struct front *front, struct reply_stream *stream, int64_t *budge
 static bool can_run(struct reply_stream *stream)
 {
     struct client_connection *connection = stream->connection;
-    if (connection != NULL && (connection->stream == NULL || connection->closing)) {
+    if (connection != NULL && (!connection_is_open(connection))) {
         cancel(connection);
     }
     if (stream->connection == NULL) {

@@ -59,7 +59,7 @@ static void on_result(struct client_connection *connection, const struct request
     const struct front *front = connection->front;
     struct redis_uploads *uploads = redis_of(connection)->uploads;
     const int status = result->reply.status;
-    if (connection->stream == NULL || connection->closing) {
+    if (!connection_is_open(connection)) {
         return;
     }
     if (uploads->retry.deadline_ms == 0) {

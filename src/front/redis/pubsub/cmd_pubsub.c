@@ -247,34 +247,29 @@ static enum redis_taken take_publish(struct client_connection *connection)
     return redis_delay(connection, &for_messages, 0);
 }
 
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+static enum redis_taken before(struct handler_call *call)
 {
-    const struct command_row *row = redis_of(connection)->request.form.row;
-    const enum redis_id id = redis_id(row);
-    (void)request;
-    if (redis_of(connection)->mode == REDIS_MODE_SUBSCRIBED && !changes_subscriptions(row) &&
+    const enum redis_id id = redis_id(call->row);
+    if (call->redis->mode == REDIS_MODE_SUBSCRIBED && !changes_subscriptions(call->row) &&
         id != REDIS_PING && id != REDIS_QUIT && id != REDIS_RESET) {
-        resp_error(writer,
-                   "%s Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / "
-                   "RESET are allowed in this context",
-                   id == REDIS_EXEC ? "EXECABORT Transaction discarded because of:" : "ERR",
-                   row->name);
-        return REDIS_REJECTED;
+        return WITH_ERROR(
+            REDIS_REJECTED, call->writer,
+            "%s Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / "
+            "RESET are allowed in this context",
+            id == REDIS_EXEC ? "EXECABORT Transaction discarded because of:" : "ERR",
+            call->row->name);
     }
-    return redis_publishes(row) ? take_publish(connection) : REDIS_NOT_HANDLED;
+    return redis_publishes(call->row) ? take_publish(call->connection) : REDIS_NOT_HANDLED;
 }
 
-static void taken(struct client_connection *connection, const struct resp_request *request,
-                  const struct resp_writer *writer)
+static void taken(const struct handler_call *call)
 {
-    struct redis_request *record = &redis_of(connection)->request;
-    (void)request;
-    large_publish_taken(redis_of(connection));
+    struct redis_request *record = &call->redis->request;
+    large_publish_taken(call->redis);
     /* A client gets confirmations even if it has turned replies off. */
     if (record->is_silent && !record->is_rejected && !record->is_uncounted &&
         changes_subscriptions(record->form.row)) {
-        record->is_silent = writer->out->size > 0 && writer->out->data[0] == '-';
+        record->is_silent = call->writer->out->size > 0 && call->writer->out->data[0] == '-';
     }
 }
 

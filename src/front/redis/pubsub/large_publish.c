@@ -28,11 +28,10 @@ static bool check_size(const struct front *front, size_t channel_size, size_t te
     }
     if (channel_size + text_size > RESP_REQUEST_SIZE_MAX &&
         view_level(front->node) < LEVEL_MESSAGE_PARTS && !pubsub_peers_take_parts(front)) {
-        resp_error(writer,
-                   "ERR a message of more than %d bytes needs feature level %d: upgrade all "
-                   "servers, then run `kvapp client upgrade finish`",
-                   RESP_REQUEST_SIZE_MAX, LEVEL_MESSAGE_PARTS);
-        return false;
+        return WITH_ERROR(false, writer,
+                          "ERR a message of more than %d bytes needs feature level %d: upgrade all "
+                          "servers, then run `kvapp client upgrade finish`",
+                          RESP_REQUEST_SIZE_MAX, LEVEL_MESSAGE_PARTS);
     }
     return true;
 }

@@ -6,11 +6,6 @@
 /* Messages handed to clients in one turn, so that other clients do not wait for long. */
 enum { WORK_MAX = 20 * 1000 };
 
-static struct pubsub *pubsub_of(const struct front *front)
-{
-    return &front->redis->pubsub;
-}
-
 /* ---- publishing ---- */
 
 uint64_t pubsub_publish_here(struct front *front, const struct pubsub_message *message)

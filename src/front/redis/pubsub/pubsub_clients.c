@@ -20,7 +20,6 @@ enum {
     CHECK_MS = 100,            /* so often. */
     SHARES = 8, /* All of them together may use so many shares of the memory (memory/account.h). */
     COPIED_MAX = 1024,            /* Larger messages are stored once for all subscribers. */
-    TEXT_CAPACITY = 16 * 1024,    /* bytes that buffers keep when they are empty */
     LARGE_SIZE = 2 * 1024 * 1024, /* A message above this, or above an output limit, is large. */
     EXEMPT_MESSAGES = 3,
     STALLED_US = 3 * 1000 * 1000, /* without progress of a send */
@@ -31,11 +30,6 @@ enum {
 };
 
 static const uint64_t UNREAD_ALL_MAX = 1024 * 1024 * 1024; /* bytes, of all that are behind */
-
-static struct pubsub *pubsub_of(const struct front *front)
-{
-    return &front->redis->pubsub;
-}
 
 /* ---- held messages ---- */
 
@@ -98,8 +92,8 @@ void pubsub_confirm(struct pubsub_client *client)
 {
     const struct front *front = client->redis->connection->front;
     const uint64_t here = kv_applied_index(view_keys(front->node));
-    const uint64_t elsewhere = pubsub_of(front)->applied_elsewhere;
-    subscriber_confirm(&client->subscriber, here > elsewhere ? here : elsewhere);
+
+    subscriber_confirm(&client->subscriber, larger(here, pubsub_of(front)->applied_elsewhere));
 }
 
 static void leave_behind(struct pubsub *pubsub, struct pubsub_client *client)
@@ -132,7 +126,7 @@ void pubsub_client_free(struct client_connection *connection)
 static size_t unread_size(const struct pubsub_client *client)
 {
     const size_t unsent = send_buffer_size(&client->redis->connection->out);
-    return (unsent < client->sent_size ? unsent : client->sent_size) + held_size(client);
+    return least(unsent, client->sent_size) + held_size(client);
 }
 
 static const struct output_limit *limit_of(const struct pubsub_client *client)
@@ -205,14 +199,12 @@ static void check_unread(struct pubsub *pubsub, struct pubsub_client *client)
 static void cut(struct front *front, struct pubsub_client *client)
 {
     struct client_connection *connection = client->redis->connection;
-    char address[ADDRESS_SIZE_MAX];
-    if (connection->stream == NULL || connection->closing) {
+    if (!connection_is_open(connection)) {
         return;
     }
-    io_stream_peer(connection->stream, address);
     TRACE(front->trace, TRACE_WARN,
           "closing the connection of %s, which does not read the messages of its subscriptions",
-          address);
+          connection_peer(connection).text);
     client->is_cut = true;
     subscriptions_remove_all(&pubsub_of(front)->subscriptions, &client->subscriber);
     connection_abort(connection);
@@ -320,8 +312,7 @@ static bool must_hold(const struct pubsub_client *client)
 
 static bool is_gone(const struct pubsub_client *client)
 {
-    const struct client_connection *connection = client->redis->connection;
-    return client->is_cut || connection->stream == NULL || connection->closing;
+    return client->is_cut || !connection_is_open(client->redis->connection);
 }
 
 /* A client has got something, which pubsub_step sends. */
@@ -447,8 +438,7 @@ void pubsub_deliver(struct front *front, const struct channel *receiver,
         }
     }
     pubsub->work += receiver->subscriber_count * (1 + encoded.size / WORK_BYTES);
-    buf_clear(&pubsub->text);
-    buf_shrink(&pubsub->text, TEXT_CAPACITY);
+    redis_clear_buffer(&pubsub->text);
 }
 
 /* ---- the turn ---- */
@@ -467,8 +457,7 @@ static void send_messages(struct front *front)
             cut(front, client);
             continue;
         }
-        if (client->held.size > 0 && !client->is_waiting && !connection->closing &&
-            connection->stream != NULL) {
+        if (client->held.size > 0 && !client->is_waiting && connection_is_open(connection)) {
             pubsub_send_held(client);
         }
         size += send_buffer_size(&connection->out);

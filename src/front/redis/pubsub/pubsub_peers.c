@@ -42,11 +42,6 @@ enum {
 STATIC_CHECK((WINDOW_PARTS + 1) * (PART_SIZE + PUBLICATION_COST) < ON_WAY_FULL,
              "one large message does not make other publishers wait");
 
-static struct pubsub *pubsub_of(const struct front *front)
-{
-    return &front->redis->pubsub;
-}
-
 static struct pubsub_remote *find_remote(struct pubsub *pubsub, uint64_t id)
 {
     for (struct list *at = pubsub->remotes.next; at != &pubsub->remotes; at = at->next) {
@@ -309,18 +304,14 @@ static void drop_parts(struct pubsub_remote *remote)
     remote->part_position = 0;
 }
 
-static void forget(struct pubsub *pubsub, uint64_t id)
+static void forget(struct front *front, uint64_t id)
 {
+    struct pubsub *pubsub = pubsub_of(front);
     struct pubsub_remote *remote = find_remote(pubsub, id);
     if (remote != NULL) {
         list_remove(&remote->link);
         list_push(&pubsub->lost, &remote->link);
     }
-}
-
-static void on_lost(struct front *front, uint64_t id)
-{
-    forget(pubsub_of(front), id);
 }
 
 static int take_subscriptions(struct front *front, uint64_t from, struct slice payload)
@@ -332,7 +323,7 @@ static int take_subscriptions(struct front *front, uint64_t from, struct slice p
         return err;
     }
     if (message.is_first) {
-        forget(pubsub, from);
+        forget(front, from);
         struct pubsub_remote *remote = memory_new(1, sizeof *remote);
         remote->id = from;
         remote_server_init(&remote->server);
@@ -509,6 +500,6 @@ void pubsub_peers_done(struct front *front)
 const struct peer_events pubsub_peer_events = {
     .on_connected = on_connected,
     .on_disconnected = on_disconnected,
-    .on_lost = on_lost,
+    .on_lost = forget,
     .on_frame = on_frame,
 };

@@ -6,6 +6,7 @@
  */
 #include "front/redis/replication/replica.h"
 
+#include "base/fixed_text.h"
 #include "base/number.h"
 #include "front/redis/execute.h"
 
@@ -137,8 +138,7 @@ static const char *set_option(struct replica *replica, struct slice name, struct
         if (!is_host(value)) {
             return "ip-address must be a host name or an IP address";
         }
-        memcpy(replica->host, value.data, value.size);
-        replica->host[value.size] = '\0';
+        text_copy(replica->host, sizeof replica->host, value);
     } else if (slice_is_word(name, "capa")) {
         replica->options.takes_eof_mark |= slice_is_word(value, "eof");
         replica->options.is_redis_8 |= slice_is_word(value, "rdb-channel-repl");

@@ -226,7 +226,7 @@ static void send_stream(struct replica *replica)
 
 static void step_replica(struct replica *replica)
 {
-    if (!client_is_open(replica->connection) || replica->connection->ended) {
+    if (!connection_is_open(replica->connection) || replica->connection->ended) {
         leave(replica);
         return;
     }
@@ -281,16 +281,12 @@ static void step(struct front *front)
     }
 }
 
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+static enum redis_taken before(struct handler_call *call)
 {
-    const struct redis_connection *redis = redis_of(connection);
-    (void)request;
-    if (!is_replica(redis) || strcmp(redis->request.form.row->name, "replconf") == 0) {
+    if (!is_replica(call->redis) || strcmp(call->redis->request.form.row->name, "replconf") == 0) {
         return REDIS_NOT_HANDLED;
     }
-    resp_error(writer, "ERR Replica can't interact with the keyspace");
-    return REDIS_REJECTED;
+    return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR Replica can't interact with the keyspace");
 }
 
 static char listens(const struct redis_connection *redis)

@@ -37,10 +37,9 @@ static size_t buffers_size(const struct redis_connection *redis)
 
 static void cut(struct client_connection *connection, const char *parameter)
 {
-    char address[ADDRESS_SIZE_MAX];
-    io_stream_peer(connection->stream, address);
     TRACE(connection->front->trace, TRACE_WARN,
-          "closing the connection of %s, whose buffers are beyond %s", address, parameter);
+          "closing the connection of %s, whose buffers are beyond %s",
+          connection_peer(connection).text, parameter);
     connection_abort(connection);
 }
 
@@ -83,8 +82,8 @@ static void check_all(struct front *front)
     uint64_t size = 0;
     for (struct list *at = connections->next; at != connections; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
-        if (connection->protocol != &redis_protocol || connection->stream == NULL ||
-            connection->closing || is_replica(redis_of(connection))) {
+        if (connection->protocol != &redis_protocol || !connection_is_open(connection) ||
+            is_replica(redis_of(connection))) {
             continue;
         }
         struct redis_connection *redis = redis_of(connection);
@@ -119,14 +118,9 @@ static void step(struct front *front)
     }
 }
 
-static void init(struct front *front)
-{
-    kept_init(front);
-}
-
 static void done(struct front *front)
 {
     kept_done(&front->redis->kept);
 }
 
-const struct redis_feature client_limits_feature = {.init = init, .step = step, .done = done};
+const struct redis_feature client_limits_feature = {.init = kept_init, .step = step, .done = done};

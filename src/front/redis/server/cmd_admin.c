@@ -21,7 +21,7 @@ static void on_result(struct client_connection *connection, const struct request
     const int status = admin == NULL ? result->reply.status : admin->status;
     const struct resp_writer writer = {.out = &connection->front->redis->text,
                                        .version = redis->version};
-    if (connection->stream == NULL || connection->closing) {
+    if (!connection_is_open(connection)) {
         return;
     }
     if (status == 0) {
@@ -109,10 +109,8 @@ static void cmd_shutdown(const struct handler_call *call)
     } else if (aborts) {
         resp_error(call->writer, "ERR No shutdown in progress.");
     } else {
-        char peer[ADDRESS_SIZE_MAX];
-        io_stream_peer(call->connection->stream, peer);
-        TRACE(call->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly", peer,
-              call->connection->account->name);
+        TRACE(call->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly",
+              connection_peer(call->connection).text, call->connection->account->name);
         audit_end(call->connection, audit_begin(call->connection, "shutdown"));
         call->front->stop(call->front->node);
     }
@@ -161,8 +159,7 @@ static bool read_failover(const struct handler_call *call, struct failover *ret_
         problem = "FAILOVER timeout must be greater than 0";
     }
     if (problem != NULL) {
-        resp_error(call->writer, "ERR %s", problem);
-        return false;
+        return WITH_ERROR(false, call->writer, "ERR %s", problem);
     }
     *ret_failover = failover;
     return true;

@@ -14,6 +14,7 @@
 #include "front/redis/server/kept_parameters.h"
 #include "front/redis/server/parameters.h"
 
+#include "base/fixed_text.h"
 #include "base/glob.h"
 #include "config/option_table.h"
 
@@ -197,10 +198,7 @@ static const char *add_change(struct changes *changes, struct kvapp_setting *set
         return "argument must not contain a zero byte";
     }
     char *text = changes->values + changes->size;
-    if (value.size > 0) {
-        memcpy(text, value.data, value.size);
-    }
-    text[value.size] = '\0';
+    text_copy(text, value.size + 1, value);
     changes->size += value.size + 1;
     settings[(*count)++] = (struct kvapp_setting){.name = name, .value = text};
     return NULL;
@@ -281,17 +279,15 @@ static bool check_names(const struct handler_call *call)
     const char *targets[CONFIG_CHANGES_MAX];
     const size_t count = (call->request->count - 2) / 2;
     if (call->request->count % 2 != 0 || count > CONFIG_CHANGES_MAX) {
-        resp_error(call->writer, "ERR syntax error");
-        return false;
+        return WITH_ERROR(false, call->writer, "ERR syntax error");
     }
     for (size_t i = 0; i < count; i++) {
         const struct slice name = call->request->arguments[2 + 2 * i];
         targets[i] = target_of(call->front, name);
         if (targets[i] == NULL) {
-            resp_error(call->writer,
-                       "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
-                       SLICE_ARGS(name));
-            return false;
+            return WITH_ERROR(false, call->writer,
+                              "ERR Unknown option or number of arguments for CONFIG SET - '%.*s'",
+                              SLICE_ARGS(name));
         }
     }
     for (size_t i = 0; i < count; i++) {

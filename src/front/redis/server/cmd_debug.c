@@ -6,6 +6,7 @@
  *
  * Subcommands about keys are scripts, which see all keys at one moment.
  */
+#include "base/fixed_text.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "io/address.h"
@@ -33,9 +34,8 @@ static void wake_up(struct client_connection *connection)
 
 static void debug_sleep(const struct handler_call *call)
 {
-    char text[32] = "";
-    const struct slice number = call->request->arguments[2];
-    memcpy(text, number.data, number.size < sizeof text ? number.size : sizeof text - 1);
+    char text[32];
+    text_copy(text, sizeof text, call->request->arguments[2]);
     const double seconds = fmin(strtod(text, NULL), SLEEP_S_MAX);
     if (!(seconds > 0)) {
         resp_status(call->writer, "OK");
@@ -269,39 +269,34 @@ static void put_help(const struct resp_writer *writer)
 
 static bool is_allowed(const struct client_connection *connection)
 {
-    char peer[ADDRESS_SIZE_MAX];
-    io_stream_peer(connection->stream, peer);
     const enum kvapp_debug_command allowed = connection->front->options->debug_command;
     return allowed == KVAPP_DEBUG_YES ||
-           (allowed == KVAPP_DEBUG_LOCAL && address_is_loopback(peer));
+           (allowed == KVAPP_DEBUG_LOCAL && address_is_loopback(connection_peer(connection).text));
 }
 
 /* Holds requests back while the server sleeps. Some DEBUG commands are scripts: puts that EVAL into
  * the request. */
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+static enum redis_taken before(struct handler_call *call)
 {
     static const struct redis_wait delayed = {.is_over = is_awake, .end = redis_end_delay};
-    const struct command_row *row = redis_of(connection)->request.form.row;
-    (void)writer;
-    if (front_now_ms(connection->front) < connection->front->redis->asleep_until_ms) {
-        return redis_delay(connection, &delayed, 0);
+    if (front_now_ms(call->front) < call->front->redis->asleep_until_ms) {
+        return redis_delay(call->connection, &delayed, 0);
     }
-    connection->front->redis->asleep_until_ms = 0;
+    call->front->redis->asleep_until_ms = 0;
     const struct subcommand *found =
-        redis_id(row) == REDIS_DEBUG && is_allowed(connection) ? find(request) : NULL;
+        redis_id(call->row) == REDIS_DEBUG && is_allowed(call->connection) ? find(call->request)
+                                                                           : NULL;
     if (found == NULL || found->script == NULL) {
         return REDIS_NOT_HANDLED;
     }
-    struct buf *words = &connection->front->redis->prepared_words;
+    struct buf *words = &call->front->redis->prepared_words;
     const struct slice begin[] = {slice_of_string(found->command), slice_of_string(found->script),
                                   slice_of_string("0")};
     buf_clear(words);
     buf_append(words, begin, sizeof begin);
-    buf_append(words, request->arguments + 2, (request->count - 2) * sizeof begin[0]);
-    *request = (struct resp_request){.arguments = (const struct slice *)words->data,
-                                     .count = request->count + 1};
-    redis_of(connection)->request.form.row = redis_find(redis_index_of(connection->front), request);
+    buf_append(words, call->request->arguments + 2, (call->request->count - 2) * sizeof begin[0]);
+    redis_substitute(call, (struct resp_request){.arguments = (const struct slice *)words->data,
+                                                 .count = call->request->count + 1});
     return REDIS_NOT_HANDLED;
 }
 

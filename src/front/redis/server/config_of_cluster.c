@@ -105,13 +105,12 @@ static void split_request(const struct front *front, const struct resp_request *
 
 /* Sets the parameters of this server. Returns false after it has appended an error; then nothing is
  * set. */
-static bool set_local(struct client_connection *connection, const struct split *split,
-                      const struct resp_writer *writer)
+static bool set_local(struct handler_call call, const struct split *split)
 {
     const struct resp_request local = {.arguments = split->local, .count = split->local_count};
-    struct redis_connection *redis = redis_of(connection);
-    cmd_config_set(&(struct handler_call){connection, redis, connection->front,
-                                          redis->request.form.row, &local, writer});
+    const struct resp_writer *writer = call.writer;
+    call.request = &local;
+    cmd_config_set(&call);
     const bool is_set = writer->out->size > 0 && writer->out->data[0] == '+';
     if (is_set) {
         buf_clear(writer->out);
@@ -166,33 +165,29 @@ static const char *conflict_of(struct client_connection *connection, const struc
 }
 
 /* Puts the write of the store in the place of a CONFIG SET with parameters of the cluster. */
-static enum redis_taken before(struct client_connection *connection, struct resp_request *request,
-                               const struct resp_writer *writer)
+static enum redis_taken before(struct handler_call *call)
 {
-    struct reply_form *form = &redis_of(connection)->request.form;
-    const struct front *front = connection->front;
-    if (redis_id(form->row) != REDIS_CONFIG_SET || request->count % 2 != 0 ||
-        request->count > 2 + 2 * CONFIG_CHANGES_MAX) {
+    const struct front *front = call->front;
+    if (redis_id(call->row) != REDIS_CONFIG_SET || call->request->count % 2 != 0 ||
+        call->request->count > 2 + 2 * CONFIG_CHANGES_MAX) {
         return REDIS_NOT_HANDLED;
     }
     struct split split = {.write = &front->redis->config_write, .count = 1};
-    split_request(front, request, &split);
+    split_request(front, call->request, &split);
     /* Some clients set the initial values when they connect. That must not end an upgrade. */
     const bool is_needless =
         !split.is_wrong && !split.changes_state && view_level(front->node) < LEVEL_SETTINGS;
     if (split.count == 1 || is_needless) {
         return REDIS_NOT_HANDLED;
     }
-    const char *conflict = conflict_of(connection, &split);
+    const char *conflict = conflict_of(call->connection, &split);
     if (conflict != NULL) {
-        resp_error(writer, "ERR CONFIG SET failed - %s", conflict);
+        return WITH_ERROR(REDIS_REJECTED, call->writer, "ERR CONFIG SET failed - %s", conflict);
+    }
+    if (!split.is_wrong && split.local_count > 2 && !set_local(*call, &split)) {
         return REDIS_REJECTED;
     }
-    if (!split.is_wrong && split.local_count > 2 && !set_local(connection, &split, writer)) {
-        return REDIS_REJECTED;
-    }
-    *request = write_of(&split);
-    form->row = redis_find(redis_index_of(connection->front), request);
+    redis_substitute(call, write_of(&split));
     return REDIS_NOT_HANDLED;
 }
 

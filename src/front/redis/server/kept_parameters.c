@@ -3,6 +3,7 @@
 #include "front/front.h"
 #include "front/redis/connection.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
 
@@ -37,17 +38,15 @@ struct kept_row {
 
 static bool fail(const struct check *check, const char *sentence)
 {
-    (void)snprintf(check->problem, KEPT_PROBLEM_SIZE, "%s", sentence);
-    return false;
+    return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE, "%s", sentence);
 }
 
 static bool check_range(const struct check *check, int64_t number)
 {
     if (number < check->row->min || number > check->row->max) {
-        (void)snprintf(check->problem, KEPT_PROBLEM_SIZE,
-                       "argument must be between %" PRId64 " and %" PRId64 " inclusive",
-                       check->row->min, check->row->max);
-        return false;
+        return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE,
+                         "argument must be between %" PRId64 " and %" PRId64 " inclusive",
+                         check->row->min, check->row->max);
     }
     (void)snprintf(check->text, KEPT_SIZE_MAX, "%" PRId64, number);
     return true;
@@ -103,9 +102,8 @@ static bool is_choice(const struct check *check)
         }
         at += size + strspn(at + size, ", ");
     }
-    (void)snprintf(check->problem, KEPT_PROBLEM_SIZE,
-                   "argument(s) must be one of the following: %s", check->row->choices);
-    return false;
+    return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE,
+                     "argument(s) must be one of the following: %s", check->row->choices);
 }
 
 static bool is_yes_or_no(const struct check *check)
@@ -185,11 +183,10 @@ static bool is_replicas(const struct check *check)
     if (strtoull(check->text, NULL, 10) <= voters / 2) {
         return true;
     }
-    (void)snprintf(check->problem, KEPT_PROBLEM_SIZE,
-                   "each write waits for a majority of the servers, which are %zu replicas; no "
-                   "more can be demanded. WAIT tells how many have a write",
-                   voters / 2);
-    return false;
+    return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE,
+                     "each write waits for a majority of the servers, which are %zu replicas; no "
+                     "more can be demanded. WAIT tells how many have a write",
+                     voters / 2);
 }
 
 static bool is_priority(const struct check *check)
