@@ -142,6 +142,11 @@ bool parse_count(struct store *store, struct slice argument, int64_t low, const 
     return (number_parse(argument, ret_number) && *ret_number >= low) || fail(store, text);
 }
 
+bool fail_arity(struct store *store)
+{
+    return fail_with(store, "ERR wrong number of arguments for '%s' command", store->row->name);
+}
+
 bool fail_time(struct store *store)
 {
     return fail_with(store, "ERR invalid expire time in '%s' command", store->row->name);
@@ -158,6 +163,30 @@ bool parse_expiry(struct store *store, struct slice argument, enum time_form for
     return err == 0 || fail(store, "ERR value is not an integer or out of range");
 }
 
+struct reader take_arguments(struct reader *arguments, uint64_t count)
+{
+    struct reader taken = *arguments;
+    for (; count > 0 && arguments->left > 0; count--) {
+        (void)reader_sized(arguments);
+    }
+    taken.left -= arguments->left;
+    return taken;
+}
+
+bool parse_pop_count(struct store *store, struct reader *arguments, bool is_list,
+                     int64_t *ret_count)
+{
+    *ret_count = -1;
+    if (arguments->left == 0) {
+        return true;
+    }
+    const struct slice count = reader_sized(arguments);
+    if (arguments->left > 0) {
+        return is_list ? fail_arity(store) : fail_syntax(store);
+    }
+    return parse_count(store, count, 0, "ERR value is out of range, must be positive", ret_count);
+}
+
 bool parse_pop_request(struct store *store, struct reader *arguments, const char *first,
                        const char *last, struct pop_request *ret_request)
 {
@@ -166,10 +195,7 @@ bool parse_pop_request(struct store *store, struct reader *arguments, const char
                      &request.key_count)) {
         return false;
     }
-    request.keys = *arguments;
-    for (int64_t i = 0; i < request.key_count && arguments->left > 0; i++) {
-        (void)reader_sized(arguments);
-    }
+    request.keys = take_arguments(arguments, (uint64_t)request.key_count);
     const struct slice end = reader_sized(arguments);
     request.is_last = slice_is_word(end, last);
     if (!request.is_last && !slice_is_word(end, first)) {
@@ -275,14 +301,16 @@ bool integers_fit(const struct store *store, size_t count, struct reply *reply)
     return fit;
 }
 
+void put_element_key(struct store *store, const struct element *element)
+{
+    reply_put_bytes(&store->page, element->key);
+}
+
 void put_element_at(struct store *store, const struct elements *elements, uint64_t rank,
                     put_element_function *put)
 {
-    struct elements_place place;
-    struct element element;
     note_new_work(store, 3 * WORK_ELEMENT_READ);
-    elements_seek(elements, rank, &place);
-    CHECK(elements_next(elements, &place, &element));
+    const struct element element = elements_nth(elements, rank);
     put(store, &element);
 }
 

@@ -44,6 +44,20 @@ bool read_collection(struct store *store, struct slice key, enum value_type type
 bool open_collection(struct store *store, struct slice key, enum value_type type,
                      struct collection *ret_collection);
 
+/* Puts Redis's error for a wrong number of arguments, and returns false. */
+bool fail_arity(struct store *store);
+
+/* Skips up to `count` arguments, and returns a reader for only those. */
+struct reader take_arguments(struct reader *arguments, uint64_t count);
+
+/* Reads the optional count of LPOP, SPOP, ZPOPMIN and so on, which is -1 if it is missing. As in
+ * Redis, the error for extra arguments differs for lists. */
+bool parse_pop_count(struct store *store, struct reader *arguments, bool is_list,
+                     int64_t *ret_count);
+
+/* Puts a member of a set, or the name of a field. */
+void put_element_key(struct store *store, const struct element *element);
+
 /* LLEN, SCARD, ZCARD. The row's variant is the enum value_type. */
 void execute_element_count(struct store *store, struct reader *arguments, struct reply *reply);
 

@@ -38,36 +38,16 @@ static bool find_key(struct store *store, struct reader *arguments, enum value_t
 
 /* ---- lists ---- */
 
-static void pop(struct store *store, struct reader *arguments, execute_function *execute,
-                struct reply *reply)
+/* BLPOP, BRPOP. The variant is the enum list_end. */
+static void execute_bpop(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct slice key;
     struct reader argument;
     if (find_key(store, arguments, TYPE_LIST, &key, &argument)) {
         (void)reply_put_many(&store->page, VALUE_ARRAY, 2);
         reply_put_bytes(&store->page, key);
-        execute(store, &argument, reply);
+        execute_list_pop(store, &argument, reply);
     }
-}
-
-static void execute_blpop(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop(store, arguments, execute_lpop, reply);
-}
-
-static void execute_brpop(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop(store, arguments, execute_rpop, reply);
-}
-
-static void execute_blmove(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute_lmove(store, arguments, reply); /* It does not read the timeout behind its arguments. */
-}
-
-static void execute_brpoplpush(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    execute_rpoplpush(store, arguments, reply);
 }
 
 static void execute_blmpop(struct store *store, struct reader *arguments, struct reply *reply)
@@ -78,20 +58,19 @@ static void execute_blmpop(struct store *store, struct reader *arguments, struct
 
 /* ---- sorted sets ---- */
 
-static void pop_member(struct store *store, struct reader *arguments, bool is_highest,
-                       struct reply *reply)
+enum { POP_MIN, POP_MAX }; /* row->variant */
+
+static void execute_bzpop(struct store *store, struct reader *arguments, struct reply *reply)
 {
     struct slice key;
     struct reader argument;
     struct collection set;
-    struct elements_place place;
-    struct element element;
     if (!find_key(store, arguments, TYPE_SORTED_SET, &key, &argument) ||
         !open_collection(store, key, TYPE_SORTED_SET, &set)) {
         return;
     }
-    elements_seek(&set.elements, is_highest ? elements_count(&set.elements) - 1 : 0, &place);
-    CHECK(elements_next(&set.elements, &place, &element));
+    const uint64_t rank = store->row->variant == POP_MAX ? elements_count(&set.elements) - 1 : 0;
+    const struct element element = elements_nth(&set.elements, rank);
     (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
     reply_put_bytes(&store->page, key);
     put_member_and_score(store, &element);
@@ -99,16 +78,6 @@ static void pop_member(struct store *store, struct reader *arguments, bool is_hi
         (void)sorted_set_remove(&set, sorted_set_decode(&element).member);
         collection_close(&store->map, &set);
     }
-}
-
-static void execute_bzpopmin(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop_member(store, arguments, false, reply);
-}
-
-static void execute_bzpopmax(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop_member(store, arguments, true, reply);
 }
 
 static void execute_bzmpop(struct store *store, struct reader *arguments, struct reply *reply)
@@ -196,7 +165,7 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Moves an element between lists, blocking while the source is empty",
      .syntax = "source destination {LEFT | RIGHT} {LEFT | RIGHT} timeout:double",
-     .execute = execute_blmove},
+     .execute = execute_lmove}, /* which does not read the timeout after its arguments */
     {.name = "blmpop",
      .number = 902,
      .level = LEVEL_COLLECTIONS,
@@ -230,7 +199,8 @@ static const struct command_row rows[] = {
          "Removes the first element of the first non-empty list, blocking while all are empty",
      .syntax = "key... timeout:double",
      .event = "lpop",
-     .execute = execute_blpop},
+     .execute = execute_bpop,
+     .variant = LEFT},
     {.name = "brpop",
      .number = 904,
      .level = LEVEL_COLLECTIONS,
@@ -248,7 +218,8 @@ static const struct command_row rows[] = {
          "Removes the last element of the first non-empty list, blocking while all are empty",
      .syntax = "key... timeout:double",
      .event = "rpop",
-     .execute = execute_brpop},
+     .execute = execute_bpop,
+     .variant = RIGHT},
     {.name = "brpoplpush",
      .number = 905,
      .level = LEVEL_COLLECTIONS,
@@ -264,7 +235,7 @@ static const struct command_row rows[] = {
      .complexity = "O(log n)",
      .summary = "Moves the last element to the head of a list, blocking while the source is empty",
      .syntax = "source destination timeout:double",
-     .execute = execute_brpoplpush},
+     .execute = execute_rpoplpush},
     {.name = "bzmpop",
      .number = 906,
      .level = LEVEL_COLLECTIONS,
@@ -293,7 +264,8 @@ static const struct command_row rows[] = {
      .summary = "Removes the member with the highest score, blocking while all sets are empty",
      .syntax = "key... timeout:double",
      .event = "zpopmax",
-     .execute = execute_bzpopmax},
+     .execute = execute_bzpop,
+     .variant = POP_MAX},
     {.name = "bzpopmin",
      .number = 908,
      .level = LEVEL_COLLECTIONS,
@@ -308,7 +280,8 @@ static const struct command_row rows[] = {
      .summary = "Removes the member with the lowest score, blocking while all sets are empty",
      .syntax = "key... timeout:double",
      .event = "zpopmin",
-     .execute = execute_bzpopmin},
+     .execute = execute_bzpop,
+     .variant = POP_MIN},
 };
 
 const struct command_rows blocking_rows = COMMAND_ROWS(rows);

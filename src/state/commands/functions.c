@@ -67,9 +67,7 @@ static bool find(const struct map *map, unsigned database, struct slice key,
                  struct slice *ret_value)
 {
     struct item room;
-    const struct item *item = map->database_count > database
-                                  ? items_get(&map->databases[database].items, key, &room)
-                                  : NULL;
+    const struct item *item = map_find_stored(map, database, key, &room);
     *ret_value = item == NULL ? slice_of(NULL, 0) : item->value;
     return item != NULL;
 }
@@ -103,17 +101,8 @@ bool library_exists(const struct map *map, struct slice name)
 bool library_next(const struct map *map, struct slice after, struct slice *ret_name,
                   struct slice *ret_record)
 {
-    if (map->database_count <= LIBRARIES_DATABASE) {
-        return false;
-    }
-    const struct items *libraries = &map->databases[LIBRARIES_DATABASE].items;
-    struct elements_place place;
     struct item room;
-    items_seek(libraries, after, &place);
-    const struct item *item = items_next(libraries, &place, &room);
-    if (item != NULL && slice_equal(item->key, after)) {
-        item = items_next(libraries, &place, &room);
-    }
+    const struct item *item = map_next_stored(map, LIBRARIES_DATABASE, after, &room);
     if (item != NULL) {
         *ret_name = item->key;
         *ret_record = item->value;
@@ -123,7 +112,5 @@ bool library_next(const struct map *map, struct slice after, struct slice *ret_n
 
 uint64_t functions_digest(const struct map *map)
 {
-    return map->database_count > LIBRARIES_DATABASE
-               ? map->databases[LIBRARIES_DATABASE].items_digest
-               : 0;
+    return map_items_digest(map, LIBRARIES_DATABASE);
 }

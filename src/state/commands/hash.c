@@ -11,43 +11,30 @@
 
 /* ---- writing ---- */
 
-/* Sets all fields of the arguments. Returns false after an error. */
-static bool set_fields(struct store *store, struct reader *arguments, const char *wrong_number,
-                       int64_t *ret_new)
-{
-    struct collection hash;
-    const struct slice key = reader_sized(arguments);
-    if (reader_count_sized(*arguments) % 2 != 0) {
-        return fail(store, wrong_number);
-    }
-    if (!open_collection(store, key, TYPE_HASH, &hash)) {
-        return false;
-    }
-    *ret_new = 0;
-    while (arguments->left > 0) {
-        const struct slice field = reader_sized(arguments);
-        *ret_new +=
-            hash_put(&hash, field, field_argument(store, field, reader_sized(arguments)), 0);
-    }
-    collection_close(&store->map, &hash);
-    return true;
-}
+enum { RETURNS_COUNT, RETURNS_OK }; /* row->variant: HSET, HMSET */
 
 static void execute_hset(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const struct slice key = reader_sized(arguments);
+    struct collection hash;
     int64_t count = 0;
     (void)reply;
-    if (set_fields(store, arguments, "ERR wrong number of arguments for 'hset' command", &count)) {
-        reply_put_integer(&store->page, count);
+    if (reader_count_sized(*arguments) % 2 != 0) {
+        (void)fail_arity(store);
+        return;
     }
-}
-
-static void execute_hmset(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    int64_t count = 0;
-    (void)reply;
-    if (set_fields(store, arguments, "ERR wrong number of arguments for 'hmset' command", &count)) {
+    if (!open_collection(store, key, TYPE_HASH, &hash)) {
+        return;
+    }
+    while (arguments->left > 0) {
+        const struct slice field = reader_sized(arguments);
+        count += hash_put(&hash, field, field_argument(store, field, reader_sized(arguments)), 0);
+    }
+    collection_close(&store->map, &hash);
+    if (store->row->variant == RETURNS_OK) {
         reply_put_ok(&store->page);
+    } else {
+        reply_put_integer(&store->page, count);
     }
 }
 
@@ -216,11 +203,6 @@ static void execute_hlen(struct store *store, struct reader *arguments, struct r
 
 /* ---- reading whole hashes ---- */
 
-static void put_field_of(struct store *store, const struct element *element)
-{
-    reply_put_bytes(&store->page, element->key);
-}
-
 static void put_value_of(struct store *store, const struct element *element)
 {
     put_element_value(store, field_value(element));
@@ -228,16 +210,23 @@ static void put_value_of(struct store *store, const struct element *element)
 
 static void put_both(struct store *store, const struct element *element)
 {
-    put_field_of(store, element);
+    put_element_key(store, element);
     put_value_of(store, element);
 }
 
-static void put_all(struct store *store, struct reader *arguments, enum reply_value_kind kind,
-                    put_element_function *put)
+enum { ALL_PAIRS, ALL_FIELDS, ALL_VALUES }; /* row->variant: HGETALL, HKEYS, HVALS */
+
+static put_element_function *const put_parts[] = {
+    [ALL_PAIRS] = put_both, [ALL_FIELDS] = put_element_key, [ALL_VALUES] = put_value_of};
+
+static void execute_all(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    put_element_function *put = put_parts[store->row->variant];
+    const enum reply_value_kind kind = store->row->variant == ALL_PAIRS ? VALUE_MAP : VALUE_ARRAY;
     struct collection hash;
     struct elements_place place;
     struct element element;
+    (void)reply;
     if (!read_hash(store, arguments, &hash)) {
         return;
     }
@@ -259,27 +248,9 @@ static void put_all(struct store *store, struct reader *arguments, enum reply_va
     }
 }
 
-static void execute_hgetall(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    put_all(store, arguments, VALUE_MAP, put_both);
-}
-
-static void execute_hkeys(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    put_all(store, arguments, VALUE_ARRAY, put_field_of);
-}
-
-static void execute_hvals(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    put_all(store, arguments, VALUE_ARRAY, put_value_of);
-}
-
 static void execute_hrandfield(struct store *store, struct reader *arguments, struct reply *reply)
 {
-    put_random_of_key(store, arguments, TYPE_HASH, "withvalues", put_field_of, put_both, reply);
+    put_random_of_key(store, arguments, TYPE_HASH, "withvalues", put_element_key, put_both, reply);
 }
 
 static const struct command_row rows[] = {
@@ -329,7 +300,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Returns all fields with their values",
      .syntax = "key",
-     .execute = execute_hgetall},
+     .execute = execute_all,
+     .variant = ALL_PAIRS},
     {.name = "hincrby",
      .number = 305,
      .level = LEVEL_COLLECTIONS,
@@ -363,7 +335,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Returns all fields",
      .syntax = "key",
-     .execute = execute_hkeys},
+     .execute = execute_all,
+     .variant = ALL_FIELDS},
     {.name = "hlen",
      .number = 308,
      .level = LEVEL_COLLECTIONS,
@@ -401,7 +374,8 @@ static const struct command_row rows[] = {
      .summary = "Sets fields, as HSET does, and returns OK",
      .syntax = "key {field value}...",
      .event = "hset",
-     .execute = execute_hmset},
+     .execute = execute_hset,
+     .variant = RETURNS_OK},
     {.name = "hrandfield",
      .number = 311,
      .level = LEVEL_COLLECTIONS,
@@ -464,7 +438,8 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Returns all values",
      .syntax = "key",
-     .execute = execute_hvals},
+     .execute = execute_all,
+     .variant = ALL_VALUES},
 };
 
 const struct command_rows hash_rows = COMMAND_ROWS(rows);

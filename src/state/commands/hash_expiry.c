@@ -97,11 +97,7 @@ static bool parse_fields(struct store *store, struct reader *arguments, size_t w
         return fail(store, "ERR The `numfields` parameter must match the number of arguments");
     }
     request->count = (size_t)count;
-    request->fields = *arguments;
-    for (size_t i = 0; i < request->count * width; i++) {
-        (void)reader_sized(arguments);
-    }
-    request->fields.left -= arguments->left;
+    request->fields = take_arguments(arguments, request->count * width);
     return true;
 }
 

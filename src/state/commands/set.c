@@ -86,11 +86,6 @@ static bool read_set(struct store *store, struct reader *arguments, struct colle
     return read_collection(store, reader_sized(arguments), TYPE_SET, ret_set);
 }
 
-static void put_member(struct store *store, const struct element *element)
-{
-    reply_put_bytes(&store->page, element->key);
-}
-
 static void put_all(struct store *store, const struct collection *set)
 {
     struct elements_place place;
@@ -98,7 +93,7 @@ static void put_all(struct store *store, const struct collection *set)
     (void)reply_put_many(&store->page, VALUE_SET, elements_count(&set->elements));
     elements_seek(&set->elements, 0, &place);
     while (elements_next(&set->elements, &place, &element) && !reply_is_finished(store)) {
-        put_member(store, &element);
+        put_element_key(store, &element);
     }
 }
 
@@ -140,7 +135,7 @@ static void execute_srandmember(struct store *store, struct reader *arguments, s
         (void)fail_syntax(store);
         return;
     }
-    put_random_of_key(store, arguments, TYPE_SET, "", put_member, NULL, reply);
+    put_random_of_key(store, arguments, TYPE_SET, "", put_element_key, NULL, reply);
 }
 
 static void remove_rank(struct collection *set, uint64_t rank)
@@ -158,7 +153,7 @@ static void pop_one(struct store *store, struct collection *set, struct reply *r
         return;
     }
     const uint64_t rank = store->random % size;
-    put_element_at(store, &set->elements, rank, put_member);
+    put_element_at(store, &set->elements, rank, put_element_key);
     if (result_fits(store, reply)) {
         remove_rank(set, rank);
         collection_close(&store->map, set);
@@ -189,7 +184,7 @@ static void pop_some(struct store *store, struct collection *set, uint64_t count
     uint64_t *ranks = choose_ranks(store->random, count, elements_count(&set->elements));
     (void)reply_put_many(&store->page, VALUE_SET, count);
     for (uint64_t i = 0; i < count && !reply_is_finished(store); i++) {
-        put_element_at(store, &set->elements, ranks[i], put_member);
+        put_element_at(store, &set->elements, ranks[i], put_element_key);
     }
     if (count > 0 && result_fits(store, reply)) {
         /* The last one first, since a removal changes the ranks behind it. */
@@ -204,24 +199,13 @@ static void pop_some(struct store *store, struct collection *set, uint64_t count
 static void execute_spop(struct store *store, struct reader *arguments, struct reply *reply)
 {
     const struct slice key = reader_sized(arguments);
-    const bool has_count = arguments->left > 0;
     struct collection set;
-    int64_t count = 0;
-    if (has_count) {
-        const struct slice argument = reader_sized(arguments);
-        if (arguments->left > 0) {
-            (void)fail_syntax(store);
-            return;
-        }
-        if (!parse_count(store, argument, 0, "ERR value is out of range, must be positive",
-                         &count)) {
-            return;
-        }
-    }
-    if (!open_collection(store, key, TYPE_SET, &set)) {
+    int64_t count;
+    if (!parse_pop_count(store, arguments, false, &count) ||
+        !open_collection(store, key, TYPE_SET, &set)) {
         return;
     }
-    if (!has_count) {
+    if (count < 0) {
         pop_one(store, &set, reply);
     } else if ((uint64_t)count >= elements_count(&set.elements)) {
         pop_all(store, &set, reply);
@@ -269,17 +253,13 @@ static void execute_sintercard(struct store *store, struct reader *arguments, st
                      &key_count)) {
         return;
     }
-    struct reader options = *arguments;
-    for (int64_t i = 0; i < key_count; i++) {
-        if (options.left == 0) {
-            (void)fail(store, "ERR Number of keys can't be greater than number of args");
-            return;
-        }
-        (void)reader_sized(&options);
+    if ((uint64_t)key_count > reader_count_sized(*arguments)) {
+        (void)fail(store, "ERR Number of keys can't be greater than number of args");
+        return;
     }
-    const struct slice keys = slice_of(arguments->at, arguments->left - options.left);
-    if (parse_limit(store, &options, &limit)) {
-        put_intersection_size(store, reader_of(keys), limit, reply);
+    const struct reader keys = take_arguments(arguments, (uint64_t)key_count);
+    if (parse_limit(store, arguments, &limit)) {
+        put_intersection_size(store, keys, limit, reply);
     }
 }
 

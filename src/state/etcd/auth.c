@@ -15,9 +15,7 @@ const struct items *auth_items(const struct map *map)
 
 uint64_t auth_digest(const struct map *map)
 {
-    return map->database_count > ETCD_AUTH_DATABASE
-               ? map->databases[ETCD_AUTH_DATABASE].items_digest
-               : 0;
+    return map_items_digest(map, ETCD_AUTH_DATABASE);
 }
 
 struct slice auth_key(enum auth_kind kind, struct slice name, uint8_t room[1 + AUTH_NAME_SIZE_MAX])

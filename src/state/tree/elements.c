@@ -231,6 +231,15 @@ bool elements_at(const struct elements *elements, struct elements_place *place,
     return read_at(elements, place, ret_element) != NULL;
 }
 
+struct element elements_nth(const struct elements *elements, uint64_t rank)
+{
+    struct elements_place place;
+    struct element element;
+    elements_seek(elements, rank, &place);
+    CHECK(elements_next(elements, &place, &element));
+    return element;
+}
+
 bool elements_next(const struct elements *elements, struct elements_place *place,
                    struct element *ret_element)
 {

@@ -115,6 +115,9 @@ bool elements_at(const struct elements *elements, struct elements_place *place,
 bool elements_next(const struct elements *elements, struct elements_place *place,
                    struct element *ret_element);
 
+/* Returns the element with this rank, which must exist. */
+struct element elements_nth(const struct elements *elements, uint64_t rank);
+
 /* A walk through the elements in either direction, until the next write. */
 struct elements_walk {
     const struct elements *elements;

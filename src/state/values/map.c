@@ -127,6 +127,19 @@ const struct item *map_find_stored(const struct map *map, unsigned database, str
                                           : NULL;
 }
 
+const struct item *map_next_stored(const struct map *map, unsigned database, struct slice after,
+                                   struct item *room)
+{
+    if (database >= map->database_count) {
+        return NULL;
+    }
+    const struct items *items = &map->databases[database].items;
+    struct elements_place place;
+    items_seek(items, after, &place);
+    const struct item *item = items_next(items, &place, room);
+    return item != NULL && slice_equal(item->key, after) ? items_next(items, &place, room) : item;
+}
+
 void map_count_read(struct map *map, const struct item *item)
 {
     uint64_t *count = item == NULL ? &map->counts.misses : &map->counts.hits;

@@ -171,6 +171,16 @@ const struct item *map_find(const struct map *map, struct slice key, struct item
 const struct item *map_find_stored(const struct map *map, unsigned database, struct slice key,
                                    struct item *room);
 
+/* As map_find_stored, but returns the first item whose key is greater than `after`. */
+const struct item *map_next_stored(const struct map *map, unsigned database, struct slice after,
+                                   struct item *room);
+
+/* Returns the digest of a database's items, or 0 if the database does not exist. */
+static inline uint64_t map_items_digest(const struct map *map, unsigned database)
+{
+    return database < map->database_count ? map->databases[database].items_digest : 0;
+}
+
 /* As map_find, for a command that returns the key's value or facts. Counts whether the key exists.
  */
 const struct item *map_read(struct map *map, struct slice key, struct item *room);

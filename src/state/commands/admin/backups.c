@@ -15,6 +15,7 @@
  */
 #include "state/commands/admin/backups.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
@@ -66,10 +67,7 @@ static void set_by(struct backup_summary *summary, struct slice by)
 static void load(const struct map *map, struct backups *backups)
 {
     struct item room;
-    const struct item *item =
-        map->database_count > BACKUPS_DATABASE
-            ? items_get(&map->databases[BACKUPS_DATABASE].items, item_key(), &room)
-            : NULL;
+    const struct item *item = map_find_stored(map, BACKUPS_DATABASE, item_key(), &room);
     *backups = (struct backups){0};
     if (item == NULL) {
         return;
@@ -119,21 +117,10 @@ void backups_summarize(const struct map *map, struct backup_summary *ret_summary
 
 uint64_t backups_digest(const struct map *map)
 {
-    return map->database_count > BACKUPS_DATABASE ? map->databases[BACKUPS_DATABASE].items_digest
-                                                  : 0;
+    return map_items_digest(map, BACKUPS_DATABASE);
 }
 
 /* ---- schedules ---- */
-
-static uint64_t later(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
-static uint64_t sooner(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
 
 /* Moves the destination's schedule to the front. A new one may replace the last. */
 static struct schedule *use_schedule(struct backups *backups, uint64_t destination)
@@ -159,8 +146,8 @@ static struct schedule *use_schedule(struct backups *backups, uint64_t destinati
  * corrected settings, waits for the lease of its predecessor. */
 static uint64_t lease_ms(const struct schedule *schedule, uint64_t every_ms)
 {
-    const uint64_t margin_ms = sooner(later(every_ms / 8, MARGIN_MS_MIN), MARGIN_MS_MAX);
-    return sooner(2 * schedule->took_ms + margin_ms, every_ms);
+    const uint64_t margin_ms = least(larger(every_ms / 8, MARGIN_MS_MIN), MARGIN_MS_MAX);
+    return least(2 * schedule->took_ms + margin_ms, every_ms);
 }
 
 /* From now on, backups are overdue if they do not keep the interval of this program. */
@@ -212,7 +199,7 @@ static void ask_turn(struct store *store, struct reader *arguments, struct backu
     struct schedule *schedule = use_schedule(backups, program.destination);
     const uint64_t due_ms = schedule->taken_ms == 0 ? 0 : schedule->taken_ms + program.every_ms;
     const uint64_t open_ms = schedule->holder == 0 ? due_ms
-                                                   : later(due_ms, schedule->claimed_ms) +
+                                                   : larger(due_ms, schedule->claimed_ms) +
                                                          lease_ms(schedule, program.every_ms);
     if (now_ms >= open_ms) {
         schedule->holder = program.name;
@@ -220,7 +207,7 @@ static void ask_turn(struct store *store, struct reader *arguments, struct backu
     }
     const uint64_t start_ms = schedule->holder == program.name ? due_ms : open_ms;
     save(store, backups);
-    reply_put_integer(&store->page, (int64_t)(later(start_ms, now_ms) - now_ms));
+    reply_put_integer(&store->page, (int64_t)(larger(start_ms, now_ms) - now_ms));
 }
 
 static void note_done(struct store *store, struct reader *arguments, struct backups *backups)
@@ -237,7 +224,7 @@ static void note_done(struct store *store, struct reader *arguments, struct back
         (void)fail_syntax(store);
         return;
     }
-    const uint64_t taken_ms = later(now_ms, took_ms) - took_ms;
+    const uint64_t taken_ms = larger(now_ms, took_ms) - took_ms;
     struct schedule *schedule = use_schedule(backups, program.destination);
     if (taken_ms >= schedule->taken_ms) {
         schedule->taken_ms = taken_ms;

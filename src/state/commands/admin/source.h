@@ -40,9 +40,7 @@ struct source source_of(const struct map *map);
 /* Returns a number that changes whenever source_of does. */
 static inline uint64_t source_digest(const struct map *map)
 {
-    return map->database_count > MIGRATION_DATABASE
-               ? map->databases[MIGRATION_DATABASE].items_digest
-               : 0;
+    return map_items_digest(map, MIGRATION_DATABASE);
 }
 
 #endif

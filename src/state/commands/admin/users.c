@@ -50,17 +50,8 @@ bool user_find(const struct items *users, struct slice name, struct stored_user 
 
 bool user_next(const struct map *map, struct slice after, struct stored_user *ret_user)
 {
-    if (map->database_count <= USERS_DATABASE) {
-        return false;
-    }
-    const struct items *users = &map->databases[USERS_DATABASE].items;
-    struct elements_place place;
     struct item room;
-    items_seek(users, after, &place);
-    const struct item *item = items_next(users, &place, &room);
-    if (item != NULL && slice_equal(item->key, after)) {
-        item = items_next(users, &place, &room);
-    }
+    const struct item *item = map_next_stored(map, USERS_DATABASE, after, &room);
     if (item != NULL) {
         *ret_user = user_of(item);
     }
@@ -81,10 +72,8 @@ static struct user *present_user(struct slice name, const struct item *item)
 static struct user *default_user(const struct map *map)
 {
     const struct slice name = slice_of_string(user_default_name);
-    const bool has_users = map->database_count > USERS_DATABASE;
     struct item room;
-    return present_user(
-        name, has_users ? items_get(&map->databases[USERS_DATABASE].items, name, &room) : NULL);
+    return present_user(name, map_find_stored(map, USERS_DATABASE, name, &room));
 }
 
 bool users_need_no_password(const struct map *map)
@@ -109,7 +98,7 @@ bool users_default_has_rule(const struct map *map, const char *rule)
 
 uint64_t users_digest(const struct map *map)
 {
-    return map->database_count > USERS_DATABASE ? map->databases[USERS_DATABASE].items_digest : 0;
+    return map_items_digest(map, USERS_DATABASE);
 }
 
 /* ---- ACL SETUSER ---- */

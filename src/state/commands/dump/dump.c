@@ -175,19 +175,25 @@ static void dump_small_hash(const struct collection *hash, struct buf *out)
     buf_done(&listpack);
 }
 
-/* If fields expire, the earliest expiry comes first, and that of each field as what it is later,
- * plus 1; 0: never. */
-static void dump_hash(const struct collection *hash, bool has_expiries, struct buf *out)
+enum field_expiries {
+    EXPIRIES_NONE,
+    /* The earliest expiry comes first. Before each field is how much later it expires, plus 1; 0:
+       never. */
+    EXPIRIES_REDIS,
+    EXPIRIES_VALKEY, /* After each value is its expiry; UINT64_MAX: never. */
+};
+
+static void dump_hash(const struct collection *hash, enum field_expiries form, struct buf *out)
 {
     struct elements_place place;
     struct element field;
     uint64_t first_ms = UINT64_MAX;
     elements_seek(&hash->elements, 0, &place);
-    while (has_expiries && elements_next(&hash->elements, &place, &field)) {
+    while (form == EXPIRIES_REDIS && elements_next(&hash->elements, &place, &field)) {
         const bool is_earlier = field.expires_ms != 0 && field.expires_ms < first_ms;
         first_ms = is_earlier && hash_has(hash, &field) ? field.expires_ms : first_ms;
     }
-    if (has_expiries) {
+    if (form == EXPIRIES_REDIS) {
         buf_put_u64(out, first_ms);
     }
     rdb_put_length(out, hash_count(hash));
@@ -197,26 +203,12 @@ static void dump_hash(const struct collection *hash, bool has_expiries, struct b
         if (!hash_has(hash, &field)) {
             continue;
         }
-        if (has_expiries) {
+        if (form == EXPIRIES_REDIS) {
             rdb_put_length(out, field.expires_ms == 0 ? 0 : field.expires_ms - first_ms + 1);
         }
         rdb_put_string(out, field.key);
         put_value(field_value(&field), out);
-    }
-}
-
-static void dump_valkey_hash(const struct item *item, uint64_t time_ms, struct buf *out)
-{
-    const struct collection hash = collection_of_item(item, time_ms);
-    struct elements_place place;
-    struct element field;
-    rdb_put_length(out, hash_count(&hash));
-    elements_seek(&hash.elements, 0, &place);
-    while (elements_next(&hash.elements, &place, &field)) {
-        pause_point(DUMP_ELEMENT_WORK);
-        if (hash_has(&hash, &field)) {
-            rdb_put_string(out, field.key);
-            put_value(field_value(&field), out);
+        if (form == EXPIRIES_VALKEY) {
             buf_put_u64(out, field.expires_ms == 0 ? UINT64_MAX : field.expires_ms);
         }
     }
@@ -373,7 +365,7 @@ void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, s
     switch (type) {
     case RDB_HASH:
     case RDB_HASH_EXPIRING:
-        dump_hash(&collection, type == RDB_HASH_EXPIRING, out);
+        dump_hash(&collection, type == RDB_HASH ? EXPIRIES_NONE : EXPIRIES_REDIS, out);
         break;
     case RDB_HASH_LISTPACK:
         dump_small_hash(&collection, out);
@@ -407,7 +399,8 @@ bool dump_key(const struct item *item, uint64_t time_ms, unsigned version, struc
     buf_put_u8(out, is_valkey_hash ? (uint8_t)RDB_VALKEY_HASH_EXPIRING : (uint8_t)type);
     rdb_put_string(out, item->key);
     if (is_valkey_hash) {
-        dump_valkey_hash(item, time_ms, out);
+        const struct collection hash = collection_of_item(item, time_ms);
+        dump_hash(&hash, EXPIRIES_VALKEY, out);
     } else if (item->type == TYPE_LARGE_STRING) {
         dump_compressed_string(item, out);
     } else {

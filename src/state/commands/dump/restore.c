@@ -346,10 +346,14 @@ static void execute_object_encoding(struct store *store, struct reader *argument
     }
 }
 
+enum { USE_IDLE_TIME, USE_FREQUENCY }; /* row->variant */
+
 /* Servers may know different uses. That is safe in a log entry, too: no session stores the reply to
  * a read. Without a policy nobody notes uses, and no key seems idle. */
-static void put_use(struct store *store, struct reader *arguments, bool wants_frequency)
+static void execute_object_use(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    (void)reply;
+    const bool wants_frequency = store->row->variant == USE_FREQUENCY;
     const struct map *map = &store->map;
     struct item room;
     const struct item *item = find(store, arguments, &room);
@@ -368,19 +372,6 @@ static void put_use(struct store *store, struct reader *arguments, bool wants_fr
         use = usage_of(map->usage, map_selected(map), item->key);
     }
     reply_put_integer(&store->page, wants_frequency ? use.frequency : (int64_t)use.idle_ms / 1000);
-}
-
-static void execute_object_freq(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    (void)reply;
-    put_use(store, arguments, true);
-}
-
-static void execute_object_idletime(struct store *store, struct reader *arguments,
-                                    struct reply *reply)
-{
-    (void)reply;
-    put_use(store, arguments, false);
 }
 
 static void execute_object_refcount(struct store *store, struct reader *arguments,
@@ -449,7 +440,8 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Returns a key's logarithmic access counter under an LFU policy",
      .syntax = "key",
-     .execute = execute_object_freq},
+     .execute = execute_object_use,
+     .variant = USE_FREQUENCY},
     {.name = "object|idletime",
      .number = 2605,
      .level = 6,
@@ -461,7 +453,8 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Returns a key's idle time in a cache, in seconds",
      .syntax = "key",
-     .execute = execute_object_idletime},
+     .execute = execute_object_use,
+     .variant = USE_IDLE_TIME},
     {.name = "object|refcount",
      .number = 2606,
      .level = 6,

@@ -400,9 +400,7 @@ static void search_radius(struct store *store, struct reader *arguments, bool is
     }
     const bool is_missing = is_by_member && elements_count(&search.source.elements) == 0;
     if (is_missing) {
-        for (int i = 0; i < 3; i++) {
-            (void)reader_sized(arguments); /* As in Redis, these may be wrong then. */
-        }
+        (void)take_arguments(arguments, 3); /* As in Redis, these may be wrong then. */
     } else if (is_by_member ? !parse_member(store, reader_sized(arguments), &search)
                             : !parse_point(store, arguments, &search.area.center)) {
         return;

@@ -70,45 +70,23 @@ static void pop_many(struct store *store, struct collection *list, enum list_end
     pop(store, list, end, popped, reply);
 }
 
-/* Executes LPOP or RPOP. */
-static void pop_from(struct store *store, struct reader *arguments, enum list_end end,
-                     const char *wrong_number, struct reply *reply)
+void execute_list_pop(struct store *store, struct reader *arguments, struct reply *reply)
 {
+    const enum list_end end = store->row->variant;
     const struct slice key = reader_sized(arguments);
-    const bool has_count = arguments->left > 0;
     struct collection list;
-    int64_t count = 0;
-    if (has_count) {
-        const struct slice argument = reader_sized(arguments);
-        if (arguments->left > 0) {
-            (void)fail(store, wrong_number);
-            return;
-        }
-        if (!parse_count(store, argument, 0, "ERR value is out of range, must be positive",
-                         &count)) {
-            return;
-        }
-    }
-    if (!open_collection(store, key, TYPE_LIST, &list)) {
+    int64_t count;
+    if (!parse_pop_count(store, arguments, true, &count) ||
+        !open_collection(store, key, TYPE_LIST, &list)) {
         return;
     }
     if (elements_count(&list.elements) == 0) {
-        (has_count ? reply_put_null_array : reply_put_null)(&store->page);
-    } else if (has_count) {
+        (count >= 0 ? reply_put_null_array : reply_put_null)(&store->page);
+    } else if (count >= 0) {
         pop_many(store, &list, end, count, reply);
     } else {
         pop(store, &list, end, 1, reply);
     }
-}
-
-void execute_lpop(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop_from(store, arguments, LEFT, "ERR wrong number of arguments for 'lpop' command", reply);
-}
-
-void execute_rpop(struct store *store, struct reader *arguments, struct reply *reply)
-{
-    pop_from(store, arguments, RIGHT, "ERR wrong number of arguments for 'rpop' command", reply);
 }
 
 void execute_lmpop(struct store *store, struct reader *arguments, struct reply *reply)
@@ -289,7 +267,8 @@ static const struct command_row rows[] = {
      .complexity = "O(m) for m elements",
      .summary = "Removes and returns the first elements",
      .syntax = "key [count]",
-     .execute = execute_lpop},
+     .execute = execute_list_pop,
+     .variant = LEFT},
     {.name = "lpos",
      .number = 607,
      .level = LEVEL_COLLECTIONS,
@@ -399,7 +378,8 @@ static const struct command_row rows[] = {
      .complexity = "O(m) for m elements",
      .summary = "Removes and returns the last elements",
      .syntax = "key [count]",
-     .execute = execute_rpop},
+     .execute = execute_list_pop,
+     .variant = RIGHT},
     {.name = "rpoplpush",
      .number = 615,
      .level = LEVEL_COLLECTIONS,

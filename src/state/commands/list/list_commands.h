@@ -34,11 +34,11 @@ void execute_lindex(struct store *store, struct reader *arguments, struct reply 
 void execute_linsert(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_lmove(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_lmpop(struct store *store, struct reader *arguments, struct reply *reply);
-void execute_lpop(struct store *store, struct reader *arguments, struct reply *reply);
+/* LPOP, RPOP. The row's variant is the enum list_end. */
+void execute_list_pop(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_lpos(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_lrange(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_lrem(struct store *store, struct reader *arguments, struct reply *reply);
-void execute_rpop(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_rpoplpush(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_lset(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_ltrim(struct store *store, struct reader *arguments, struct reply *reply);

@@ -39,10 +39,7 @@ void execute_lindex(struct store *store, struct reader *arguments, struct reply 
         reply_put_null(&store->page);
         return;
     }
-    struct elements_place place;
-    struct element element;
-    elements_seek(&list.elements, rank, &place);
-    CHECK(elements_next(&list.elements, &place, &element));
+    const struct element element = elements_nth(&list.elements, rank);
     put_element_value(store, list_element_value(&element));
 }
 

@@ -27,8 +27,8 @@ enum add_option {
     ADD_INCREMENT = 1 << 5, /* INCR: adds to the score, and returns it */
 };
 
-/* Takes the options in front of the first score. */
-static unsigned take_options(struct reader *arguments)
+/* Returns an enum add_option, or 0. */
+static unsigned option_named(struct slice word)
 {
     static const struct {
         const char *word;
@@ -37,21 +37,23 @@ static unsigned take_options(struct reader *arguments)
         {"nx", ADD_NEW},  {"xx", ADD_PRESENT}, {"gt", ADD_GREATER},
         {"lt", ADD_LESS}, {"ch", ADD_CHANGED}, {"incr", ADD_INCREMENT},
     };
-    enum { OPTIONS = sizeof options / sizeof options[0] };
-    unsigned taken = 0;
-    for (;;) {
-        struct reader rest = *arguments;
-        const struct slice word = reader_sized(&rest);
-        size_t i = 0;
-        while (i < OPTIONS && !slice_is_word(word, options[i].word)) {
-            i++;
+    for (size_t i = 0; i < sizeof options / sizeof options[0]; i++) {
+        if (slice_is_word(word, options[i].word)) {
+            return options[i].option;
         }
-        if (i == OPTIONS) {
-            return taken;
-        }
-        taken |= options[i].option;
-        *arguments = rest;
     }
+    return 0;
+}
+
+/* Takes the options in front of the first score. */
+static unsigned take_options(struct reader *arguments)
+{
+    struct reader rest = *arguments;
+    unsigned taken = 0;
+    for (unsigned option; (option = option_named(reader_sized(&rest))) != 0; *arguments = rest) {
+        taken |= option;
+    }
+    return taken;
 }
 
 static bool parse_score(struct store *store, struct slice argument, double *ret_score)
@@ -206,19 +208,14 @@ static void execute_pop(struct store *store, struct reader *arguments, struct re
 {
     const bool is_highest = store->row->variant == FROM_HIGHEST;
     const struct slice key = reader_sized(arguments);
-    const bool has_count = arguments->left > 0;
-    const struct slice argument = has_count ? reader_sized(arguments) : slice_of_string("1");
     struct collection set;
-    int64_t count = 0;
-    if (arguments->left > 0) {
-        (void)fail_syntax(store);
-        return;
-    }
-    if (!parse_count(store, argument, 0, "ERR value is out of range, must be positive", &count) ||
+    int64_t count;
+    if (!parse_pop_count(store, arguments, false, &count) ||
         !open_collection(store, key, TYPE_SORTED_SET, &set)) {
         return;
     }
-    const struct rank_range range = range_at_end(&set, (uint64_t)count, is_highest);
+    const bool has_count = count >= 0;
+    const struct rank_range range = range_at_end(&set, has_count ? (uint64_t)count : 1, is_highest);
     const uint64_t found = rank_range_count(&range);
     /* A single member and its score are no array of pairs, unless there is a count. */
     (void)reply_put_many(&store->page, has_count ? VALUE_PAIRS : VALUE_ARRAY,
@@ -298,7 +295,7 @@ static bool has_rank_option(struct reader arguments)
 static bool parse_rank_option(struct store *store, struct reader *arguments)
 {
     if (reader_count_sized(*arguments) > 1) {
-        return fail_with(store, "ERR wrong number of arguments for '%s' command", store->row->name);
+        return fail_arity(store);
     }
     return (store->is_newer && slice_is_word(reader_sized(arguments), "withscore")) ||
            fail_syntax(store);
@@ -342,12 +339,6 @@ static void execute_zrandmember(struct store *store, struct reader *arguments, s
 
 /* ---- for replicas ---- */
 
-static bool is_zadd_option(struct slice word)
-{
-    return slice_is_word(word, "nx") || slice_is_word(word, "xx") || slice_is_word(word, "gt") ||
-           slice_is_word(word, "lt") || slice_is_word(word, "ch") || slice_is_word(word, "incr");
-}
-
 /* For ZADD and ZINCRBY. */
 static bool members_have_plain_scores(struct reader arguments)
 {
@@ -356,7 +347,7 @@ static bool members_have_plain_scores(struct reader arguments)
         const struct slice word = reader_sized(&arguments);
         if (verbatim_accepts_score(word)) {
             (void)reader_sized(&arguments);
-        } else if (!is_zadd_option(word)) {
+        } else if (option_named(word) == 0) {
             return false;
         }
     }

@@ -66,9 +66,7 @@ static bool aggregates_count(struct reader arguments)
 {
     int64_t keys = 0;
     (void)number_parse(reader_sized(&arguments), &keys);
-    for (; keys > 0 && arguments.left > 0; keys--) {
-        (void)reader_sized(&arguments);
-    }
+    (void)take_arguments(&arguments, keys < 0 ? 0 : (uint64_t)keys);
     while (arguments.left > 0) {
         if (slice_is_word(reader_sized(&arguments), "aggregate") &&
             slice_is_word(reader_sized(&arguments), "count")) {

@@ -14,10 +14,7 @@ struct reading {
 
 static struct scored_member member_at(const struct elements *elements, uint64_t rank)
 {
-    struct elements_place place;
-    struct element element;
-    elements_seek(elements, rank, &place);
-    CHECK(elements_next(elements, &place, &element));
+    const struct element element = elements_nth(elements, rank);
     return sorted_set_decode(&element);
 }
 

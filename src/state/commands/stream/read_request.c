@@ -24,9 +24,7 @@ static bool take_streams(struct store *store, struct reader *arguments,
     }
     request->streams = count / 2;
     request->keys = *arguments;
-    for (size_t i = 0; i < request->streams; i++) {
-        (void)reader_sized(arguments);
-    }
+    (void)take_arguments(arguments, request->streams);
     request->ids = *arguments;
     *arguments = (struct reader){0};
     return true;

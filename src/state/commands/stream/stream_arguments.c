@@ -83,6 +83,24 @@ bool parse_new_id(struct store *store, struct slice argument, struct stream_id *
     return parse_text(argument, 0, ret_id, ret_has_sequence) || fail_id(store);
 }
 
+bool check_ids(struct store *store, struct reader arguments)
+{
+    struct stream_id id;
+    while (arguments.left > 0) {
+        if (!parse_id(store, reader_sized(&arguments), &id)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct stream_id next_checked_id(struct reader *ids)
+{
+    struct stream_id id = {0};
+    (void)parse_id_text(reader_sized(ids), 0, &id);
+    return id;
+}
+
 /* Parses "-" or "+". */
 static bool parse_end_sign(struct slice text, struct stream_id *ret_id)
 {
@@ -200,7 +218,8 @@ bool check_trim_options(struct store *store, struct trim_options *options)
 
 /* ---- which requests need newer calls ---- */
 
-bool trim_has_references(struct reader arguments)
+/* Returns the first word of XADD or XTRIM that is not an option of Redis 7.0, or an empty slice. */
+static struct slice first_newer_word(struct reader arguments, bool skips_references)
 {
     bool is_value = true; /* The first one is the key. */
     while (arguments.left > 0) {
@@ -210,11 +229,23 @@ bool trim_has_references(struct reader arguments)
         } else if (slice_is_word(word, "maxlen") || slice_is_word(word, "minid") ||
                    slice_is_word(word, "limit")) {
             is_value = true;
-        } else if (!slice_is_word(word, "nomkstream")) {
-            return references_of(word) != REFERENCES_UNSAID;
+        } else if (!slice_is_word(word, "nomkstream") &&
+                   (!skips_references || references_of(word) == REFERENCES_UNSAID)) {
+            return word;
         }
     }
-    return false;
+    return slice_of_string("");
+}
+
+bool trim_has_references(struct reader arguments)
+{
+    return references_of(first_newer_word(arguments, false)) != REFERENCES_UNSAID;
+}
+
+bool xadd_has_producer(struct reader arguments)
+{
+    const struct slice word = first_newer_word(arguments, true);
+    return slice_is_word(word, "idmp") || slice_is_word(word, "idmpauto");
 }
 
 bool xreadgroup_has_claim(struct reader arguments)
@@ -260,6 +291,16 @@ bool require_group(struct store *store, const struct stream *stream, struct slic
     return (stream->exists && group_find(stream, name, ret_group)) ||
            fail_with(store, "NOGROUP No such key '%.*s' or consumer group '%.*s'", SLICE_ARGS(key),
                      SLICE_ARGS(name));
+}
+
+bool acknowledge_entry(struct stream *stream, const struct stream_group *group, struct stream_id id)
+{
+    struct stream_pending pending;
+    const bool is_pending = pending_find(stream, group, id, &pending);
+    if (is_pending) {
+        pending_remove(stream, group, &pending);
+    }
+    return is_pending;
 }
 
 /* ---- replies ---- */

@@ -257,9 +257,7 @@ static void claim(struct store *store, struct reader *arguments, struct claims *
     event_rename(&store->map, NULL);
     const size_t at = reply_open(store, VALUE_ARRAY);
     while (ids.left > 0 && !claims->is_full) {
-        struct stream_id id = {0};
-        (void)parse_id_text(reader_sized(&ids), 0, &id);
-        claim_one(store, claims, &options, id);
+        claim_one(store, claims, &options, next_checked_id(&ids));
     }
     reply_close(store, at, claims->count);
     finish(store, claims, reply);

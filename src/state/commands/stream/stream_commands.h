@@ -18,6 +18,10 @@ bool parse_id(struct store *store, struct slice argument, struct stream_id *ret_
 /* Parses "-" and "+", too: the first and the last possible id. */
 bool parse_any_id(struct store *store, struct slice argument, struct stream_id *ret_id);
 
+/* Checks that all of the arguments are ids, or puts an error. next_checked_id then reads them. */
+bool check_ids(struct store *store, struct reader arguments);
+struct stream_id next_checked_id(struct reader *ids);
+
 /* Parses "5-*", too: then it sets `*ret_has_sequence` to false. */
 bool parse_new_id(struct store *store, struct slice argument, struct stream_id *ret_id,
                   bool *ret_has_sequence);
@@ -55,6 +59,7 @@ uint64_t trim_entries(struct store *store, struct stream *stream,
 
 /* Whether the arguments of XADD or XTRIM, XREAD, and XREADGROUP need the command's newer call. */
 bool trim_has_references(struct reader arguments);
+bool xadd_has_producer(struct reader arguments); /* IDMP or IDMPAUTO */
 bool xread_has_last(struct reader arguments);
 bool xreadgroup_has_claim(struct reader arguments);
 
@@ -65,6 +70,10 @@ bool open_stream(struct store *store, struct slice key, struct stream *ret_strea
 /* Finds the group, or puts NOGROUP and returns false. */
 bool require_group(struct store *store, const struct stream *stream, struct slice key,
                    struct slice name, struct stream_group *ret_group);
+
+/* Acknowledges an entry in a group. Returns whether it was pending. */
+bool acknowledge_entry(struct stream *stream, const struct stream_group *group,
+                       struct stream_id id);
 
 /* ---- replies ---- */
 
@@ -99,9 +108,6 @@ struct idempotence {
     struct slice producer; /* empty: XADD has neither option */
     struct slice message;  /* empty: IDMPAUTO, for which the fields identify the message */
 };
-
-/* Whether the arguments of XADD have one of these options. */
-bool xadd_has_producer(struct reader arguments);
 
 /* As parse_trim_option. */
 bool parse_idempotence(struct store *store, struct slice word, struct reader *arguments,

@@ -33,19 +33,7 @@ static enum reference find_reference(const struct stream *stream, struct stream_
     return found;
 }
 
-/* Acknowledges an entry in a group. Returns whether it was pending. */
-static bool acknowledge(struct stream *stream, const struct stream_group *group,
-                        struct stream_id id)
-{
-    struct stream_pending pending;
-    const bool is_pending = pending_find(stream, group, id, &pending);
-    if (is_pending) {
-        pending_remove(stream, group, &pending);
-    }
-    return is_pending;
-}
-
-/* The same in all groups. */
+/* Acknowledges an entry in all groups. Returns whether it was pending in any. */
 static bool acknowledge_in_all(struct stream *stream, struct stream_id id)
 {
     struct record_range range = groups_of(stream);
@@ -58,7 +46,7 @@ static bool acknowledge_in_all(struct stream *stream, struct stream_id id)
     }
     for (size_t at = 0; at < groups.size; at += sizeof group) {
         memcpy(&group, groups.data + at, sizeof group);
-        was_pending = acknowledge(stream, &group, id) || was_pending;
+        was_pending = acknowledge_entry(stream, &group, id) || was_pending;
     }
     buf_done(&groups);
     return was_pending;
@@ -183,25 +171,6 @@ void execute_xtrim(struct store *store, struct reader *arguments, struct reply *
 
 /* ---- single entries ---- */
 
-/* Checks that all of the arguments are ids. */
-static bool are_ids(struct store *store, struct reader arguments)
-{
-    struct stream_id id;
-    while (arguments.left > 0) {
-        if (!parse_id(store, reader_sized(&arguments), &id)) {
-            return false;
-        }
-    }
-    return true;
-}
-
-static struct stream_id next_id(struct reader *ids)
-{
-    struct stream_id id = {0};
-    (void)parse_id_text(reader_sized(ids), 0, &id);
-    return id;
-}
-
 static bool delete_entry(struct store *store, struct stream *stream, struct stream_id id)
 {
     const bool is_deleted = stream_remove(stream, id, &store->value);
@@ -217,12 +186,12 @@ void execute_xdel(struct store *store, struct reader *arguments, struct reply *r
     int64_t count = 0;
     (void)reply;
     if (!open_stream(store, reader_sized(arguments), &stream) ||
-        (stream.exists && !are_ids(store, *arguments))) {
+        (stream.exists && !check_ids(store, *arguments))) {
         return;
     }
     while (stream.exists && arguments->left > 0) {
         note_new_work(store, WORK_ELEMENT);
-        count += delete_entry(store, &stream, next_id(arguments));
+        count += delete_entry(store, &stream, next_checked_id(arguments));
     }
     if (count > 0) {
         stream_close(&store->map, &stream);
@@ -250,12 +219,8 @@ static bool parse_ids(struct store *store, struct reader *arguments, struct dele
         return false;
     }
     deletion->count = (size_t)count;
-    deletion->ids = *arguments;
-    for (; count > 0 && arguments->left > 0; count--) {
-        (void)reader_sized(arguments);
-    }
-    deletion->ids.left -= arguments->left;
-    return count == 0 ||
+    deletion->ids = take_arguments(arguments, deletion->count);
+    return reader_count_sized(deletion->ids) == deletion->count ||
            fail(store, "ERR The `numids` parameter must match the number of arguments");
 }
 
@@ -284,7 +249,7 @@ static int delete_one(struct store *store, struct deletion *deletion, struct str
 {
     struct stream *stream = &deletion->stream;
     if (deletion->group != NULL) {
-        if (!acknowledge(stream, deletion->group, id)) {
+        if (!acknowledge_entry(stream, deletion->group, id)) {
             return NOT_FOUND;
         }
         deletion->has_changed = true;
@@ -311,7 +276,8 @@ static void delete_all(struct store *store, struct reader *arguments, bool has_g
     }
     const struct slice name = has_group ? reader_sized(arguments) : slice_of(NULL, 0);
     const bool exists = stream->exists && (!has_group || group_find(stream, name, &group));
-    if (!parse_deletion(store, arguments, &deletion) || (exists && !are_ids(store, deletion.ids)) ||
+    if (!parse_deletion(store, arguments, &deletion) ||
+        (exists && !check_ids(store, deletion.ids)) ||
         !integers_fit(store, deletion.count, reply) ||
         (exists && deletion.references > REFERENCES_KEEP &&
          !spend_work(store, deletion.count * work_with_groups(stream), reply))) {
@@ -319,9 +285,9 @@ static void delete_all(struct store *store, struct reader *arguments, bool has_g
     }
     (void)reply_put_many(&store->page, VALUE_ARRAY, deletion.count);
     for (size_t i = 0; i < deletion.count; i++) {
-        reply_put_integer(&store->page, exists
-                                            ? delete_one(store, &deletion, next_id(&deletion.ids))
-                                            : NOT_FOUND);
+        reply_put_integer(&store->page,
+                          exists ? delete_one(store, &deletion, next_checked_id(&deletion.ids))
+                                 : NOT_FOUND);
     }
     if (deletion.has_changed || deletion.has_deleted) {
         event_rename(&store->map, deletion.has_deleted ? "xdel" : NULL);

@@ -206,7 +206,6 @@ void execute_xack(struct store *store, struct reader *arguments, struct reply *r
 {
     struct stream stream;
     struct stream_group group;
-    struct stream_id id;
     int64_t count = 0;
     (void)reply;
     if (!open_stream(store, reader_sized(arguments), &stream)) {
@@ -217,18 +216,11 @@ void execute_xack(struct store *store, struct reader *arguments, struct reply *r
         reply_put_integer(&store->page, 0);
         return;
     }
-    for (struct reader ids = *arguments; ids.left > 0;) {
-        if (!parse_id(store, reader_sized(&ids), &id)) {
-            return;
-        }
+    if (!check_ids(store, *arguments)) {
+        return;
     }
     while (arguments->left > 0) {
-        struct stream_pending pending;
-        (void)parse_id_text(reader_sized(arguments), 0, &id);
-        if (pending_find(&stream, &group, id, &pending)) {
-            pending_remove(&stream, &group, &pending);
-            count++;
-        }
+        count += acknowledge_entry(&stream, &group, next_checked_id(arguments));
     }
     if (count > 0) {
         event_rename(&store->map, NULL);

@@ -10,23 +10,6 @@
 
 /* ---- the options of XADD ---- */
 
-bool xadd_has_producer(struct reader arguments)
-{
-    bool is_value = true; /* The first one is the key. */
-    while (arguments.left > 0) {
-        const struct slice word = reader_sized(&arguments);
-        if (is_value) {
-            is_value = slice_is_word(word, "~") || slice_is_word(word, "=");
-        } else if (slice_is_word(word, "maxlen") || slice_is_word(word, "minid") ||
-                   slice_is_word(word, "limit")) {
-            is_value = true;
-        } else if (!slice_is_word(word, "nomkstream") && references_of(word) == REFERENCES_UNSAID) {
-            return slice_is_word(word, "idmp") || slice_is_word(word, "idmpauto");
-        }
-    }
-    return false;
-}
-
 bool parse_idempotence(struct store *store, struct slice word, struct reader *arguments,
                        struct idempotence *idempotence, bool *ret_is_option)
 {

@@ -22,15 +22,9 @@ static bool parse_ids(struct store *store, struct reader *arguments, struct nack
                      &nack->count)) {
         return false;
     }
-    nack->ids = *arguments;
-    for (int64_t i = 0; i < nack->count; i++) {
-        if (arguments->left == 0) {
-            return fail(store, "ERR number of IDs doesn't match numids");
-        }
-        (void)reader_sized(arguments);
-    }
-    nack->ids.left -= arguments->left;
-    return true;
+    nack->ids = take_arguments(arguments, (uint64_t)nack->count);
+    return reader_count_sized(nack->ids) == (uint64_t)nack->count ||
+           fail(store, "ERR number of IDs doesn't match numids");
 }
 
 static bool parse_option(struct store *store, struct reader *arguments, struct nack *nack)
@@ -65,13 +59,8 @@ static bool parse_nack(struct store *store, struct reader *arguments, struct nac
             return false;
         }
     }
-    for (struct reader ids = nack->ids; ids.left > 0;) {
-        struct stream_id id;
-        if (!parse_id(store, reader_sized(&ids), &id)) {
-            return false;
-        }
-    }
-    return nack->count > 0 || fail(store, "ERR syntax error, expected IDS keyword");
+    return check_ids(store, nack->ids) &&
+           (nack->count > 0 || fail(store, "ERR syntax error, expected IDS keyword"));
 }
 
 /* Returns false if the entry is not pending, and may not become so. */
@@ -114,9 +103,7 @@ void execute_xnack(struct store *store, struct reader *arguments, struct reply *
     }
     int64_t count = 0;
     while (nack.ids.left > 0) {
-        struct stream_id id = {0};
-        (void)parse_id_text(reader_sized(&nack.ids), 0, &id);
-        count += release(&stream, &group, &nack, id, store->map.time_ms);
+        count += release(&stream, &group, &nack, next_checked_id(&nack.ids), store->map.time_ms);
     }
     if (count > 0) {
         group_put(&stream, name, &group);
