@@ -14,7 +14,6 @@
  */
 #include "base/metrics_text.h"
 
-#include "base/assert.h"
 #include "base/bytes.h"
 
 #include <stdbool.h>

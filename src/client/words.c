@@ -9,7 +9,6 @@
 #include "base/memory.h"
 #include "state/access/user.h"
 #include "state/commands/call.h"
-#include "state/commands/operations.h"
 #include "state/commands/rendering.h"
 
 #include <stdlib.h>

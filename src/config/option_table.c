@@ -1,7 +1,6 @@
 #include "config/option_table.h"
 
 #include "base/fixed_text.h"
-#include "base/limits.h"
 #include "base/number.h"
 #include "kvapp/node.h"
 #include "state/etcd/request.h"

@@ -12,7 +12,6 @@
 #include "config/config_file.h"
 #include "config/config_text.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- values ---- */

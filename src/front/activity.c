@@ -6,7 +6,6 @@
 #include "front/front.h"
 #include "state/commands/admin/largest_keys.h"
 #include "state/commands/call.h"
-#include "state/commands/operations.h"
 
 #include <stdlib.h>
 

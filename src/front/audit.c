@@ -9,7 +9,6 @@
 #include "state/commands/reply_value.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 

@@ -1,7 +1,6 @@
 #include "io/tls_check.h"
 
 #include "base/assert.h"
-#include "io/tls_files.h"
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>

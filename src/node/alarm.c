@@ -15,7 +15,6 @@
 #include "node/node.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 enum {
     LOOK_MS = 1000,

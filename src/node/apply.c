@@ -6,12 +6,10 @@
  */
 #include "node/node.h"
 
-#include "base/mutation.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
 
-#include <inttypes.h>
 #include <limits.h>
 
 enum {

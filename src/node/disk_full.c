@@ -30,7 +30,6 @@
 #include "node/node.h"
 #include "state/commands/admin/backups.h"
 #include "state/commands/executor/executor.h"
-#include "state/commands/operations.h"
 
 static const uint64_t PAUSE_MIN_US = 30ULL * 1000 * 1000;
 /* The longest time until a server that has space again can lead and accept puts. */

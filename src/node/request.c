@@ -5,7 +5,6 @@
 #include "node/node.h"
 #include "state/commands/executor/executor.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 void caller_init(struct caller *caller, struct kvapp_node *node, request_done *on_done)

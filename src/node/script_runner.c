@@ -22,13 +22,11 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
-#include "base/mutation.h"
 #include "base/pause.h"
 #include "io/fiber.h"
 #include "node/interface/script_host.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
-#include "state/commands/store.h"
 
 #include <stdlib.h>
 

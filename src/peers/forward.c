@@ -38,7 +38,6 @@
 #include "peers/peers.h"
 #include "protocol/peer/forward.h"
 #include "state/commands/call.h"
-#include "state/commands/operations.h"
 #include "state/scripts/script.h"
 #include "storage/entry.h"
 

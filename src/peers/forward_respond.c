@@ -9,8 +9,6 @@
 #include "state/commands/internal_call.h"
 #include "state/scripts/script.h"
 
-#include <stdio.h>
-
 void forward_respond(struct caller *caller, const struct request *request,
                      const struct result *result)
 {

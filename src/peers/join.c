@@ -10,7 +10,6 @@
 #include "node/node.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node))
 {

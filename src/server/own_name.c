@@ -12,8 +12,6 @@
 #include "node/node.h"
 #include "server/server.h"
 
-#include <stdio.h>
-
 static bool is_loopback(const struct io_address *address)
 {
     char text[ADDRESS_SIZE_MAX];

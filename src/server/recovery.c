@@ -14,7 +14,6 @@
 #include "base/memory.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { STALL_MS_MIN = 2000 };

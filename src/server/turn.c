@@ -11,8 +11,6 @@
 #include "server/server.h"
 #include "state/tree/tree_memory.h"
 
-#include <stdio.h>
-
 enum {
     TOGETHER_US = 50, /* Requests that arrive within this time of each other share a turn. */
     DRAIN_MS = 1000,  /* how long open requests may take when the server stops */

@@ -12,8 +12,6 @@
  */
 #include "storage/recovery.h"
 
-#include "storage/storage_internal.h"
-
 static void open_next(struct storage_recovery *recovery);
 
 static void end(struct storage_recovery *recovery)

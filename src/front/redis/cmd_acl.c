@@ -9,8 +9,6 @@
 #include "base/number.h"
 #include "front/redis/execute.h"
 
-#include <stdio.h>
-
 enum {
     PASSWORD_BITS_DEFAULT = 256,
     PASSWORD_BITS_MAX = 4096,

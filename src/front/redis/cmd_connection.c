@@ -9,8 +9,6 @@
 #include "base/number.h"
 #include "front/redis/execute.h"
 
-#include <inttypes.h>
-
 /* ---- HELLO, AUTH ---- */
 
 static void cmd_auth(const struct handler_call *call)

@@ -3,7 +3,6 @@
  * runs the text of a library here, to learn its functions before it is logged. FUNCTION STATS knows
  * the running function only on the leader.
  */
-#include "state/commands/functions.h"
 
 #include "front/front.h"
 #include "front/redis/execute.h"

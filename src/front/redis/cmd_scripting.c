@@ -7,7 +7,6 @@
 #include "front/redis/execute.h"
 #include "front/redis/request_job.h"
 
-#include "base/limits.h"
 #include "base/memory.h"
 #include "state/commands/call.h"
 #include "state/commands/functions.h"

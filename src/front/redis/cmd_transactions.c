@@ -20,7 +20,6 @@
 #include "front/redis/request_job.h"
 #include "state/commands/admin/follow.h"
 #include "state/redis/message_limit.h"
-#include "state/scripts/script.h"
 
 enum {
     /* EXEC cannot pause between administrative commands, and holds all their replies. */

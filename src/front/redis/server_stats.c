@@ -4,8 +4,6 @@
 #include "front/redis/connection.h"
 #include "front/statistics/statistics.h"
 
-#include <stdlib.h>
-
 enum { SAMPLE_US = 100 * 1000 };
 
 /* ---- rates ---- */

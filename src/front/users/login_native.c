@@ -6,7 +6,6 @@
 #include "front/front.h"
 #include "front/users/login.h"
 #include "protocol/native/admin.h"
-#include "protocol/native/backup.h"
 #include "protocol/native/config.h"
 #include "protocol/native/frame_reader.h"
 #include "protocol/native/native.h"
@@ -14,7 +13,6 @@
 #include "state/commands/call.h"
 #include "state/commands/operations.h"
 #include "state/redis/command_table.h"
-#include "state/redis/translate.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "base/json.h"
 #include "front/front.h"
-#include "node/interface/health.h"
 #include "node/interface/migration.h"
 
 enum { LINKS_SHOWN_MAX = 16 };

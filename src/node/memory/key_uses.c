@@ -3,7 +3,6 @@
 #include "base/amounts.h"
 #include "node/node.h"
 #include "state/commands/call.h"
-#include "state/commands/operations.h"
 
 enum {
     TABLE_SHARES = 2, /* of memory_share: a fortieth of the limit */

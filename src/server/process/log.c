@@ -1,6 +1,5 @@
 #include "server/process/log.h"
 
-#include "base/last_words.h"
 #include "base/memory.h"
 #include "base/utf8.h"
 

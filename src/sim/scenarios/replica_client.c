@@ -13,7 +13,6 @@
 #include "sim/cluster.h"
 #include "sim/scenarios/crash_faults.h"
 #include "state/commands/admin/source.h"
-#include "state/commands/call.h"
 #include "state/machine/kv.h"
 
 #include <inttypes.h>

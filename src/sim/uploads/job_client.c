@@ -12,9 +12,6 @@
 #include "sim/clients/redis_replies.h"
 #include "sim/cluster.h"
 #include "sim/model/unmodelled.h"
-#include "state/commands/call.h"
-
-#include <inttypes.h>
 
 enum {
     DATABASE = 9,

@@ -9,10 +9,8 @@
 #include "base/assert.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
-#include "sim/faults/operator.h"
 #include "sim/viewer/report.h"
 #include "sim/viewer/scene_player.h"
-#include "storage/layout.h"
 
 enum {
     LOOK_US = 20 * 1000,

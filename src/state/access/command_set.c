@@ -2,8 +2,6 @@
 
 #include "base/assert.h"
 
-#include <strings.h>
-
 enum { CATEGORY_FAST = 14, CATEGORY_SLOW }; /* indexes of `categories` */
 
 /* In the order of redis-server, on which the description of a user depends. A category has the

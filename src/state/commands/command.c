@@ -13,7 +13,6 @@
 #include "state/commands/call.h"
 #include "state/commands/internal_call.h"
 #include "state/commands/large/uploads.h"
-#include "state/commands/operations.h"
 #include "state/commands/plain_command.h"
 
 /* ---- parts ---- */

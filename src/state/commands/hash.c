@@ -5,7 +5,6 @@
 #include "state/values/hash_fields.h"
 
 #include "base/extended.h"
-#include "base/limits.h"
 #include "base/number.h"
 #include "state/commands/effects/verbatim.h"
 

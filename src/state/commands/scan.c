@@ -10,7 +10,6 @@
  */
 #include "base/number.h"
 #include "state/commands/large/large_elements.h"
-#include "state/commands/operations.h"
 #include "state/commands/rendering.h"
 #include "state/values/scan_cursor.h"
 

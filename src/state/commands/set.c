@@ -4,7 +4,6 @@
 #include "state/commands/set_algebra.h"
 #include "state/values/collection.h"
 
-#include "base/limits.h"
 #include "state/commands/effects/verbatim.h"
 
 #include <stdlib.h>

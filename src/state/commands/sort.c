@@ -21,8 +21,6 @@
 #include "state/values/hash_fields.h"
 #include "state/values/sorted_set.h"
 
-#include <stdlib.h>
-
 struct sort_options {
     struct slice by;     /* pattern of the keys with the weights; no data: the elements are these */
     bool keeps_order;    /* BY names no keys, so the elements are not sorted */

@@ -8,9 +8,6 @@
 #include "state/commands/executor/executor.h"
 #include "state/commands/large/loans.h"
 #include "state/commands/operations.h"
-#include "state/commands/reply_value.h"
-
-#include <stdlib.h>
 
 struct kv *kv_fork(const struct kv *kv)
 {

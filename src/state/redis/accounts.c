@@ -6,7 +6,6 @@
 #include "state/redis/command_table.h"
 #include "state/tree/elements_diff.h"
 
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- one account ---- */

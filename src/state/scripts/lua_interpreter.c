@@ -5,7 +5,6 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
-#include "base/memory.h"
 #include "state/scripts/script_cache.h"
 
 #include <lauxlib.h>

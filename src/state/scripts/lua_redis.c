@@ -4,8 +4,6 @@
  */
 #include "state/scripts/lua_internal.h"
 
-#include "base/assert.h"
-#include "base/number.h"
 #include "state/scripts/script_cache.h"
 
 #include <lauxlib.h>

@@ -6,7 +6,6 @@
 #include "state/commands/executor/executor.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/store.h"
-#include "state/commands/stream/stream_commands.h"
 #include "state/machine/kv.h"
 #include "state/redis/command_table.h"
 #include "state/redis/message_limit.h"

@@ -5,7 +5,6 @@
  * the elements behind it, so it needs the share of those before it. Since it remembers this share,
  * a command that changes many places in order walks through the list only once.
  */
-#include "base/assert.h"
 #include "base/hash.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/large_element.h"

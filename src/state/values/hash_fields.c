@@ -1,7 +1,6 @@
 #include "state/values/hash_fields.h"
 
 #include "base/assert.h"
-#include "base/limits.h"
 #include "state/values/element_value.h"
 #include "state/values/map.h"
 

@@ -4,7 +4,6 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "state/values/collection.h"
-#include "state/values/hash_fields.h"
 #include "state/values/item_digest.h"
 #include "state/values/usage.h"
 

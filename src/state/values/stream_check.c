@@ -2,7 +2,6 @@
  * Checks a stream that was loaded from a snapshot, which may be damaged: whatever commands rely on
  * must hold. Tests also check streams that commands have made.
  */
-#include "base/memory.h"
 #include "state/values/stream_groups.h"
 #include "state/values/stream_producers.h"
 

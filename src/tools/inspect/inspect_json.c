@@ -12,7 +12,6 @@
 #include "state/commands/call.h"
 #include "tools/shell/output.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 static json_t *member_json(const struct raft_member *member)

@@ -16,7 +16,6 @@
 
 #include "base/hash.h"
 #include "base/limits.h"
-#include "base/memory.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -26,8 +26,6 @@
 #include "tools/transfer/export_file.h"
 #include "tools/transfer/progress.h"
 
-#include "base/memory.h"
-
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,6 +1,5 @@
 #include "tools/transfer/export_file.h"
 
-#include "base/list.h"
 #include "state/commands/dump/dump_file.h"
 #include "tools/common/destination.h"
 

@@ -4,7 +4,6 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "state/commands/call.h"
-#include "state/commands/functions.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
 

@@ -2,7 +2,6 @@
 #include "base/json.h"
 #include "front/etcd/cluster/cluster.h"
 #include "front/etcd/etcd_front.h"
-#include "front/etcd/services.h"
 #include "front/etcd/watch/stream.h"
 #include "front/front.h"
 #include "state/etcd/keyspace.h"

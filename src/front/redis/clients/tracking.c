@@ -3,7 +3,6 @@
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "front/redis/execute.h"
 
 #include <stdlib.h>
 

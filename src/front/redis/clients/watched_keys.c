@@ -1,7 +1,6 @@
 #include "front/redis/clients/watched_keys.h"
 
 #include "base/hash.h"
-#include "base/list.h"
 #include "base/memory.h"
 #include "state/commands/command.h"
 

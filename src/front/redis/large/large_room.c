@@ -12,7 +12,6 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "front/front.h"
-#include "front/redis/execute.h"
 
 enum {
     /* An argument takes up to 128 bytes beside its own: in the decoder, as a command, and as a

@@ -8,7 +8,6 @@
  * Replicas have limits of their own: replication/replica.c.
  */
 #include "front/front.h"
-#include "front/redis/execute.h"
 #include "front/redis/replication/replication.h"
 
 #include <stdlib.h>

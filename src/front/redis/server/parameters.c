@@ -1,7 +1,6 @@
 #include "front/redis/server/parameters.h"
 
 #include "front/front.h"
-#include "front/redis/connection.h"
 #include "front/redis/large/large.h"
 
 #include "base/number.h"

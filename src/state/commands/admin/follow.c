@@ -4,7 +4,6 @@
 #include "state/commands/admin/etcd_import.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
-#include "state/commands/executor/executor.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/internal_call.h"
 

@@ -7,7 +7,6 @@
 #include "state/commands/executor/fork_notes.h"
 
 #include "base/limits.h"
-#include "base/memory.h"
 #include "base/prefault.h"
 #include "state/commands/command_row.h"
 #include "state/commands/reply_value.h"

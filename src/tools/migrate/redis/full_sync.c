@@ -8,7 +8,6 @@
 #include "base/escape.h"
 #include "state/commands/dump/load.h"
 #include "state/rdb/file.h"
-#include "state/rdb/foreign.h"
 
 struct copy {
     struct follower *follower;

@@ -5,7 +5,6 @@
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/overview.h"
 
-#include "base/assert.h"
 #include "base/limits.h"
 
 #include <stdio.h>
