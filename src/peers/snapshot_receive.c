@@ -87,8 +87,8 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
         return;
     }
-    snapshot_stop(node); /* A snapshot that this server is making has older state, so it
-                                       is useless now. */
+    /* A snapshot that this server is making has older state, so it is useless now. */
+    snapshot_stop(node);
     if (transfer->state != SNAPSHOT_RECEIVE_IDLE) {
         storage_receive_abandon(node->core.storage);
         end(transfer, SNAPSHOT_FAILED, "another leader sends a snapshot");

@@ -56,7 +56,7 @@ static void step_services(struct front *front)
         return;
     }
     etcd_submitter_step(&services->submitter);
-    if (is_stuck(front)) {
+    if (!list_empty(&front->etcd->calls.open) && is_stuck(front)) {
         calls_end(&front->etcd->calls, CALLS_LASTING, ETCD_ERR_TIMEOUT);
     }
     if (!list_empty(&services->watches.streams) || !list_empty(&services->watches.index.all)) {

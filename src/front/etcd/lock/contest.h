@@ -45,7 +45,7 @@ void contest_then_get_winner(struct slice name, int64_t revision, struct buf *tx
 void contest_submit(struct etcd_call *call, struct buf *txn, enum etcd_error expected,
                     etcd_on_reply *on_reply);
 
-/* An etcd_on_reply that ends the call with a response without fields, or with the error. */
+/* An etcd_on_reply that ends the call with a response without fields. */
 void contest_pass_header(struct etcd_call *call, const struct etcd_reply *txn);
 
 bool contest_has_succeeded(const struct etcd_reply *txn);
