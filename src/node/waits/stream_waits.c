@@ -121,11 +121,6 @@ static void set_deadline(struct stream_waits *waits, struct stream_wait *wait, u
 
 /* ---- beginning ---- */
 
-static uint64_t hash_of(uint8_t database, struct slice key)
-{
-    return hash_bytes_seeded(key.data, key.size, database);
-}
-
 static struct waited_stream *find_stream(const struct stream_waits *waits, uint64_t hash)
 {
     struct hash_node *node = hash_table_find(&waits->keys, hash);
@@ -163,7 +158,8 @@ static void begin(struct kvapp_node *node, struct stream_wait *wait)
     for (command_keys_begin(&keys, &command); command_keys_next(&keys, &key);) {
         struct stream_link *link = &wait->keys[wait->key_count++];
         link->wait = wait;
-        link_stream(&node->waits.streams, link, hash_of(keys.database, key));
+        link_stream(&node->waits.streams, link,
+                    hash_bytes_seeded(key.data, key.size, keys.database));
     }
     request_note(&wait->request, STEP_FOUND_NOTHING, node->config.id);
     wait->state = STREAM_WAITS;
@@ -362,7 +358,8 @@ static void take_written(struct kvapp_node *node)
     while (reader.left > 0) {
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
-        struct waited_stream *stream = find_stream(&node->waits.streams, hash_of(database, key));
+        struct waited_stream *stream =
+            find_stream(&node->waits.streams, hash_bytes_seeded(key.data, key.size, database));
         if (database == WRITTEN_ALL) {
             mark_all_ready(&node->waits.streams);
         }

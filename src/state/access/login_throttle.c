@@ -1,13 +1,12 @@
 #include "state/access/login_throttle.h"
+#include "base/fixed_text.h"
 
 /* Copies the address without its port. */
 static void copy_address(const char *peer, char ret_address[GUESSES_ADDRESS_SIZE])
 {
     const char *colon = strrchr(peer, ':');
-    size_t size = colon == NULL ? strlen(peer) : (size_t)(colon - peer);
-    size = size < GUESSES_ADDRESS_SIZE ? size : GUESSES_ADDRESS_SIZE - 1;
-    memcpy(ret_address, peer, size);
-    ret_address[size] = '\0';
+    const size_t size = colon == NULL ? strlen(peer) : (size_t)(colon - peer);
+    text_copy(ret_address, GUESSES_ADDRESS_SIZE, slice_of(peer, size));
 }
 
 /* Returns the place of the address, or -1. */

@@ -172,12 +172,8 @@ static void set_all(struct selector *selector, const struct access_commands *com
                     bool is_allowed)
 {
     selector->has_later_commands = is_allowed;
-    selector->allowed = (struct command_set){{0}};
     buf_clear(&selector->commands);
-    buf_clear(&selector->first_arguments);
-    if (is_allowed && commands != NULL) {
-        command_set_fill(&selector->allowed, commands);
-    }
+    selector_compile(selector, commands);
 }
 
 /* Forgets the first arguments with which the command was allowed, or those in `categories`. */
@@ -194,8 +190,7 @@ static void forget_arguments(struct selector *selector, const struct access_comm
             buf_put_sized(&kept, argument);
         }
     }
-    buf_done(&selector->first_arguments);
-    selector->first_arguments = kept;
+    buf_move(&selector->first_arguments, &kept);
 }
 
 static void change_command(struct selector *selector, const struct access_commands *commands,
@@ -302,7 +297,7 @@ void selector_compile(struct selector *selector, const struct access_commands *c
 {
     selector->allowed = (struct command_set){{0}};
     buf_clear(&selector->first_arguments);
-    if (selector->has_later_commands) {
+    if (selector->has_later_commands && commands != NULL) {
         command_set_fill(&selector->allowed, commands);
     }
     struct reader rules = reader_of(buf_slice(&selector->commands));

@@ -260,9 +260,9 @@ bool accounts_check_sort(const struct accounts *accounts, const struct account *
         const bool reads_keys = is_get || (is_by && has_star(request->arguments[at + 1]));
         if (reads_keys && !user_check_prefix(account->user, &accounts->commands, &wanted,
                                              slice_of(NULL, 0), KEY_READ)) {
-            resp_error(writer, "ERR %s option of SORT denied due to insufficient ACL permissions.",
-                       is_by ? "BY" : "GET");
-            return false;
+            return WITH_ERROR(false, writer,
+                              "ERR %s option of SORT denied due to insufficient ACL permissions.",
+                              is_by ? "BY" : "GET");
         }
         at += size;
     }

@@ -204,16 +204,12 @@ static void put_info(const struct redis_index *index, const struct command_row *
 static void put_docs_alone(const struct command_row *row, size_t more,
                            const struct resp_writer *writer)
 {
-    const char *const fields[] = {
-        "summary", row->summary, "since",      row->since,
-        "group",   row->group,   "complexity", row->complexity,
-    };
-    size_t count = sizeof fields / sizeof fields[0];
     resp_bulk_string(writer, row->name);
-    resp_map(writer, count / 2 + (row->syntax != NULL) + more);
-    for (size_t i = 0; i < count; i++) {
-        resp_bulk_string(writer, fields[i]);
-    }
+    resp_map(writer, 4U + (row->syntax != NULL) + more);
+    resp_field_string(writer, "summary", row->summary);
+    resp_field_string(writer, "since", row->since);
+    resp_field_string(writer, "group", row->group);
+    resp_field_string(writer, "complexity", row->complexity);
     if (row->syntax != NULL) {
         resp_bulk_string(writer, "arguments");
         redis_put_arguments(row, writer);
@@ -406,59 +402,33 @@ static bool fits_pattern(const struct command_row *row, struct slice pattern)
     return fits;
 }
 
-enum filter { FILTER_NONE, FILTER_MODULE, FILTER_CATEGORY, FILTER_PATTERN };
-
-static bool passes(const struct command_row *row, enum filter filter, struct slice argument)
+static bool has_filter(const struct resp_request *request, const char *kind)
 {
-    switch (filter) {
-    case FILTER_NONE:
-        return true;
-    case FILTER_CATEGORY:
-        return has_category(row, argument);
-    case FILTER_PATTERN:
-        return fits_pattern(row, argument);
-    case FILTER_MODULE: /* There are no modules. */
-        break;
-    }
-    return false;
+    return request->count == 5 && slice_is_word(request->arguments[2], "filterby") &&
+           slice_is_word(request->arguments[3], kind);
 }
 
-static bool read_filter(const struct resp_request *request, enum filter *ret_filter,
-                        struct slice *ret_argument)
+static bool passes(const struct command_row *row, const struct resp_request *request)
 {
-    if (request->count == 2) {
-        *ret_filter = FILTER_NONE;
-        *ret_argument = slice_of(NULL, 0);
-        return true;
+    if (has_filter(request, "aclcat")) {
+        return has_category(row, request->arguments[4]);
     }
-    if (request->count != 5 || !redis_argument_is(request->arguments[2], "filterby")) {
-        return false;
+    if (has_filter(request, "pattern")) {
+        return fits_pattern(row, request->arguments[4]);
     }
-    struct slice kind = request->arguments[3];
-    if (redis_argument_is(kind, "module")) {
-        *ret_filter = FILTER_MODULE;
-    } else if (redis_argument_is(kind, "aclcat")) {
-        *ret_filter = FILTER_CATEGORY;
-    } else if (redis_argument_is(kind, "pattern")) {
-        *ret_filter = FILTER_PATTERN;
-    } else {
-        return false;
-    }
-    *ret_argument = request->arguments[4];
-    return true;
+    return !has_filter(request, "module"); /* There are no modules. */
 }
 
 /* COMMAND LIST. Unlike COMMAND INFO, the list includes subcommands. */
 static void describe_list(const struct redis_index *index, const struct resp_request *request,
                           const struct resp_writer *writer)
 {
-    enum filter filter;
-    struct slice argument;
-    if (!read_filter(request, &filter, &argument)) {
+    if (request->count != 2 && !has_filter(request, "module") && !has_filter(request, "aclcat") &&
+        !has_filter(request, "pattern")) {
         resp_error(writer, "ERR syntax error");
         return;
     }
-    if (filter == FILTER_PATTERN && argument.size > PATTERN_SIZE_MAX) {
+    if (has_filter(request, "pattern") && request->arguments[4].size > PATTERN_SIZE_MAX) {
         resp_error(writer, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
                    PATTERN_SIZE_MAX);
         return;
@@ -466,11 +436,11 @@ static void describe_list(const struct redis_index *index, const struct resp_req
     size_t count = 0;
     const struct command_row *row;
     for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
-        count += passes(row, filter, argument);
+        count += passes(row, request);
     }
     resp_array(writer, count);
     for (size_t i = 0; (row = redis_row(index, i)) != NULL; i++) {
-        if (passes(row, filter, argument)) {
+        if (passes(row, request)) {
             resp_bulk_string(writer, row->name);
         }
     }

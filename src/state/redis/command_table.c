@@ -188,8 +188,8 @@ bool redis_check(const struct redis_index *index, const struct command_row *row,
         /* A wrong EXEC ends the transaction, too. */
         const char *kind =
             redis_id(row) == REDIS_EXEC ? "EXECABORT Transaction discarded because of:" : "ERR";
-        resp_error(writer, "%s wrong number of arguments for '%s' command", kind, row->name);
-        return false;
+        return WITH_ERROR(false, writer, "%s wrong number of arguments for '%s' command", kind,
+                          row->name);
     }
     return true;
 }

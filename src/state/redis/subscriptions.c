@@ -28,15 +28,11 @@ void subscriptions_done(struct subscriptions *subscriptions)
 
 /* ---- channels ---- */
 
-static uint64_t hash_of(enum channel_kind kind, struct slice name)
-{
-    return hash_bytes_seeded(name.data, name.size, kind);
-}
-
 static struct channel *find_channel(const struct subscriptions *subscriptions,
                                     enum channel_kind kind, struct slice name)
 {
-    struct hash_node *node = hash_table_find(&subscriptions->channels, hash_of(kind, name));
+    struct hash_node *node =
+        hash_table_find(&subscriptions->channels, hash_bytes_seeded(name.data, name.size, kind));
     for (; node != NULL; node = hash_node_next(node)) {
         struct channel *channel = CONTAINER_OF(node, struct channel, node);
         if (channel->kind == kind && slice_equal(channel_name(channel), name)) {
@@ -59,7 +55,8 @@ static struct channel *add_channel(struct subscriptions *subscriptions, enum cha
     if (name.size > 0) {
         memcpy(channel->name, name.data, name.size);
     }
-    hash_table_insert(&subscriptions->channels, &channel->node, hash_of(kind, name));
+    hash_table_insert(&subscriptions->channels, &channel->node,
+                      hash_bytes_seeded(name.data, name.size, kind));
     return channel;
 }
 

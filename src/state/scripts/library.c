@@ -9,8 +9,7 @@ enum { WORK_PER_LIBRARY = 20 * 1000 }; /* for its Lua state */
 
 static bool fail(const struct resp_writer *writer, const char *text)
 {
-    resp_error(writer, "ERR %s", text);
-    return false;
+    return WITH_ERROR(false, writer, "ERR %s", text);
 }
 
 /* Whether the argument is "name=..." in any case of letters. Returns what follows. */
@@ -34,8 +33,8 @@ static bool read_words(const struct resp_request *line, const struct resp_writer
         const struct slice word = line->arguments[i];
         struct slice name;
         if (!read_name(word, &name)) {
-            resp_error(writer, "ERR Invalid metadata value given: %.*s", SLICE_ARGS(word));
-            return false;
+            return WITH_ERROR(false, writer, "ERR Invalid metadata value given: %.*s",
+                              SLICE_ARGS(word));
         }
         if (has_name) {
             return fail(writer, "Invalid metadata value, name argument was given multiple times");
@@ -56,8 +55,7 @@ static bool read_words(const struct resp_request *line, const struct resp_writer
     const struct slice engine =
         slice_of(line->arguments[0].data + 2, line->arguments[0].size - 2); /* behind "#!" */
     if (!slice_is_word(engine, "lua")) {
-        resp_error(writer, "ERR Engine '%.*s' not found", SLICE_ARGS(engine));
-        return false;
+        return WITH_ERROR(false, writer, "ERR Engine '%.*s' not found", SLICE_ARGS(engine));
     }
     return true;
 }
@@ -93,8 +91,8 @@ bool library_load(struct lua_interpreter *interpreter, struct slice text, struct
 {
     if (text.size > LIBRARY_TEXT_MAX) {
         interpreter->has_met_limit = true;
-        resp_error(writer, "ERR a library can have at most %d bytes", LIBRARY_TEXT_MAX);
-        return false;
+        return WITH_ERROR(false, writer, "ERR a library can have at most %d bytes",
+                          LIBRARY_TEXT_MAX);
     }
     struct buf functions = {0};
     const size_t before = record->size;
@@ -163,11 +161,10 @@ bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump, s
     while (load_next(interpreter, &input, type, libraries, writer)) {
         pause_point(WORK_PER_LIBRARY);
         if (libraries->size > size_max) {
-            resp_error(
-                writer,
+            return WITH_ERROR(
+                false, writer,
                 "ERR the libraries are too large together: %zu bytes are possible on this server",
                 size_max);
-            return false;
         }
         if (input.window.size == 0) {
             return true;

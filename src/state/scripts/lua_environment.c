@@ -60,8 +60,7 @@ int script_compile(lua_State *lua, struct slice text)
 
 static int load_string(lua_State *lua)
 {
-    struct slice text;
-    text.data = (const uint8_t *)luaL_checklstring(lua, 1, &text.size);
+    const struct slice text = check_string(lua, 1);
     if (script_compile(lua, text) == 0) {
         return 1;
     }

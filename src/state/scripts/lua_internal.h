@@ -145,6 +145,10 @@ void open_struct(lua_State *lua);
 /* ---- lua_reply.c ---- */
 
 void push_slice(lua_State *lua, struct slice bytes);
+/* Returns a string or a number as text. For other types its `data` is NULL. */
+struct slice text_at(lua_State *lua, int place);
+/* As text_at, but raises an error if the argument has another type. */
+struct slice check_string(lua_State *lua, int place);
 
 /* Pushes a table with one field, the form that statuses and errors have in Lua. */
 void push_field(lua_State *lua, const char *name, struct slice text);

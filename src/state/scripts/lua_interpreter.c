@@ -86,16 +86,12 @@ static int describe_error(lua_State *lua)
 
 /* ---- the run ---- */
 
-static void put_compile_error(lua_State *lua, const struct resp_writer *writer)
-{
-    resp_error(writer, "ERR Error compiling script (new function): %s", lua_tostring(lua, -1));
-}
-
 static int accept_protected(lua_State *lua)
 {
     const struct run *run = run_of(lua);
     if (script_compile(lua, run->script->text) != 0) {
-        put_compile_error(lua, run->writer);
+        resp_error(run->writer, "ERR Error compiling script (new function): %s",
+                   lua_tostring(lua, -1));
     }
     return 0;
 }

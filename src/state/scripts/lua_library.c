@@ -27,16 +27,6 @@ struct registration {
     int callback; /* its place on the stack; 0: missing */
 };
 
-/* Returns a string or a number as text. */
-static struct slice text_at(lua_State *lua, int place)
-{
-    struct slice text = {0};
-    if (lua_isstring(lua, place) != 0) {
-        text.data = (const uint8_t *)lua_tolstring(lua, place, &text.size);
-    }
-    return text;
-}
-
 static void take_flags(lua_State *lua, int place, struct registration *registration)
 {
     if (!lua_istable(lua, place)) {

@@ -166,26 +166,23 @@ static int pack(lua_State *lua)
 
 /* ---- unpacking ---- */
 
-static uint64_t take(lua_State *lua, struct reader *reader, unsigned size)
+static struct slice take_bytes(lua_State *lua, struct reader *reader, size_t size)
 {
     const struct slice bytes = reader_bytes(reader, size);
-    uint64_t number = 0;
     if (reader->failed) {
         (void)luaL_error(lua, "Missing bytes in input.");
     }
-    for (unsigned i = 0; i < size; i++) {
+    return bytes;
+}
+
+static uint64_t take(lua_State *lua, struct reader *reader, unsigned size)
+{
+    const struct slice bytes = take_bytes(lua, reader, size);
+    uint64_t number = 0;
+    for (size_t i = 0; i < bytes.size; i++) {
         number = number << 8 | bytes.data[i];
     }
     return number;
-}
-
-static void unpack_string(lua_State *lua, struct reader *reader, size_t size)
-{
-    const struct slice text = reader_bytes(reader, size);
-    if (reader->failed) {
-        (void)luaL_error(lua, "Missing bytes in input.");
-    }
-    push_slice(lua, text);
 }
 
 static void unpack_value(lua_State *lua, struct reader *reader);
@@ -252,7 +249,7 @@ static void unpack_kind(lua_State *lua, struct reader *reader, uint8_t kind)
     case 0xd9:
     case 0xda:
     case 0xdb:
-        unpack_string(lua, reader, take(lua, reader, 1U << (kind - 0xd9)));
+        push_slice(lua, take_bytes(lua, reader, take(lua, reader, 1U << (kind - 0xd9))));
         break;
     case 0xdc:
     case 0xdd:
@@ -278,7 +275,7 @@ static void unpack_value(lua_State *lua, struct reader *reader)
     } else if (kind < 0xa0) {
         unpack_table(lua, reader, kind & 0xf, kind < 0x90);
     } else if (kind < 0xc0) {
-        unpack_string(lua, reader, kind & 0x1f);
+        push_slice(lua, take_bytes(lua, reader, kind & 0x1f));
     } else {
         unpack_kind(lua, reader, kind);
     }
@@ -288,8 +285,7 @@ static void unpack_value(lua_State *lua, struct reader *reader)
  * value, or -1 at the end. */
 static int unpack_from(lua_State *lua, lua_Integer limit, lua_Integer from)
 {
-    struct slice text;
-    text.data = (const uint8_t *)luaL_checklstring(lua, 1, &text.size);
+    const struct slice text = check_string(lua, 1);
     if (limit < 0 || from < 0) {
         return luaL_error(lua, "Invalid request to unpack with offset of %d and limit of %d.",
                           (int)from, (int)text.size);

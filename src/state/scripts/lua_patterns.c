@@ -18,13 +18,6 @@ static void spend(struct pattern_search *search, uint64_t comparisons)
               comparisons / COMPARISONS_PER_STEP);
 }
 
-static struct slice check_string(lua_State *lua, int index)
-{
-    size_t size = 0;
-    const char *text = luaL_checklstring(lua, index, &size);
-    return slice_of(text, size);
-}
-
 /* Both strings must stay on Lua's stack. Leaves the captures uninitialized, which are many bytes.
  */
 static void begin_search(struct lua_search *state, lua_State *lua, struct slice text,

@@ -24,13 +24,15 @@ enum {
 /* ---- requests ---- */
 
 /* Reads a request's arguments from Lua's stack. If they are wrong, the error becomes the reply. */
-static bool take_arguments(lua_State *lua, struct run *run)
+static bool take_request(lua_State *lua, struct run *run, struct resp_request *ret_request)
 {
+    buf_clear(&run->interpreter->arguments);
+    buf_clear(&run->interpreter->reply);
     const struct resp_writer writer = {.out = &run->interpreter->reply, .version = 2};
     int count = lua_gettop(lua);
     if (count == 0) {
-        resp_error(&writer, "ERR Please specify at least one argument for this redis lib call");
-        return false;
+        return WITH_ERROR(false, &writer,
+                          "ERR Please specify at least one argument for this redis lib call");
     }
     for (int i = 1; i <= count; i++) {
         int type = lua_type(lua, i);
@@ -40,13 +42,14 @@ static bool take_arguments(lua_State *lua, struct run *run)
             lua_pushlstring(lua, text, (size_t)size);
             lua_replace(lua, i);
         } else if (type != LUA_TSTRING) {
-            resp_error(&writer, "ERR Lua redis lib command arguments must be strings or integers");
-            return false;
+            return WITH_ERROR(false, &writer,
+                              "ERR Lua redis lib command arguments must be strings or integers");
         }
-        struct slice argument;
-        argument.data = (const uint8_t *)lua_tolstring(lua, i, &argument.size);
+        const struct slice argument = text_at(lua, i);
         buf_append(&run->interpreter->arguments, &argument, sizeof argument);
     }
+    ret_request->arguments = (const struct slice *)run->interpreter->arguments.data;
+    ret_request->count = (size_t)count;
     return true;
 }
 
@@ -54,13 +57,8 @@ static bool take_arguments(lua_State *lua, struct run *run)
 static bool call(lua_State *lua)
 {
     struct run *run = run_of(lua);
-    buf_clear(&run->interpreter->arguments);
-    buf_clear(&run->interpreter->reply);
-    if (take_arguments(lua, run)) {
-        const struct resp_request request = {
-            .arguments = (const struct slice *)run->interpreter->arguments.data,
-            .count = (size_t)lua_gettop(lua),
-        };
+    struct resp_request request = {0};
+    if (take_request(lua, run, &request)) {
         /* With thousands of arguments there would be no room for the reply. Nothing collects their
          * strings before the request is executed. */
         lua_settop(lua, 0);
@@ -97,11 +95,10 @@ int raise_text(lua_State *lua, const char *text)
 
 static int redis_sha1hex(lua_State *lua)
 {
-    struct slice text;
     if (lua_gettop(lua) != 1) {
         return raise_text(lua, "wrong number of arguments");
     }
-    text.data = (const uint8_t *)luaL_checklstring(lua, 1, &text.size);
+    const struct slice text = check_string(lua, 1);
     char digest[SCRIPT_DIGEST_SIZE + 1];
     run_spend(lua, text.size / BYTES_PER_STEP);
     script_digest(text, digest);
@@ -182,16 +179,11 @@ static int redis_false(lua_State *lua)
 static int redis_acl_check_cmd(lua_State *lua)
 {
     struct run *run = run_of(lua);
-    buf_clear(&run->interpreter->arguments);
-    buf_clear(&run->interpreter->reply);
-    if (!take_arguments(lua, run)) {
+    struct resp_request request = {0};
+    if (!take_request(lua, run, &request)) {
         run_push_reply(lua);
         return lua_error(lua);
     }
-    const struct resp_request request = {
-        .arguments = (const struct slice *)run->interpreter->arguments.data,
-        .count = (size_t)lua_gettop(lua),
-    };
     const struct command_row *row = redis_find(run->state->index, &request);
     if (row == NULL) {
         return raise_text(lua, "ERR Invalid command passed to redis.acl_check_cmd()");

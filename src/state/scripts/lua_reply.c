@@ -38,22 +38,20 @@ void push_field(lua_State *lua, const char *name, struct slice text)
     lua_setfield(lua, -2, name);
 }
 
-/* Reads a line up to CR LF, and returns it without these two bytes. */
-static struct slice next_line(struct reader *reply)
-{
-    const uint8_t *end = memchr(reply->at, '\r', reply->left);
-    CHECK(end != NULL);
-    struct slice line = reader_bytes(reply, (size_t)(end - reply->at));
-    (void)reader_bytes(reply, 2);
-    return line;
-}
-
 /* Reads so many bytes, and the end of their line. */
 static struct slice next_bytes(struct reader *reply, size_t size)
 {
     const struct slice bytes = reader_bytes(reply, size);
     (void)reader_bytes(reply, 2);
     return bytes;
+}
+
+/* Reads a line up to CR LF, and returns it without these two bytes. */
+static struct slice next_line(struct reader *reply)
+{
+    const uint8_t *end = memchr(reply->at, '\r', reply->left);
+    CHECK(end != NULL);
+    return next_bytes(reply, (size_t)(end - reply->at));
 }
 
 /* Puts the value on top of the stack into a new table, as its only field. */
@@ -145,6 +143,20 @@ void push_reply(lua_State *lua, struct reader *reply)
 
 /* ---- the reply of a script ---- */
 
+struct slice text_at(lua_State *lua, int place)
+{
+    size_t size = 0;
+    const char *text = lua_tolstring(lua, place, &size);
+    return slice_of(text, size);
+}
+
+struct slice check_string(lua_State *lua, int place)
+{
+    size_t size = 0;
+    const char *text = luaL_checklstring(lua, place, &size);
+    return slice_of(text, size);
+}
+
 static int64_t integer_of(lua_Number number)
 {
     /* Beyond these limits a conversion is undefined in C. Return what x86-64 does. */
@@ -172,13 +184,6 @@ static bool push_typed(lua_State *lua, const char *name, int type)
         lua_pop(lua, 1);
     }
     return has_type;
-}
-
-static struct slice top_string(lua_State *lua)
-{
-    struct slice bytes;
-    bytes.data = (const uint8_t *)lua_tolstring(lua, -1, &bytes.size);
-    return bytes;
 }
 
 void count_error_once(lua_State *lua, const char *error)
@@ -238,7 +243,7 @@ static bool put_verbatim(lua_State *lua, const struct resp_writer *writer)
     const char *format = text_field(lua, "format");
     const bool is_complete = format != NULL && push_typed(lua, "string", LUA_TSTRING);
     if (is_complete) {
-        resp_verbatim_of(writer, format, top_string(lua));
+        resp_verbatim_of(writer, format, text_at(lua, -1));
         lua_pop(lua, 1);
     }
     return is_complete;
@@ -257,7 +262,7 @@ static bool put_special(lua_State *lua, unsigned depth, const struct resp_writer
     } else if (push_typed(lua, "set", LUA_TTABLE)) {
         *ret_fits = put_fields(lua, depth, false, writer);
     } else if (push_typed(lua, "big_number", LUA_TSTRING)) {
-        resp_big_number(writer, top_string(lua));
+        resp_big_number(writer, text_at(lua, -1));
     } else if (push_typed(lua, "verbatim_string", LUA_TTABLE)) {
         is_put = put_verbatim(lua, writer);
     } else {
@@ -300,7 +305,7 @@ bool put_value(lua_State *lua, unsigned depth, const struct resp_writer *writer)
         }
         buf_prefault(writer->out, lua_objlen(lua, -1));
         pause_point(lua_objlen(lua, -1) / PAUSE_COPIED_BYTES);
-        resp_bulk(writer, top_string(lua));
+        resp_bulk(writer, text_at(lua, -1));
         break;
     case LUA_TNUMBER:
         resp_integer(writer, integer_of(lua_tonumber(lua, -1)));

@@ -165,8 +165,7 @@ static void put_float(const struct format *format, lua_Number number, size_t siz
 
 static size_t put_string(const struct format *format, int argument, const struct option *option)
 {
-    struct slice text;
-    text.data = (const uint8_t *)luaL_checklstring(format->lua, argument, &text.size);
+    const struct slice text = check_string(format->lua, argument);
     const size_t size = option->size == 0 ? text.size : option->size;
     luaL_argcheck(format->lua, text.size >= size, argument + 1, "string too short");
     scratch_put(format->lua, slice_of(text.data, size));
@@ -263,8 +262,7 @@ static size_t find_end(lua_State *lua, struct slice data, size_t offset)
 static int unpack(lua_State *lua)
 {
     struct format format = format_begin(lua);
-    struct slice data;
-    data.data = (const uint8_t *)luaL_checklstring(lua, 2, &data.size);
+    const struct slice data = check_string(lua, 2);
     const lua_Integer from = luaL_optinteger(lua, 3, 1);
     luaL_argcheck(lua, from != 0, 3, "offset must be 1 or greater");
     size_t offset = (size_t)from - 1;

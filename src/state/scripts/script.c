@@ -124,15 +124,13 @@ bool script_translate(struct slice text, const struct slice *arguments, size_t c
 {
     int64_t keys = 0;
     if (!number_parse(arguments[0], &keys)) {
-        resp_error(writer, "%s",
-                   caller->calls_function ? "ERR Bad number of keys provided"
-                                          : "ERR value is not an integer or out of range");
-        return false;
+        return WITH_ERROR(false, writer, "%s",
+                          caller->calls_function ? "ERR Bad number of keys provided"
+                                                 : "ERR value is not an integer or out of range");
     }
     if (keys < 0 || keys > (int64_t)count - 1) {
-        resp_error(writer, "ERR Number of keys can't be %s",
-                   keys < 0 ? "negative" : "greater than number of args");
-        return false;
+        return WITH_ERROR(false, writer, "ERR Number of keys can't be %s",
+                          keys < 0 ? "negative" : "greater than number of args");
     }
     const struct script_request request = {
         .version = (uint8_t)writer->version,
@@ -162,8 +160,7 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
 {
     if (text.size > SCRIPT_TEXT_MAX) {
         interpreter->has_met_limit = true;
-        resp_error(writer, "ERR a script can have at most %d bytes", SCRIPT_TEXT_MAX);
-        return false;
+        return WITH_ERROR(false, writer, "ERR a script can have at most %d bytes", SCRIPT_TEXT_MAX);
     }
     struct script_header header;
     return script_header_read(text, writer, &header) &&
@@ -256,12 +253,11 @@ static bool apply_flags(struct script_state *state, struct lua_script *script, b
                         bool may_fill, const struct resp_writer *writer)
 {
     if (script->read_only && may_write) {
-        resp_error(writer, "ERR Can not execute a script with write flag using *_ro command.");
-        return false;
+        return WITH_ERROR(false, writer,
+                          "ERR Can not execute a script with write flag using *_ro command.");
     }
     if (state->is_full && may_write && !may_fill) {
-        resp_error(writer, "OOM command not allowed when used memory > 'maxmemory'.");
-        return false;
+        return WITH_ERROR(false, writer, "OOM command not allowed when used memory > 'maxmemory'.");
     }
     script->read_only = !may_write;
     state->may_fill = may_fill;
@@ -275,8 +271,7 @@ static bool find_function(struct script_state *state, struct lua_script *script,
 {
     struct stored_function function;
     if (!functions_find(kv_map(state->kv), script->text, &function)) {
-        resp_error(writer, "ERR Function not found");
-        return false;
+        return WITH_ERROR(false, writer, "ERR Function not found");
     }
     script->function = function.name;
     script->text = function.text;
@@ -302,8 +297,7 @@ static bool answer_script(struct lua_interpreter *interpreter, struct script_sta
                           const struct resp_writer *writer)
 {
     if (!script_state_set_user(state, caller->user)) {
-        resp_error(writer, "NOPERM the user of the script does not exist any more");
-        return true;
+        return WITH_ERROR(true, writer, "NOPERM the user of the script does not exist any more");
     }
     const bool may_run = caller->calls_function ? find_function(state, script, writer)
                                                 : read_header(state, script, writer);

@@ -175,8 +175,7 @@ static bool check_user(struct script_state *state, const struct command_row *row
         state->on_refused(state, access_missing(result),
                           place == 0 ? slice_of_string(row->name) : request->arguments[place]);
     }
-    resp_error(writer, "ERR The user executing the script %s", texts[result]);
-    return false;
+    return WITH_ERROR(false, writer, "ERR The user executing the script %s", texts[result]);
 }
 
 /* ---- requests of scripts ---- */
@@ -381,8 +380,7 @@ static bool call(struct script_state *state, const struct command_row *row,
     if (is_for_store && script_state_allows(row)) {
         execute(state, row, request, writer);
     } else if (is_for_store || !execute_other(state, row, request, writer)) {
-        resp_error(writer, "ERR kvapp does not allow '%s' in scripts", row->name);
-        return false;
+        return WITH_ERROR(false, writer, "ERR kvapp does not allow '%s' in scripts", row->name);
     }
     return true;
 }

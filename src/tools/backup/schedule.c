@@ -8,6 +8,7 @@
  */
 #include "tools/backup/schedule.h"
 
+#include "base/amounts.h"
 #include "base/number.h"
 #include "tools/backup/job.h"
 #include "tools/backup/notes.h"
@@ -29,15 +30,10 @@ struct schedule {
     bool has_explained; /* The notes about a failure were printed. */
 };
 
-static uint64_t smaller(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* The pause after a failure. */
 static uint64_t retry_ms(const struct schedule *schedule)
 {
-    return smaller(schedule->every_ms / 4, RETRY_MS_MAX);
+    return least(schedule->every_ms / 4, RETRY_MS_MAX);
 }
 
 /* Returns the time until the next backup is due, by the names of those in the place. */
@@ -51,7 +47,7 @@ static uint64_t wait_by_names_ms(struct backup_place *place, uint64_t every_ms)
     const struct placed_backup *newest = placed_backups_newest(&list, now);
     const uint64_t age_ms = newest == NULL ? every_ms : (uint64_t)(now - newest->time) * 1000;
     free(list.at);
-    return every_ms - smaller(age_ms, every_ms);
+    return every_ms - least(age_ms, every_ms);
 }
 
 /* Returns the time until this program should ask again; 0: it takes a backup now. */
@@ -69,7 +65,7 @@ static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *plac
                       place->name, number_describe_duration(wait_ms, text));
     }
     schedule->has_spoken = true;
-    return is_told ? wait_ms : smaller(wait_ms, retry_ms(schedule));
+    return is_told ? wait_ms : least(wait_ms, retry_ms(schedule));
 }
 
 /* Takes a backup if it is time. Returns when the next round begins. */
@@ -97,7 +93,7 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
     }
     schedule->make_room_ns = job.has_made_room ? next_ns : schedule->make_room_ns;
     /* A bucket may ask for a longer pause, but it cannot suspend the backups. */
-    const uint64_t asked_ms = smaller(place->s3.retry_after_s, schedule->every_ms / 1000) * 1000;
+    const uint64_t asked_ms = least(place->s3.retry_after_s, schedule->every_ms / 1000) * 1000;
     const uint64_t pause_ms = asked_ms > retry_ms(schedule) ? asked_ms : retry_ms(schedule);
     return clock_now_ns() + pause_ms * NS_PER_MS;
 }

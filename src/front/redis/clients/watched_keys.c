@@ -15,14 +15,10 @@ struct watched_key {
     uint8_t name[];
 };
 
-static uint64_t hash_of(uint8_t database, struct slice name)
-{
-    return hash_bytes_seeded(name.data, name.size, database);
-}
-
 bool watched_keys_has(const struct watched_keys *keys, uint8_t database, struct slice name)
 {
-    const struct hash_node *at = hash_table_find(&keys->table, hash_of(database, name));
+    const struct hash_node *at =
+        hash_table_find(&keys->table, hash_bytes_seeded(name.data, name.size, database));
     for (; at != NULL; at = hash_node_next(at)) {
         const struct watched_key *key = CONTAINER_OF(at, struct watched_key, node);
         if (key->database == database && slice_equal(slice_of(key->name, key->size), name)) {
@@ -42,7 +38,8 @@ void watched_keys_add(struct watched_keys *keys, uint8_t database, struct slice 
     key->database = database;
     memcpy(key->name, name.data, name.size);
     if (!watched_keys_has(keys, database, name)) {
-        hash_table_insert(&keys->table, &key->node, hash_of(database, name));
+        hash_table_insert(&keys->table, &key->node,
+                          hash_bytes_seeded(name.data, name.size, database));
     }
     keys->newest = key;
     keys->count++;

@@ -64,10 +64,7 @@ void string_lcs(struct store *store, const struct command *command, struct reply
 
 /* ---- arguments ---- */
 
-/* Reads the options of LCS, such as the minimum size of a match. Returns false after it has
- * appended an error. */
-static bool read_options(struct translation *translation, uint32_t *ret_flags,
-                         int64_t *ret_size_min)
+static bool translate_lcs(struct translation *translation)
 {
     uint32_t flags = 0;
     int64_t size_min = 0;
@@ -92,23 +89,12 @@ static bool read_options(struct translation *translation, uint32_t *ret_flags,
         return translation_fail(
             translation, "ERR If you want both the length and indexes, please just use IDX.");
     }
-    *ret_flags = flags;
-    *ret_size_min = size_min;
-    return true;
-}
 
-static bool translate_lcs(struct translation *translation)
-{
     struct command command = {
         .operation = OPERATION_LCS,
         .key = translation->arguments[1],
         .target = translation->arguments[2],
     };
-    int64_t size_min = 0;
-    uint32_t flags = 0;
-    if (!read_options(translation, &flags, &size_min)) {
-        return false;
-    }
     if ((flags & LCS_MATCHES) != 0) {
         command.options = OPTION_MATCHES;
         command.number = size_min > 0 ? size_min : 0;

@@ -24,16 +24,6 @@ static void add_answer(void *context, const struct kvapp_activity *activity)
 
 /* ---- what went wrong ---- */
 
-static const struct top_server *first_failure(const struct top_report *report)
-{
-    for (size_t i = 0; i < report->server_count; i++) {
-        if (report->servers[i].status != 0) {
-            return &report->servers[i];
-        }
-    }
-    return NULL;
-}
-
 static void print_failures(FILE *out, const struct top_report *report)
 {
     for (size_t i = 0; i < report->server_count; i++) {
@@ -47,15 +37,14 @@ static void print_failures(FILE *out, const struct top_report *report)
 /* If no server has answered, prints why. */
 static enum exit_status check_answers(struct cli *cli, const struct top_report *report)
 {
-    const struct top_server *failed = first_failure(report);
-    size_t failures = 0;
     for (size_t i = 0; i < report->server_count; i++) {
-        failures += report->servers[i].status != 0;
+        if (report->servers[i].status == 0) {
+            return EXIT_DONE;
+        }
     }
-    if (failures < report->server_count || failed == NULL) {
-        return EXIT_DONE;
-    }
-    return output_error(&cli->output, failed->status, failed->error);
+    const struct top_server *first = &report->servers[0];
+    return report->server_count == 0 ? EXIT_DONE
+                                     : output_error(&cli->output, first->status, first->error);
 }
 
 /* ---- reports ---- */

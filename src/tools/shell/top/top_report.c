@@ -36,33 +36,24 @@ void top_report_done(struct top_report *report)
 
 /* ---- rows ---- */
 
-static struct top_row *find_row(struct top_table *table, const struct top_row *wanted)
-{
-    for (size_t i = 0; i < table->count; i++) {
-        struct top_row *row = &table->rows[i];
-        if (row->database == wanted->database && row->is_native == wanted->is_native &&
-            slice_equal(buf_slice(&row->name), buf_slice(&wanted->name))) {
-            return row;
-        }
-    }
-    return NULL;
-}
-
 /* Returns the row for an entry, which is added if it is new. */
 static struct top_row *row_of(struct top_table *table, const struct kvapp_activity_entry *entry)
 {
-    struct top_row wanted = {.database = entry->database,
-                             .is_native = entry->kind == KVAPP_ACTIVITY_NATIVE_COMMAND};
-    buf_append(&wanted.name, entry->name, entry->name_size);
-    struct top_row *row = find_row(table, &wanted);
-    if (row != NULL) {
-        buf_done(&wanted.name);
-        return row;
+    const struct slice name = slice_of(entry->name, entry->name_size);
+    const bool is_native = entry->kind == KVAPP_ACTIVITY_NATIVE_COMMAND;
+    for (size_t i = 0; i < table->count; i++) {
+        struct top_row *row = &table->rows[i];
+        if (row->database == entry->database && row->is_native == is_native &&
+            slice_equal(buf_slice(&row->name), name)) {
+            return row;
+        }
     }
     table->rows =
         memory_make_room(table->rows, table->count, &table->capacity, sizeof table->rows[0]);
-    table->rows[table->count] = wanted;
-    return &table->rows[table->count++];
+    struct top_row *row = &table->rows[table->count++];
+    *row = (struct top_row){.database = entry->database, .is_native = is_native};
+    buf_append_slice(&row->name, name);
+    return row;
 }
 
 static void add_rates(struct top_table *table, const struct kvapp_activity_entry *entry,
