@@ -1,0 +1,96 @@
+"""The two deployments that are compared. Each has three servers that sync every write."""
+
+import contextlib
+import os
+import subprocess
+
+import cluster as library
+import resp
+from loads import TIMEOUT_S, run
+from tap import wait_until
+
+
+class Kvapp:
+    name = "kvapp"
+
+    def __init__(self, stack: contextlib.ExitStack, binary: str, folder: str,
+                 ports: library.Ports) -> None:
+        # A failover on this overloaded machine would end the measurement.
+        self.cluster = library.Cluster(binary, folder, ports, arguments=[
+            "--election-timeout-min", "2000", "--election-timeout-max", "3000"])
+        stack.callback(self.cluster.stop)
+        self.cluster.start()
+        leader = self.cluster.wait_leader()
+        self.address, self.pid = leader.client_address, leader.process.pid
+
+    def settle(self) -> None:
+        """Waits for the followers, so that their work does not slow down the other system."""
+        self.cluster.wait_equal(TIMEOUT_S)
+
+    def snapshot(self) -> None:
+        """Returns when every server has written a snapshot."""
+        run([self.cluster.binary, "client", "--cluster", self.cluster.text, "--timeout",
+             f"{TIMEOUT_S}s", "snapshot"], env=library.environment_of())
+
+
+class Peer:
+    """A Valkey or Redis primary with two replicas, for which it does not wait."""
+
+    def __init__(self, stack: contextlib.ExitStack, binary: str, folder: str,
+                 ports: library.Ports) -> None:
+        self.addresses: list[str] = []
+        processes = []
+        for port in ports.take(), ports.take(), ports.take():
+            directory = os.path.join(folder, f"peer-{port}")
+            os.mkdir(directory)
+            words = [binary, "--bind", library.HOST, "--port", str(port), "--dir", directory,
+                     "--save", "", "--appendonly", "yes", "--appendfsync", "always",
+                     "--repl-diskless-sync-delay", "0"]
+            if self.addresses:
+                words += ["--replicaof", *self.addresses[0].split(":")]
+            processes.append(stack.enter_context(subprocess.Popen(
+                words, stdout=subprocess.DEVNULL, start_new_session=True,
+                preexec_fn=library.die_with_parent)))
+            stack.callback(processes[-1].kill)
+            self.addresses.append(f"{library.HOST}:{port}")
+        self.address, self.pid = self.addresses[0], processes[0].pid
+        wait_until(lambda: info(self.address, "replication").get("connected_slaves") == "2",
+                   30, f"the replicas of {binary}")
+        server = info(self.address, "server")
+        self.name = (f"Valkey {server['valkey_version']}" if "valkey_version" in server
+                     else f"Redis {server['redis_version']}")
+
+    def settle(self) -> None:
+        with resp.Connection(self.address, timeout=TIMEOUT_S) as connection:
+            connection.pipeline([("SET", "settled", 1), ("WAIT", 2, 0)])
+        self.wait_for_rewrites()
+
+    def snapshot(self) -> None:
+        for address in self.addresses:
+            with resp.Connection(address, timeout=TIMEOUT_S) as connection:
+                connection.ask("BGREWRITEAOF")
+        self.wait_for_rewrites()
+
+    def wait_for_rewrites(self) -> None:
+        wait_until(lambda: all(info(address, "persistence").get("aof_rewrite_in_progress") == "0"
+                               for address in self.addresses), TIMEOUT_S, "the AOF rewrites")
+
+
+System = Kvapp | Peer
+
+
+def info(address: str, section: str) -> dict[str, str]:
+    """Returns no fields if the server is still starting."""
+    try:
+        with resp.Connection(address, timeout=TIMEOUT_S) as connection:
+            lines = connection.ask("INFO", section).decode().splitlines()
+    except ConnectionRefusedError:
+        return {}
+    return dict(line.split(":", 1) for line in lines if ":" in line)
+
+
+def cpu_seconds(system: System) -> float:
+    """Of the leader or primary, including the child processes that rewrote its AOF."""
+    with open(f"/proc/{system.pid}/stat", encoding="ascii") as file:
+        fields = file.read().rpartition(")")[2].split()
+    return sum(int(ticks) for ticks in fields[11:15]) / os.sysconf("SC_CLK_TCK")
