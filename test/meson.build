@@ -175,7 +175,7 @@ unit_tests = {
     },
     'tools/backup': {
         'tests': [
-            'cli_backup_rotation', 'cli_s3',
+            'cli_backup_rotation', 'cli_s3', 'cli_s3_credentials',
         ],
         'dependencies': [base, jansson],
         'helpers': [tools_lib, config_lib, fake_client],

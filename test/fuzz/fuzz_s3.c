@@ -1,7 +1,9 @@
-/* Reads any bytes as a response of S3, as its XML, and as the values of HTTPS_PROXY and NO_PROXY.
- */
+/* Reads any bytes as a response of S3 or STS, as its XML, as a config file, as a credential_process
+ * and its output, and as the values of HTTPS_PROXY and NO_PROXY. */
 #include "base/assert.h"
 #include "protocol/http/http_response.h"
+#include "tools/backup/s3/config_file.h"
+#include "tools/backup/s3/keys.h"
 #include "tools/backup/s3/xml.h"
 #include "tools/connection/proxy.h"
 
@@ -39,6 +41,23 @@ static void read_text(const char *text)
     (void)proxy_is_exception(text, "[::1]:443");
 }
 
+static void read_credentials(struct slice input, const char *text)
+{
+    struct s3_config_file file = {.text = input};
+    while (s3_config_file_next(&file)) {
+        CHECK(s3_config_unquoted(s3_config_uncommented(file.entry.value)).size < input.size);
+    }
+    struct buf words = {0};
+    const size_t count = s3_config_split_command(text, &words);
+    CHECK(count <= words.size && words.size <= input.size + 1);
+    buf_done(&words);
+    struct s3_keys keys;
+    if (s3_keys_from_json(input, &keys) == NULL || s3_keys_from_xml(text, &keys) == NULL) {
+        CHECK(strpbrk(keys.id, "\r\n") == NULL && keys.expires >= 0);
+        s3_keys_done(&keys);
+    }
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct buf text = {0};
@@ -46,6 +65,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_append(&text, data, size);
     buf_put_u8(&text, 0);
     read_text((const char *)text.data);
+    read_credentials(slice_of(data, size), (const char *)text.data);
     buf_done(&text);
     return 0;
 }

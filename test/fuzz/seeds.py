@@ -108,11 +108,17 @@ def gateway():
 
 
 def bucket() -> Iterator[bytes]:
-    """Responses of a bucket, and values of HTTPS_PROXY and NO_PROXY."""
+    """Responses of a bucket, credentials, and values of HTTPS_PROXY and NO_PROXY."""
     yield (b"HTTP/1.1 503 Slow\r\nRetry-After: Thu, 01 Jan 1970 00:01:00 GMT\r\n"
            b"Content-Length: 8\r\n\r\n<Error/>")
     yield (b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
            b"12\r\n<Key>a&amp;b</Key>\r\n0\r\n\r\n")
+    yield b"HTTP/1.1 206 Partial\r\nContent-Range: bytes 1-2/3\r\nContent-Length: 2\r\n\r\nab"
+    yield b"[profile 'a']\ns3 =\n  a = b # c\r\ncredential_process = \"a b\" c\\ d\n[services a]"
+    yield (b'{"Version": 1, "AccessKeyId": "a", "SecretAccessKey": "b", "SessionToken": null, '
+           b'"Expiration": "2030-01-31T12:00:00.5+01:00"}')
+    yield (b"<AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey>"
+           b"<Expiration>2030-01-31T12:00:00Z</Expiration>")
     yield b"http://me:p%40ss@[::1]:3128/"
     yield b"*.b.test:443, 10.0.0.0/31,[::2]:443 fd00::/8"
 

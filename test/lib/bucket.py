@@ -1,6 +1,6 @@
 """
 A mock of Amazon S3 on loopback, with one bucket in memory. It has Amazon's rules for signatures,
-checksums, parts and conditional writes. Its lists have short pages.
+checksums, parts, encryption, ranges and conditions. Its lists have short pages.
 
     with Bucket() as bucket:
         env.run("verify", "s3://vault/prefix", environment=bucket.variables())
@@ -40,7 +40,8 @@ def element(name, *content):
 
 
 def etag_of(body):
-    return '"%s"' % hashlib.md5(body).hexdigest()
+    """As with a KMS key, it is not the MD5 of the body."""
+    return '"%s"' % hashlib.md5(b"encrypted" + body).hexdigest()
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
@@ -111,6 +112,32 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if self.headers.get("If-None-Match") == "*" and key in bucket.objects:
             raise Refusal(412, "PreconditionFailed")
 
+    def check_encryption(self, query: dict[str, str]) -> None:
+        asked = tuple(self.headers.get("x-amz-server-side-encryption" + end)
+                      for end in ("", "-aws-kms-key-id"))
+        begins_object = "uploads" in query if self.command == "POST" else (
+            self.command == "PUT" and not query)
+        if any(asked) and not begins_object:
+            raise Refusal(400, "InvalidArgument")
+        if begins_object and self.server.bucket.encryption not in (None, asked):
+            raise Refusal(403, "AccessDenied")
+
+    def select_range(self, content: bytes) -> tuple[int, bytes, dict[str, str]]:
+        bucket = self.server.bucket
+        headers = {"ETag": etag_of(content)}
+        if "If-Match" in bucket.honors and self.headers["If-Match"] not in (None, headers["ETag"]):
+            raise Refusal(412, "PreconditionFailed")
+        if "Range" not in bucket.honors or "Range" not in self.headers:
+            bucket.starts.append(0)
+            return 200, content, headers
+        first, last = self.headers["Range"].removeprefix("bytes=").split("-")
+        start, end = int(first), min(int(last or len(content)) + 1, len(content))
+        if start >= end:
+            raise Refusal(416, "InvalidRange")
+        headers["Content-Range"] = "bytes %d-%d/%d" % (start, end - 1, len(content))
+        bucket.starts.append(start)
+        return 206, content[start:end], headers
+
     def serve(self):
         bucket = self.server.bucket
         path, _, query = self.path.partition("?")
@@ -120,6 +147,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             # As S3 does, it refuses a request before it has read the body.
             self.check_signature(path, query)
             key = self.find_key(path)
+            self.check_encryption(query)
             answer = bucket.on_request(self.command, query)
             body = self.read_body()
             if answer is None:
@@ -130,8 +158,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             status, headers = 200, {"ETag": etag_of(body)}
             if self.command == "DELETE":
                 status, headers = 204, {"x-amz-delete-marker": str(bucket.has_versions).lower()}
-            if "Range" in self.headers:
-                status, answer = 206, answer[:int(self.headers["Range"].split("-")[1]) + 1]
+            if self.command == "GET" and isinstance(answer, bytes):
+                status, answer, headers = self.select_range(answer)
         except Refusal as refusal:
             status, headers = refusal.status, refusal.headers
             answer = element("Error", element("Code", refusal.code), element(
@@ -153,6 +181,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             answer = b"".join(b"%x\r\n%s\r\n" % (len(chunk), chunk) for chunk in chunks)
         elif status != 204:
             self.send_header("Content-Length", len(answer))
+            if self.command == "GET" and self.server.bucket.cuts:
+                answer = answer[:self.server.bucket.cuts.pop(0)]
         self.end_headers()
         self.wfile.write(answer)
 
@@ -166,27 +196,12 @@ class Server(http.server.ThreadingHTTPServer):
         """Tests kill clients in the middle of requests, and let them refuse certificates."""
 
 
-class Bucket:
-    """
-    A test may change the keys and the settings. `on_request` can wait, raise a Refusal, or return a
-    body that is sent with the status 200 in place of doing the work. `on_done` runs after the work.
-    """
+class Service:
+    """A server on loopback that runs while it is used as a context."""
 
-    def __init__(self, certificate=None):
-        self.key_id, self.secret, self.token = "IMITATEDKEYID", "imitated/secret+key", None
+    def __init__(self, handler: type[Handler], certificate: str | None) -> None:
         self.region = "us-east-1"
-        self.quota = None
-        self.on_request = lambda method, query: None
-        self.on_done = lambda method, query: None
-        self.needs_virtual_host = False
-        self.has_conditions = True
-        self.has_versions = False
-        self.archived = set()
-        self.hidden_size = 0  # of the versions that were deleted
-        self.objects = {}
-        self.uploads = {}  # id: (key, {number: bytes})
-        self.lock = threading.Lock()
-        self.server = Server(("127.0.0.1", 0), Handler)
+        self.server = Server(("127.0.0.1", 0), handler)
         self.server.bucket = self
         if certificate:
             context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -202,10 +217,36 @@ class Bucket:
         self.server.shutdown()
         self.server.server_close()
 
+
+class Bucket(Service):
+    """
+    A test may change the keys and the settings. `on_request` can wait, raise a Refusal, or return a
+    body that is sent with the status 200 in place of doing the work. `on_done` runs after the work.
+    """
+
+    def __init__(self, certificate=None):
+        super().__init__(Handler, certificate)
+        self.key_id, self.secret, self.token = "IMITATEDKEYID", "imitated/secret+key", None
+        self.quota = None
+        self.encryption = None  # the algorithm and KMS key that the bucket policy requires
+        self.honors = {"Range", "If-Match"}
+        self.cuts = []  # the next downloads break after so many bytes each
+        self.starts = []  # the offsets at which downloads have begun
+        self.on_request = lambda method, query: None
+        self.on_done = lambda method, query: None
+        self.needs_virtual_host = False
+        self.has_conditions = True
+        self.has_versions = False
+        self.archived = set()
+        self.hidden_size = 0  # of the versions that were deleted
+        self.objects = {}
+        self.uploads = {}  # id: (key, {number: bytes})
+        self.lock = threading.Lock()
+
     def variables(self, **more):
-        return {"AWS_ENDPOINT_URL": self.url, "AWS_ACCESS_KEY_ID": self.key_id,
-                "AWS_SECRET_ACCESS_KEY": self.secret, "HTTPS_PROXY": "", "https_proxy": "",
-                "NO_PROXY": "", "no_proxy": "", **more}
+        return {"AWS_ENDPOINT_URL": self.url, "AWS_ENDPOINT_URL_STS": self.url,
+                "AWS_ACCESS_KEY_ID": self.key_id, "AWS_SECRET_ACCESS_KEY": self.secret,
+                "HTTPS_PROXY": "", "https_proxy": "", "NO_PROXY": "", "no_proxy": "", **more}
 
     def keys(self):
         with self.lock:

@@ -36,11 +36,27 @@ static void copy_value(const char *line, const char *name, char *text, size_t si
     }
 }
 
+/* Reads "bytes FIRST-LAST/TOTAL", and ignores any other form. */
+static void read_range(struct http_response *response, const char *value)
+{
+    if (value == NULL || strncasecmp(value, "bytes ", strlen("bytes ")) != 0) {
+        return;
+    }
+    const char *first = value + strlen("bytes ");
+    const char *slash = strchr(first, '/');
+    if (slash == NULL ||
+        !number_parse_digits(slice_of(first, strcspn(first, "-")), &response->range_start) ||
+        !number_parse_digits(slice_of_string(slash + 1), &response->range_total)) {
+        response->range_total = 0;
+    }
+}
+
 static enum http_response_state read_header(struct http_response *response, const char *line)
 {
     const char *size = value_of(line, "content-length");
     const char *encoding = value_of(line, "transfer-encoding");
     const char *marker = value_of(line, "x-amz-delete-marker");
+    read_range(response, value_of(line, "content-range"));
     copy_value(line, "etag", response->etag, sizeof response->etag);
     copy_value(line, "x-amz-bucket-region", response->region, sizeof response->region);
     copy_value(line, "retry-after", response->retry_after, sizeof response->retry_after);

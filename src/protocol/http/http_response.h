@@ -17,13 +17,17 @@ enum http_response_state {
     RESPONSE_MALFORMED,
 };
 
+enum { HTTP_ETAG_SIZE = 128 };
+
 /* It begins with zeros. */
 struct http_response {
     bool is_for_connect; /* The caller sets it: the response ends with its headers. */
     enum http_response_state state;
     unsigned status;
-    uint64_t size; /* of the body, once the headers are there; UINT64_MAX: not told */
-    char etag[128];
+    uint64_t size;        /* of the body, once the headers are there; UINT64_MAX: not told */
+    uint64_t range_start; /* from Content-Range */
+    uint64_t range_total; /* the size of the whole resource; 0: not told */
+    char etag[HTTP_ETAG_SIZE];
     char region[64]; /* where the bucket is, if the server says so */
     char retry_after[32];
     char date[32];

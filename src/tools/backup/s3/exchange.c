@@ -8,7 +8,6 @@
 
 #include "base/version.h"
 #include "tools/backup/s3/failure.h"
-#include "tools/common/destination.h"
 #include "tools/connection/http_channel.h"
 
 #include <errno.h>
@@ -28,8 +27,7 @@ struct attempt {
     struct s3 *s3;
     struct s3_request *request;
     struct channel channel;
-    uint64_t sent;     /* bytes of the file */
-    uint64_t received; /* bytes written to the file */
+    uint64_t sent; /* bytes of the file */
     bool awaits_tunnel;
     bool is_explained; /* A callback has called s3_fail. */
 };
@@ -88,7 +86,15 @@ static void put_head(const struct attempt *attempt, const struct s3_checksums *s
                      struct buf *out)
 {
     const struct s3_request *request = attempt->request;
-    s3_signature_put_head(&attempt->s3->settings, &request->target, sums, time(NULL), out);
+    const struct s3_settings *settings = &attempt->s3->settings;
+    if (settings->is_for_sts) {
+        s3_put_form_head(settings, &request->target, out);
+    } else {
+        s3_signature_put_head(settings, request->keys, &request->target, sums, time(NULL), out);
+    }
+    if (request->download != NULL) {
+        s3_download_put_headers(request->download, out);
+    }
     if (request->target.method[0] == 'P') {
         buf_print(out, "content-length: %" PRIu64 "\r\n", request->text.size + request->size);
     }
@@ -101,13 +107,6 @@ static void put_head(const struct attempt *attempt, const struct s3_checksums *s
     buf_print(out, "user-agent: kvapp/" KVAPP_VERSION "\r\nconnection: close\r\n\r\n");
 }
 
-static void show_progress(const struct s3 *s3, uint64_t done, uint64_t size)
-{
-    if (s3->progress != NULL) {
-        s3->progress(done, size);
-    }
-}
-
 static bool on_drained(struct channel *channel)
 {
     struct attempt *attempt = CONTAINER_OF(channel, struct attempt, channel);
@@ -118,7 +117,9 @@ static bool on_drained(struct channel *channel)
             return false;
         }
         attempt->sent += channel->out.size;
-        show_progress(attempt->s3, request->offset + attempt->sent, attempt->s3->upload_size);
+        if (attempt->s3->progress != NULL) {
+            attempt->s3->progress(request->offset + attempt->sent, attempt->s3->upload_size);
+        }
     }
     return true;
 }
@@ -126,29 +127,18 @@ static bool on_drained(struct channel *channel)
 static bool keep_piece(struct attempt *attempt, struct slice piece)
 {
     struct s3_request *request = attempt->request;
-    if (!request->fills_file || request->response.status != 200) {
-        buf_append_slice(&request->answer, piece);
-        if (request->first_bytes > 0 && request->response.status == 200 &&
-            request->answer.size >= request->first_bytes) {
-            request->response.state = RESPONSE_COMPLETE; /* The server ignores Range. */
-        }
-        if (request->answer.size > TEXT_SIZE_MAX) {
-            s3_fail(attempt->s3, S3_REFUSED, "the server's answer is too long");
-        }
-        return request->answer.size <= TEXT_SIZE_MAX;
+    if (request->download != NULL && s3_download_wants(&request->response)) {
+        return s3_download_write(attempt->s3, request->download, &request->response, piece);
     }
-    if ((attempt->received == 0 &&
-         (ftruncate(request->file, 0) != 0 || lseek(request->file, 0, SEEK_SET) != 0)) ||
-        !destination_write(request->file, piece)) {
-        s3_fail(attempt->s3, S3_REFUSED,
-                "writing a temporary file failed: %s; set TMPDIR to use another directory",
-                strerror(errno));
-        return false;
+    buf_append_slice(&request->answer, piece);
+    if (request->first_bytes > 0 && request->response.status == 200 &&
+        request->answer.size >= request->first_bytes) {
+        request->response.state = RESPONSE_COMPLETE; /* The server ignores Range. */
     }
-    attempt->received += piece.size;
-    const uint64_t size = request->response.size;
-    show_progress(attempt->s3, attempt->received, size == UINT64_MAX ? attempt->received : size);
-    return true;
+    if (request->answer.size > TEXT_SIZE_MAX) {
+        s3_fail(attempt->s3, S3_REFUSED, "the server's answer is too long");
+    }
+    return request->answer.size <= TEXT_SIZE_MAX;
 }
 
 static bool on_body(struct channel *channel, struct slice chunk)
@@ -173,7 +163,9 @@ static void explain_tls(struct attempt *attempt)
     if (strstr(cause, "not trust") != NULL) {
         remedy = "; name its certificate in AWS_CA_BUNDLE";
     } else if (strstr(cause, "not speak") != NULL) {
-        remedy = "; should AWS_ENDPOINT_URL begin with http://?";
+        remedy = attempt->s3->settings.is_for_sts
+                     ? "; should AWS_ENDPOINT_URL_STS begin with http://?"
+                     : "; should AWS_ENDPOINT_URL begin with http://?";
     }
     const bool is_permanent = remedy[0] != '\0' || strstr(cause, "certificate") != NULL;
     s3_fail(attempt->s3, is_permanent ? S3_REFUSED : S3_PASSING, "%s: %s%s",
@@ -255,8 +247,8 @@ static bool run(struct attempt *attempt, const struct s3_checksums *sums)
         return attempt->is_explained ? false : explain(attempt);
     }
     return request->response.state == RESPONSE_COMPLETE ||
-           s3_fail(attempt->s3, S3_REFUSED, "%s does not answer in HTTP: see AWS_ENDPOINT_URL",
-                   settings->address);
+           s3_fail(attempt->s3, S3_REFUSED, "%s does not answer in HTTP: see %s", settings->address,
+                   s3_settings_endpoint_variable(settings));
 }
 
 bool s3_exchange_run(struct s3 *s3, struct s3_request *request, const struct s3_checksums *sums)

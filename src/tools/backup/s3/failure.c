@@ -18,8 +18,9 @@ bool s3_fail(struct s3 *s3, enum s3_failure failure, const char *format, ...)
 
 bool s3_fail_as_other_server(struct s3 *s3)
 {
-    return s3_fail(s3, S3_REFUSED, "%s does not answer as S3 does: see AWS_ENDPOINT_URL",
-                   s3->settings.address);
+    return s3_fail(s3, S3_REFUSED, "%s does not answer as %s does: see %s", s3->settings.address,
+                   s3->settings.is_for_sts ? "STS" : "S3",
+                   s3_settings_endpoint_variable(&s3->settings));
 }
 
 static bool is_transient(unsigned status)
@@ -44,19 +45,45 @@ void s3_fail_by_proxy(struct s3 *s3, const struct http_response *response)
 /* ---- errors of S3 ---- */
 
 static const char virtual_remedy[] = "set AWS_S3_ADDRESSING_STYLE=virtual";
+static const char kms_remedy[] =
+    "check that the KMS key (AWS_S3_SSE_KMS_KEY_ID) is enabled, is in the bucket's region, and "
+    "allows kms:GenerateDataKey and kms:Decrypt";
 
-static const struct refusal {
+struct refusal {
     const char *code; /* or a part of it */
     enum s3_failure failure;
     const char *remedy;
-} refusals[] = {
+};
+
+/* The first match counts. Each table ends with an empty row. */
+static const struct refusal key_refusals[] = {
+    {"InvalidAccessKeyId", S3_REFUSED, "see AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL"},
+    {"SignatureDoesNotMatch", S3_REFUSED, "see AWS_SECRET_ACCESS_KEY"},
+    {"Token", S3_REFUSED, "see AWS_SESSION_TOKEN"},
+    {0},
+};
+
+static const struct refusal sts_refusals[] = {
+    {"AccessDenied", S3_REFUSED,
+     "check AWS_ROLE_ARN, and that the role's trust policy allows the token's subject and "
+     "audience"},
+    {"ExpiredToken", S3_REFUSED, "renew the token in AWS_WEB_IDENTITY_TOKEN_FILE"},
+    /* STS also says this if it could not fetch the provider's keys. */
+    {"InvalidIdentityToken", S3_PASSING,
+     "check AWS_WEB_IDENTITY_TOKEN_FILE, and that IAM has an OIDC provider for its issuer"},
+    {"IDPRejectedClaim", S3_REFUSED, "see AWS_WEB_IDENTITY_TOKEN_FILE"},
+    {"RegionDisabled", S3_REFUSED, "activate STS in this region, or set AWS_ENDPOINT_URL_STS"},
+    {"ValidationError", S3_REFUSED, "see AWS_ROLE_ARN and AWS_ROLE_SESSION_NAME"},
+    {"IDPCommunicationError", S3_PASSING, NULL},
+    {"Throttl", S3_PASSING, NULL},
+    {0},
+};
+
+static const struct refusal refusals[] = {
     {"NoSuchBucket", S3_REFUSED, "create the bucket first"},
     {"NoSuchKey", S3_MISSING, NULL},
     {"InvalidRange", S3_MISSING, NULL}, /* An empty object has no first bytes. */
     {"AccessDenied", S3_DENIED, "see the permissions of the key for this bucket"},
-    {"InvalidAccessKeyId", S3_REFUSED, "see AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL"},
-    {"SignatureDoesNotMatch", S3_REFUSED, "see AWS_SECRET_ACCESS_KEY"},
-    {"Token", S3_REFUSED, "see AWS_SESSION_TOKEN"},
     {"AuthorizationHeaderMalformed", S3_REFUSED, "see AWS_REGION"},
     {"RequestTimeTooSkewed", S3_REFUSED, "set the clock of this machine"},
     {"InvalidObjectState", S3_ARCHIVED, "restore the object from the archive first"},
@@ -76,34 +103,98 @@ static const struct refusal {
     {"BadDigest", S3_PASSING, NULL},
     {"SHA256Mismatch", S3_PASSING, NULL},
     {"IncompleteBody", S3_PASSING, NULL},
+    {"KMSInternal", S3_PASSING, NULL},
+    {"KMS", S3_REFUSED, kms_remedy},
+    {0},
 };
 
-static struct refusal refusal_of(unsigned status, const char *code, const char *message)
+static const struct refusal *find(const struct refusal *table, const char *code)
 {
-    if (message != NULL && (strcasestr(message, "virtual host") != NULL ||
-                            strcasestr(message, "virtual-host") != NULL)) {
-        return (struct refusal){.failure = S3_PATH_STYLE, .remedy = virtual_remedy};
+    while (code != NULL && table->code != NULL && strstr(code, table->code) == NULL) {
+        table++;
     }
-    for (size_t i = 0; code != NULL && i < sizeof refusals / sizeof refusals[0]; i++) {
-        if (strstr(code, refusals[i].code) != NULL) {
-            return refusals[i];
-        }
-    }
+    return code == NULL || table->code == NULL ? NULL : table;
+}
+
+static bool mentions(const char *message, const char *words)
+{
+    return message != NULL && strcasestr(message, words) != NULL;
+}
+
+static struct refusal refusal_by_status(unsigned status, const char *code, const char *remedy)
+{
     /* An error in the body of a 200 response occurred after S3 had accepted the request. */
     const bool passes = is_transient(status) || status == 200;
     return (struct refusal){
         .failure = passes ? S3_PASSING : S3_REFUSED,
-        .remedy = passes || code != NULL
-                      ? NULL
-                      : "check the port and the https:// or http:// of AWS_ENDPOINT_URL",
+        .remedy = passes || code != NULL ? NULL : remedy,
     };
 }
 
-/* A server may repeat keys in its message, and the message will be printed to a terminal. */
-static void clean(const struct s3_settings *settings, char *text)
+static struct refusal refusal_of_sts(unsigned status, const char *code)
 {
-    for (int i = S3_KEY_ID; text != NULL && i <= S3_TOKEN; i++) {
-        const char *key = settings->values[i] == NULL ? "" : settings->values[i];
+    const struct refusal *known = find(sts_refusals, code);
+    return known != NULL ? *known : refusal_by_status(status, code, "see AWS_ENDPOINT_URL_STS");
+}
+
+/* S3 does not say which condition of a policy has denied an upload, so name the likely one. */
+static const char *encryption_remedy(const struct s3 *s3, const struct s3_request *request,
+                                     enum s3_failure failure, const char *message)
+{
+    if (failure == S3_DENIED && mentions(message, "kms:")) {
+        return kms_remedy;
+    }
+    if (!request->target.sets_encryption) {
+        return NULL;
+    }
+    if (failure == S3_REFUSED && mentions(message, "encryption")) {
+        return "see AWS_S3_SSE, and which encryption the server supports";
+    }
+    if (failure != S3_DENIED) {
+        return NULL;
+    }
+    return s3->settings.values[S3_ENCRYPTION] == NULL
+               ? "see the permissions of the key for this bucket; if the bucket policy requires "
+                 "encryption, set AWS_S3_SSE to AES256 or aws:kms"
+               : "see the permissions of the key for this bucket, and whether the bucket policy "
+                 "requires another AWS_S3_SSE or AWS_S3_SSE_KMS_KEY_ID";
+}
+
+static struct refusal refusal_of_s3(const struct s3 *s3, struct s3_request *request,
+                                    const char *code, const char *message)
+{
+    if (mentions(message, "virtual host") || mentions(message, "virtual-host")) {
+        return (struct refusal){.failure = S3_PATH_STYLE, .remedy = virtual_remedy};
+    }
+    const struct refusal *known = find(key_refusals, code);
+    if (known != NULL) {
+        request->has_bad_keys = true;
+        char *const *values = s3->settings.values;
+        return (struct refusal){
+            .failure = known->failure,
+            .remedy = values[S3_PROCESS] != NULL ? "check the keys that credential_process prints"
+                      : values[S3_ROLE] != NULL
+                          ? "check that AWS_ENDPOINT_URL_STS issues keys for this server"
+                          : known->remedy,
+        };
+    }
+    known = find(refusals, code);
+    struct refusal refusal =
+        known != NULL
+            ? *known
+            : refusal_by_status(request->response.status, code,
+                                "check the port and the https:// or http:// of AWS_ENDPOINT_URL");
+    const char *remedy = encryption_remedy(s3, request, refusal.failure, message);
+    refusal.remedy = remedy != NULL ? remedy : refusal.remedy;
+    return refusal;
+}
+
+/* A server may repeat keys in its message, and the message will be printed to a terminal. */
+static void clean(const struct s3_keys *keys, char *text)
+{
+    const char *const hidden[] = {keys->id, keys->secret, keys->token};
+    for (size_t i = 0; text != NULL && i < sizeof hidden / sizeof hidden[0]; i++) {
+        const char *key = hidden[i] == NULL ? "" : hidden[i];
         const size_t size = strlen(key);
         for (char *at = text; size > 0 && (at = strstr(at, key)) != NULL; at += size) {
             memset(at, '*', size);
@@ -114,23 +205,25 @@ static void clean(const struct s3_settings *settings, char *text)
     }
 }
 
-static char *text_in(const struct s3 *s3, const struct s3_request *request, const char *name)
+static char *text_in(const struct s3_request *request, const char *name)
 {
     const char *at = (const char *)request->answer.data;
     char *text = xml_next(&at, name);
-    clean(&s3->settings, text);
+    clean(request->keys, text);
     return text;
 }
 
 void s3_fail_by_response(struct s3 *s3, struct s3_request *request)
 {
-    char *code = text_in(s3, request, "Code");
-    char *message = text_in(s3, request, "Message");
+    char *code = text_in(request, "Code");
+    char *message = text_in(request, "Message");
     char *region = request->response.region;
-    const struct refusal refusal = refusal_of(request->response.status, code, message);
-    char remedy[128] = "";
+    const struct refusal refusal = s3->settings.is_for_sts
+                                       ? refusal_of_sts(request->response.status, code)
+                                       : refusal_of_s3(s3, request, code, message);
+    char remedy[192] = "";
     s3->retry_after_s = http_response_retry_after_s(&request->response, time(NULL));
-    clean(&s3->settings, region);
+    clean(request->keys, region);
     if (request->response.status <= 400 && region[0] != '\0' &&
         strcmp(region, s3->settings.values[S3_REGION]) != 0) {
         (void)snprintf(remedy, sizeof remedy, "; set AWS_REGION=%s", region);

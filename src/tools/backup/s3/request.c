@@ -1,6 +1,7 @@
 #include "tools/backup/s3/request.h"
 
 #include "base/fixed_text.h"
+#include "tools/backup/s3/credentials.h"
 #include "tools/backup/s3/exchange.h"
 #include "tools/backup/s3/failure.h"
 #include "tools/backup/s3/xml.h"
@@ -25,6 +26,10 @@ static bool has_succeeded(struct s3 *s3, struct s3_request *request)
 {
     const char *body = (const char *)request->answer.data;
     const bool is_object = strcmp(request->target.method, "GET") == 0 && request->result == NULL;
+    if (request->download != NULL &&
+        !s3_download_finish(s3, request->download, &request->response)) {
+        return false;
+    }
     if (request->response.status / 100 != 2 || (!is_object && xml_has_whole(body, "Error"))) {
         s3_fail_by_response(s3, request);
         return false;
@@ -84,15 +89,34 @@ bool s3_request_run(struct s3 *s3, struct s3_request *request)
     if (!s3_exchange_checksum(s3, request, &sums)) {
         return false;
     }
+    bool has_new_keys = false;
+    uint64_t furthest = 0;
     for (;;) {
+        if (s3->credentials != NULL) {
+            request->keys = s3_credentials_get(s3, request->is_brief);
+            if (request->keys == NULL) {
+                return false;
+            }
+        }
         s3->retry_after_s = 0;
+        request->has_bad_keys = false;
         if (s3_exchange_run(s3, request, &sums) && has_succeeded(s3, request)) {
             return true;
         }
-        if (request->is_brief) {
+        if (request->is_brief || (request->has_bad_keys && has_new_keys)) {
             return false;
         }
-        if (s3->failure == S3_PASSING && back_off(s3, request)) {
+        const struct s3_download *download = request->download;
+        if (download != NULL && download->etag[0] != '\0' && download->received > furthest) {
+            furthest = download->received;
+            request->retries = 0;
+            has_new_keys = false;
+        }
+        if (request->has_bad_keys) {
+            /* They may have been revoked or rotated, or have expired by the server's clock. */
+            s3_credentials_discard(s3->credentials);
+            has_new_keys = true;
+        } else if (s3->failure == S3_PASSING && back_off(s3, request)) {
             request->retries++;
         } else if (!adapt(s3, request)) {
             return false;

@@ -3,6 +3,7 @@
 #define TOOLS_BACKUP_S3_REQUEST_H
 
 #include "protocol/http/http_response.h"
+#include "tools/backup/s3/download.h"
 #include "tools/backup/s3/s3.h"
 #include "tools/backup/s3/signature.h"
 
@@ -13,14 +14,16 @@ struct s3_request {
     int file;
     uint64_t offset;
     uint64_t size;
-    /* An object that is fetched goes into `file`. Other responses go into `answer`. */
-    bool fills_file;
-    size_t first_bytes; /* asks only for so many bytes of the object; 0: for all */
+    struct s3_download *download; /* takes the object; NULL: the response goes into `answer` */
+    size_t first_bytes;           /* asks only for so many bytes of the object; 0: for all */
     bool is_brief;      /* It only tidies up, so it gets one attempt with a short timeout. */
     bool only_creates;  /* fails with S3_EXISTS if the object exists, on servers that support it */
     const char *result; /* the XML element that a successful response has; NULL: none */
 
-    unsigned retries; /* after transient failures */
+    /* What signs the request, and what messages must hide. The caller sets it only for STS. */
+    const struct s3_keys *keys;
+    bool has_bad_keys; /* The server has rejected them. */
+    unsigned retries;  /* after transient failures, since a download last advanced */
     struct http_response response;
     struct buf answer; /* ends with a zero byte, which does not count */
 };

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "io/tls.h"
+#include "tools/backup/s3/credentials.h"
 #include "tools/backup/s3/failure.h"
 #include "tools/backup/s3/request.h"
 #include "tools/backup/s3/xml.h"
@@ -59,6 +60,7 @@ bool s3_init(struct s3 *s3, const char *url)
         return false;
     }
     s3->prefix = copy_prefix(url + strlen(scheme) + size);
+    s3->credentials = s3_credentials_new(&s3->settings);
     if (!start_io(s3)) {
         s3_done(s3);
         return false;
@@ -71,6 +73,7 @@ void s3_done(struct s3 *s3)
     io_tls_free(s3->tls);
     io_free(s3->io);
     free(s3->prefix);
+    s3_credentials_free(s3->credentials);
     s3_settings_done(&s3->settings);
 }
 
@@ -104,7 +107,8 @@ static bool ask(struct s3 *s3, const char *name, struct s3_request *request, str
 
 bool s3_get(struct s3 *s3, const char *name, int file)
 {
-    struct s3_request request = {.target.method = "GET", .file = file, .fills_file = true};
+    struct s3_download download = {.file = file};
+    struct s3_request request = {.target.method = "GET", .download = &download};
     return ask(s3, name, &request, NULL);
 }
 
@@ -159,7 +163,7 @@ static bool put_part(struct s3 *s3, const char *name, struct s3_request *request
 static char *begin_upload(struct s3 *s3, const char *name)
 {
     struct s3_request request = {
-        .target = {.method = "POST", .query = {{"uploads", ""}}},
+        .target = {.method = "POST", .query = {{"uploads", ""}}, .sets_encryption = true},
         .result = "InitiateMultipartUploadResult",
     };
     struct buf answer = {0};
@@ -224,7 +228,8 @@ bool s3_put(struct s3 *s3, const char *name, int file, uint64_t size)
 {
     s3->upload_size = size;
     if (size <= S3_PART_SIZE) {
-        struct s3_request request = {.file = file, .size = size, .only_creates = true};
+        struct s3_request request = {
+            .target.sets_encryption = true, .file = file, .size = size, .only_creates = true};
         return put_part(s3, name, &request) || was_stored_before(s3, name, &request, file);
     }
     char *upload = begin_upload(s3, name);

@@ -6,6 +6,9 @@
  * This client exists because Debian's libcurl cannot be linked statically, and would load some
  * thirty libraries into every server. The cost is that proxies work only by CONNECT, and that
  * instance role credentials are not supported.
+ *
+ * A `struct s3` may live for any time, since it renews its credentials. It belongs to one thread
+ * at a time, and shares nothing with other ones.
  */
 #ifndef TOOLS_BACKUP_S3_S3_H
 #define TOOLS_BACKUP_S3_S3_H
@@ -37,6 +40,7 @@ struct s3 {
     bool keeps_versions;    /* A deleted object still takes space, as s3_delete has learned. */
 
     struct s3_settings settings;
+    struct s3_credentials *credentials;
     char *prefix; /* without slashes at its ends; may be empty */
     struct io *io;
     struct io_tls *tls; /* NULL: plain HTTP */
@@ -55,7 +59,8 @@ void s3_done(struct s3 *s3);
  * with conditional writes does not replace another object: the failure is S3_EXISTS. */
 bool s3_put(struct s3 *s3, const char *name, int file, uint64_t size);
 
-/* Writes an object into the file. The name "" stands for the object whose key is the prefix. */
+/* Writes an object into the file, and resumes after a broken connection. The name "" stands for the
+ * object whose key is the prefix. */
 bool s3_get(struct s3 *s3, const char *name, int file);
 
 /* Appends the first `size` bytes of an object, or all if it is shorter. */

@@ -1,26 +1,13 @@
-/*
- * Where a bucket is, and the keys for it. They come from the variables that all tools for S3 read,
- * and from the file that AWS_SHARED_CREDENTIALS_FILE names; a variable wins. No other place is
- * asked, and no message has a key.
- */
+/* The checked settings for a bucket, and the address of its server. No message has a key. */
 #ifndef TOOLS_BACKUP_S3_SETTINGS_H
 #define TOOLS_BACKUP_S3_SETTINGS_H
 
+#include "tools/backup/s3/profile.h"
 #include "tools/connection/proxy.h"
 
-enum s3_setting {
-    S3_KEY_ID,
-    S3_SECRET,
-    S3_TOKEN,
-    S3_REGION,
-    S3_ENDPOINT,
-    S3_AUTHORITIES,
-    S3_ADDRESSING_STYLE,
-    S3_SETTING_COUNT,
-};
-
 struct s3_settings {
-    char *values[S3_SETTING_COUNT]; /* NULL: not set. There always are keys and a region. */
+    char *values[S3_SETTING_COUNT]; /* NULL: not set. There always is a region. */
+    bool is_for_sts;
     bool uses_tls;
     char host[ADDRESS_SIZE_MAX];      /* without port and brackets */
     char address[ADDRESS_SIZE_MAX];   /* "host:port" */
@@ -35,7 +22,15 @@ struct s3_settings {
  * release then. */
 bool s3_settings_init(struct s3_settings *settings, const char *bucket, char *error,
                       size_t error_size);
+
+/* Makes the settings for the STS server that belongs to a bucket. The caller releases them after a
+ * failure, too. */
+bool s3_settings_init_sts(struct s3_settings *sts, const struct s3_settings *bucket, char *error,
+                          size_t error_size);
 void s3_settings_done(struct s3_settings *settings);
+
+/* The variable that names the server, for messages. */
+const char *s3_settings_endpoint_variable(const struct s3_settings *settings);
 
 /* Moves the bucket's name from the path into the host name, for a server that demands it. Returns
  * false if it is there already, or if the user has chosen the path. */

@@ -33,6 +33,11 @@ static void put_encoded(const char *text, const char *plain, struct buf *out)
     }
 }
 
+void s3_put_encoded(const char *text, struct buf *out)
+{
+    put_encoded(text, "-._~", out);
+}
+
 /* Appends the path, the separator and the query. */
 static void put_target(const struct s3_settings *settings, const struct s3_target *target,
                        const char *separator, struct buf *out)
@@ -43,8 +48,24 @@ static void put_target(const struct s3_settings *settings, const struct s3_targe
     buf_print(out, "%s", separator);
     for (size_t i = 0; i < S3_PARAMETERS_MAX && target->query[i].name != NULL; i++) {
         buf_print(out, "%s%s=", i == 0 ? "" : "&", target->query[i].name);
-        put_encoded(target->query[i].value, "-._~", out);
+        s3_put_encoded(target->query[i].value, out);
     }
+}
+
+static void put_request_line(const struct s3_settings *settings, const struct s3_target *target,
+                             struct buf *out)
+{
+    buf_print(out, "%s ", target->method);
+    put_target(settings, target, target->query[0].name == NULL ? "" : "?", out);
+    buf_print(out, " HTTP/1.1\r\n");
+}
+
+void s3_put_form_head(const struct s3_settings *settings, const struct s3_target *target,
+                      struct buf *out)
+{
+    put_request_line(settings, target, out);
+    buf_print(out, "host: %s\r\ncontent-type: application/x-www-form-urlencoded\r\n",
+              settings->authority);
 }
 
 /* Replaces the key by the HMAC of the text. */
@@ -59,8 +80,9 @@ static void mix(struct buf *key, struct slice text)
 }
 
 /* Appends the value of Authorization. */
-static void put_authorization(const struct s3_settings *settings, const char *moment,
-                              const char *names, struct slice canonical, struct buf *out)
+static void put_authorization(const struct s3_settings *settings, const struct s3_keys *keys,
+                              const char *moment, const char *names, struct slice canonical,
+                              struct buf *out)
 {
     const char *region = settings->values[S3_REGION];
     uint8_t hash[S3_SHA256_SIZE];
@@ -69,7 +91,7 @@ static void put_authorization(const struct s3_settings *settings, const char *mo
     struct buf key = {0};
     buf_print(&text, "AWS4-HMAC-SHA256\n%s\n%.*s/%s/s3/aws4_request\n%s", moment, DAY_SIZE, moment,
               region, hex_of(SHA256(canonical.data, canonical.size, hash), hex));
-    buf_print(&key, "AWS4%s", settings->values[S3_SECRET]);
+    buf_print(&key, "AWS4%s", keys->secret);
     mix(&key, slice_of(moment, DAY_SIZE));
     mix(&key, slice_of_string(region));
     mix(&key, slice_of_string("s3"));
@@ -78,13 +100,14 @@ static void put_authorization(const struct s3_settings *settings, const char *mo
     buf_print(out,
               "AWS4-HMAC-SHA256 Credential=%s/%.*s/%s/s3/aws4_request, SignedHeaders=%s, "
               "Signature=%s",
-              settings->values[S3_KEY_ID], DAY_SIZE, moment, region, names, hex_of(key.data, hex));
+              keys->id, DAY_SIZE, moment, region, names, hex_of(key.data, hex));
     buf_done(&key);
     buf_done(&text);
 }
 
-void s3_signature_put_head(const struct s3_settings *settings, const struct s3_target *target,
-                           const struct s3_checksums *sums, time_t now, struct buf *out)
+void s3_signature_put_head(const struct s3_settings *settings, const struct s3_keys *keys,
+                           const struct s3_target *target, const struct s3_checksums *sums,
+                           time_t now, struct buf *out)
 {
     char body[HEX_SIZE];
     char moment[sizeof "20261222T130000Z"];
@@ -92,18 +115,22 @@ void s3_signature_put_head(const struct s3_settings *settings, const struct s3_t
     (void)strftime(moment, sizeof moment, "%Y%m%dT%H%M%SZ", gmtime_r(&now, &parts));
     /* Sorted by name. A header without a value is not sent. */
     const struct s3_parameter headers[] = {
-        {"content-md5", sums->md5[0] == '\0' ? NULL : sums->md5}, {"host", settings->authority},
-        {"x-amz-content-sha256", hex_of(sums->sha256, body)},     {"x-amz-date", moment},
-        {"x-amz-security-token", settings->values[S3_TOKEN]},
+        {"content-md5", sums->md5[0] == '\0' ? NULL : sums->md5},
+        {"host", settings->authority},
+        {"x-amz-content-sha256", hex_of(sums->sha256, body)},
+        {"x-amz-date", moment},
+        {"x-amz-security-token", keys->token},
+        {"x-amz-server-side-encryption",
+         target->sets_encryption ? settings->values[S3_ENCRYPTION] : NULL},
+        {"x-amz-server-side-encryption-aws-kms-key-id",
+         target->sets_encryption ? settings->values[S3_KMS_KEY] : NULL},
     };
 
     struct buf canonical = {0};
     buf_print(&canonical, "%s\n", target->method);
     put_target(settings, target, "\n", &canonical);
     buf_put_u8(&canonical, '\n');
-    buf_print(out, "%s ", target->method);
-    put_target(settings, target, target->query[0].name == NULL ? "" : "?", out);
-    buf_print(out, " HTTP/1.1\r\n");
+    put_request_line(settings, target, out);
 
     struct buf names = {0};
     for (size_t i = 0; i < sizeof headers / sizeof headers[0]; i++) {
@@ -117,7 +144,7 @@ void s3_signature_put_head(const struct s3_settings *settings, const struct s3_t
     buf_print(&canonical, "\n%s\n%s", (const char *)names.data, body);
 
     buf_print(out, "authorization: ");
-    put_authorization(settings, moment, (const char *)names.data, buf_slice(&canonical), out);
+    put_authorization(settings, keys, moment, (const char *)names.data, buf_slice(&canonical), out);
     buf_print(out, "\r\n");
     buf_done(&names);
     buf_done(&canonical);

@@ -3,6 +3,7 @@
 #define TOOLS_BACKUP_S3_SIGNATURE_H
 
 #include "base/bytes.h"
+#include "tools/backup/s3/keys.h"
 #include "tools/backup/s3/settings.h"
 
 #include <time.h>
@@ -18,6 +19,8 @@ struct s3_target {
     const char *method;
     const char *key;                              /* of an object; NULL: the bucket itself */
     struct s3_parameter query[S3_PARAMETERS_MAX]; /* sorted by name; not encoded */
+    /* The request begins an object. S3 refuses the encryption headers in all other requests. */
+    bool sets_encryption;
 };
 
 /* Of a request's body. The server compares them with what it has received. */
@@ -28,7 +31,15 @@ struct s3_checksums {
 
 /* Appends the request line and the signed headers, each with its line end. Amazon refuses a request
  * with an unsigned Content-MD5, Content-Type or x-amz-* header, so callers must not add any. */
-void s3_signature_put_head(const struct s3_settings *settings, const struct s3_target *target,
-                           const struct s3_checksums *sums, time_t now, struct buf *out);
+void s3_signature_put_head(const struct s3_settings *settings, const struct s3_keys *keys,
+                           const struct s3_target *target, const struct s3_checksums *sums,
+                           time_t now, struct buf *out);
+
+/* Appends the request line and the headers of an unsigned request whose body is a form. */
+void s3_put_form_head(const struct s3_settings *settings, const struct s3_target *target,
+                      struct buf *out);
+
+/* Appends a percent-encoded value of a query or a form. */
+void s3_put_encoded(const char *text, struct buf *out);
 
 #endif

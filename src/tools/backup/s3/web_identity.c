@@ -1,0 +1,85 @@
+#include "tools/backup/s3/web_identity.h"
+
+#include "io/tls.h"
+#include "tools/backup/s3/config_file.h"
+#include "tools/backup/s3/failure.h"
+
+enum { TOKEN_SIZE_MAX = 20000 /* the limit of STS */ };
+
+/* Appends the token and a zero byte. */
+static bool read_token(struct s3 *s3, const char *path, struct buf *out)
+{
+    struct buf text = {0};
+    const char *cause = s3_profile_read_text(path, &text);
+    const struct slice token = s3_config_trimmed(buf_slice(&text));
+    if (cause == NULL && (token.size == 0 || token.size > TOKEN_SIZE_MAX)) {
+        cause = token.size == 0 ? "it is empty" : "it is too large for a token";
+    }
+    buf_append_slice(out, token);
+    buf_put_u8(out, 0);
+    buf_done(&text);
+    /* The variable may have the token itself by mistake. Every JSON Web Token begins like this. */
+    return cause == NULL ||
+           s3_fail(s3, S3_REFUSED, "%.200s cannot be read: %s; see AWS_WEB_IDENTITY_TOKEN_FILE",
+                   strncmp(path, "eyJ", 3) == 0 ? "the file" : path, cause);
+}
+
+static void put_form(char *const *source, const char *token, struct buf *out)
+{
+    buf_print(out, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
+    s3_put_encoded(source[S3_ROLE], out);
+    buf_print(out, "&WebIdentityToken=");
+    s3_put_encoded(token, out);
+    buf_print(out, "&RoleSessionName=");
+    if (source[S3_SESSION_NAME] != NULL) {
+        s3_put_encoded(source[S3_SESSION_NAME], out);
+    } else {
+        buf_print(out, "kvapp-%lld", (long long)time(NULL));
+    }
+}
+
+static bool ask(struct s3 *sts, char *const *source, struct s3_keys *ret_keys)
+{
+    struct buf token = {0};
+    struct buf form = {0};
+    bool has_keys = read_token(sts, source[S3_TOKEN_FILE], &token);
+    if (has_keys) {
+        put_form(source, (const char *)token.data, &form);
+        const struct s3_keys hidden = {.token = (char *)token.data};
+        struct s3_request request = {
+            .target.method = "POST",
+            .keys = &hidden,
+            .text = buf_slice(&form),
+            .result = "AssumeRoleWithWebIdentityResponse",
+        };
+        has_keys = s3_request_run(sts, &request);
+        const char *mistake =
+            has_keys ? s3_keys_from_xml((const char *)request.answer.data, ret_keys) : NULL;
+        if (mistake != NULL) {
+            has_keys = s3_fail(sts, S3_REFUSED, "the response of %s %s; see AWS_ENDPOINT_URL_STS",
+                               sts->settings.address, mistake);
+        }
+        s3_request_done(&request);
+    }
+    buf_done(&form);
+    buf_done(&token);
+    return has_keys;
+}
+
+bool s3_web_identity_assume(struct s3 *s3, char *const source[S3_SETTING_COUNT],
+                            struct s3_keys *ret_keys)
+{
+    /* STS has the same transport, retries and error format as S3. */
+    struct s3 sts = {.interrupted = s3->interrupted, .failure = S3_REFUSED, .io = s3->io};
+    const struct io_tls_options options = {.authorities = s3->settings.values[S3_AUTHORITIES]};
+    const bool has_keys =
+        s3_settings_init_sts(&sts.settings, &s3->settings, sts.error, sizeof sts.error) &&
+        (!sts.settings.uses_tls ||
+         io_tls_new(s3->io, &options, sts.error, sizeof sts.error, &sts.tls) == 0) &&
+        ask(&sts, source, ret_keys);
+    io_tls_free(sts.tls);
+    s3_settings_done(&sts.settings);
+    s3->retry_after_s = sts.retry_after_s;
+    return has_keys || s3_fail(s3, sts.failure == S3_PASSING ? S3_PASSING : S3_REFUSED,
+                               "the role cannot be assumed: %s", sts.error);
+}
