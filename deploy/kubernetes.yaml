@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 700efd4693e3ed6c691861efcc1dfa0d5bbadb13d2b6f3fd675f055b2b745450
+# Checksum of the chart: f1d063a42f5749f51c43efbc13d8d84714be28da546762cf3c07e41ac07cd92a
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -62,8 +62,11 @@ backup:
   region: ""
   endpoint: "" # such as https://minio.example:9000; defaults to Amazon S3
   secret: "" # contains AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the files below
-  credentialsKey: "" # a file like ~/.aws/credentials, which is read again for each backup
+  credentialsKey: "" # a file like ~/.aws/credentials, which is reloaded when it changes
   authorityKey: "" # the CA certificate for the endpoint
+  serviceAccountName: "" # an existing account with an IAM role, instead of keys in the secret
+  encryption: "" # server-side encryption: AES256, aws:kms or aws:kms:dsse
+  kmsKey: "" # the ID, alias or ARN of a KMS key
 
 service: # for clients
   type: ClusterIP # or LoadBalancer, or NodePort

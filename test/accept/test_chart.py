@@ -101,6 +101,17 @@ def cluster_wide_settings_reach_the_servers_and_the_password_also_the_clients(_e
         expect_equal(variables(pod).get("KVAPP_PASSWORD"), "secret", component)
 
 
+@case()
+def only_the_backup_pods_get_the_service_account_with_a_role(_env: object) -> None:
+    found = pods({"serviceAccountName": "usual", "backup": {
+        "enabled": True, "bucket": "s3://a", "serviceAccountName": "role", "kmsKey": "alias/a"}})
+    for component, pod in found.items():
+        is_backup = component.startswith("backup")
+        expect_equal(pod["spec"]["serviceAccountName"], "role" if is_backup else "usual", component)
+    expect_equal({name: value for name, value in variables(found["backup"]).items()
+                  if name.startswith("AWS_")}, {"AWS_S3_SSE_KMS_KEY_ID": "alias/a"})
+
+
 @case(timeout=60)
 def wrong_values_are_refused_by_their_names(_env):
     for wrong, name in (("replicaCount=5", "replicaCount"), ("replicas=10", "replicas"),

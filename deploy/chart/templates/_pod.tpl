@@ -4,6 +4,7 @@ The metadata and the spec of any pod of the chart. Its first container runs kvap
   options                              of kvapp, by their names
   env, volumes, volumeMounts           lists of extra entries, optional
   secret                               one more secret that the pod reads, optional
+  serviceAccountName                   replaces the value of that name, optional
   container, spec                      more fields of the container and of the spec
   containers                           more containers, optional
 */ -}}
@@ -18,7 +19,7 @@ The metadata and the spec of any pod of the chart. Its first container runs kvap
 spec:
   automountServiceAccountToken: false
   enableServiceLinks: false
-  {{- with $values.serviceAccountName }}
+  {{- with .serviceAccountName | default $values.serviceAccountName }}
   serviceAccountName: {{ quote . }}
   {{- end }}
   {{- with ($values.image).pullSecrets }}

@@ -10,7 +10,12 @@ volumes: [{name: backups, persistentVolumeClaim: {claimName: {{ last . | quote }
 volumeMounts: [{name: backups, mountPath: /backups}]
 env: {{ toJson $backup.extraEnv }}
 {{- else }}
-{{- $secret := required "backup.bucket needs backup.secret" $backup.secret -}}
+{{- $secret := $backup.secret | default "" }}
+{{- if not (or $secret $backup.serviceAccountName) }}
+{{- fail "backup.bucket needs backup.secret, or backup.serviceAccountName with a role" }}
+{{- else if and $hasFiles (not $secret) }}
+{{- fail "backup.credentialsKey and backup.authorityKey need backup.secret" }}
+{{- end -}}
 secret: {{ quote $secret }}
 volumes:
   - {name: temporary, emptyDir: {}}
@@ -33,13 +38,20 @@ env:
   {{- with $backup.authorityKey }}
   - {name: AWS_CA_BUNDLE, value: /bucket/{{ . }}}
   {{- end }}
-  {{- with $backup.credentialsKey }}
-  - {name: AWS_SHARED_CREDENTIALS_FILE, value: /bucket/{{ . }}}
-  {{- else }}
+  {{- with $backup.encryption }}
+  - {name: AWS_S3_SSE, value: {{ quote . }}}
+  {{- end }}
+  {{- with $backup.kmsKey }}
+  - {name: AWS_S3_SSE_KMS_KEY_ID, value: {{ quote . }}}
+  {{- end }}
+  {{- if $backup.credentialsKey }}
+  - {name: AWS_SHARED_CREDENTIALS_FILE, value: /bucket/{{ $backup.credentialsKey }}}
+  {{- else if $secret }}
   {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" "AWS_SESSION_TOKEN" }}
+  {{- $isOptional := or (hasSuffix "TOKEN" .) (not (empty $backup.serviceAccountName)) }}
   - name: {{ . }}
     valueFrom:
-      secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}, optional: {{ hasSuffix "TOKEN" . }}}
+      secretKeyRef: {name: {{ quote $secret }}, key: {{ . }}, optional: {{ $isOptional }}}
   {{- end }}
   {{- end }}
   {{- range $backup.extraEnv }}
@@ -56,6 +68,7 @@ env:
 {{- $claim := $backup.claim | default (print (include "kvapp.name" .) "-backups") }}
 {{- $pod := include "kvapp.backupDestination" (list $backup $claim) | fromYaml }}
 {{- $_ := set (set $pod "root" .) "annotations" $backup.annotations }}
+{{- $_ := set $pod "serviceAccountName" $backup.serviceAccountName }}
 {{- $once := list "backup" "--keep" (include "kvapp.text" ($backup.keep | default 24))
       ($backup.bucket | default "/backups") }}
 {{- $jobSpec := dict "restartPolicy" "Never" }}
