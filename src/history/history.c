@@ -1,0 +1,53 @@
+#include "history/history.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "state/machine/kv.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+void history_add_range(struct history *history, const struct history_range *range)
+{
+    history->ranges = memory_grow(history->ranges, (history->range_count + 1) * sizeof *range);
+    history->ranges[history->range_count++] = *range;
+}
+
+void history_add_base(struct history *history, struct history_point at, const char *name)
+{
+    CHECK(history->range_count > 0);
+    struct history_base base = {.at = at, .range = history->range_count - 1};
+    (void)snprintf(base.name, sizeof base.name, "%s", name);
+    if (history->base_count == 0 || history->bases[history->base_count - 1].range != base.range) {
+        history->ranges[base.range].first = at;
+    }
+    history->bases = memory_grow(history->bases, (history->base_count + 1) * sizeof base);
+    history->bases[history->base_count++] = base;
+}
+
+bool history_fail(struct history *history, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
+    (void)vsnprintf(history->error, sizeof history->error, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+void history_free(struct history *history)
+{
+    if (history != NULL) {
+        free(history->ranges);
+        free(history->bases);
+        history->source->free(history);
+    }
+}
+
+void history_state_done(struct history_state *state)
+{
+    kv_free(state->kv);
+    buf_done(&state->membership);
+    *state = (struct history_state){0};
+}

@@ -1,0 +1,20 @@
+/* Opens the history in a place that the user names, and describes it. */
+#ifndef TOOLS_REWIND_HISTORY_PLACE_H
+#define TOOLS_REWIND_HISTORY_PLACE_H
+
+#include "history/history.h"
+
+/* Opens a data directory, or an archive in a directory or a bucket. `word` is borrowed. Returns
+ * NULL with a sentence if nothing can be restored from there. history_free frees the result. */
+struct history *history_open(const char *word, char *error, size_t error_size);
+
+/* Appends one indented line for each restorable range. */
+void history_describe_ranges(const struct history *history, struct buf *out);
+
+/* Prints history->error and the restorable ranges to standard error. Returns EXIT_FAILED. */
+int history_report(const struct history *history, const char *subcommand);
+
+/* For history_source.load: loads the backup or snapshot file at `path`. */
+bool history_load_file(struct history *history, const char *path, struct history_state *ret_state);
+
+#endif
