@@ -1,10 +1,12 @@
 #include "storage/snapshot_format.h"
 
 #include "base/hash.h"
+#include "base/memory.h"
 #include "kvapp/err.h"
 #include "storage/storage.h"
 
 #include <zstd.h>
+#include <zstd_errors.h>
 
 enum {
     AT_MAGIC = 8,
@@ -21,6 +23,9 @@ enum {
     AT_RAW = 24,
     AT_STORED = 28,
 };
+
+/* The fastest of the usual levels, because a chunk is compressed within one turn. */
+enum { COMPRESSION_LEVEL = 1 };
 
 STATIC_CHECK((int)SNAPSHOT_STORED_SIZE_MAX >= (int)ZSTD_COMPRESSBOUND(SNAPSHOT_CHUNK_SIZE_MAX),
              "what does not compress fits");
@@ -126,4 +131,36 @@ int snapshot_chunk_decode(const uint8_t at[SNAPSHOT_CHUNK_HEADER_SIZE],
 bool snapshot_chunk_check(const uint8_t *at, uint32_t stored_size, struct snapshot_place place)
 {
     return chunk_checksum(at, stored_size, place) == get_u64(at);
+}
+
+void snapshot_chunk_compress(struct ZSTD_CCtx_s *compressor, struct slice raw, uint64_t sequence,
+                             struct snapshot_place place, struct buf *out)
+{
+    const size_t bound = ZSTD_compressBound(raw.size);
+    uint8_t *at = buf_reserve(out, SNAPSHOT_CHUNK_HEADER_SIZE + bound);
+    const size_t size = ZSTD_compressCCtx(compressor, at + SNAPSHOT_CHUNK_HEADER_SIZE, bound,
+                                          raw.data, raw.size, COMPRESSION_LEVEL);
+    if (ZSTD_isError(size) != 0) { /* The buffer has enough room. */
+        memory_exhausted("what compressing a snapshot takes");
+    }
+    const struct snapshot_chunk chunk = {
+        .sequence = sequence, .raw_size = raw.size, .stored_size = (uint32_t)size};
+    snapshot_chunk_encode(&chunk, place, at);
+    out->size += SNAPSHOT_CHUNK_HEADER_SIZE + size;
+}
+
+bool snapshot_chunk_decompress(struct slice stored, uint64_t raw_size, struct buf *ret_raw)
+{
+    CHECK(raw_size <= SNAPSHOT_CHUNK_SIZE_MAX);
+    buf_clear(ret_raw);
+    uint8_t *at = buf_reserve(ret_raw, raw_size == 0 ? 1 : (size_t)raw_size);
+    size_t size = ZSTD_decompress(at, (size_t)raw_size, stored.data, stored.size);
+    if (ZSTD_getErrorCode(size) == ZSTD_error_memory_allocation) {
+        memory_exhausted("what decompressing a snapshot takes"); /* the file may be whole */
+    }
+    if (ZSTD_isError(size) != 0 || size != raw_size) {
+        return false;
+    }
+    ret_raw->size = (size_t)raw_size;
+    return true;
 }

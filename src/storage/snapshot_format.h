@@ -90,4 +90,14 @@ int snapshot_chunk_decode(const uint8_t at[SNAPSHOT_CHUNK_HEADER_SIZE],
 /* Whether the checksum of a chunk, over its header and stored bytes, is right. */
 bool snapshot_chunk_check(const uint8_t *at, uint32_t stored_size, struct snapshot_place place);
 
+struct ZSTD_CCtx_s;
+
+/* Compresses at most SNAPSHOT_CHUNK_SIZE_MAX bytes, and appends them as a chunk with its header. */
+void snapshot_chunk_compress(struct ZSTD_CCtx_s *compressor, struct slice raw, uint64_t sequence,
+                             struct snapshot_place place, struct buf *out);
+
+/* Replaces the content of `ret_raw` with the decompressed bytes. Returns false if they are not
+ * exactly `raw_size` bytes. */
+bool snapshot_chunk_decompress(struct slice stored, uint64_t raw_size, struct buf *ret_raw);
+
 #endif

@@ -6,8 +6,6 @@
 #include "storage/storage.h"
 
 #include <stdlib.h>
-#include <zstd.h>
-#include <zstd_errors.h>
 
 enum { WINDOW_SIZE = 1024 * 1024 };
 
@@ -134,24 +132,6 @@ static enum snapshot_step wait_or_bad(const struct snapshot_walk *walk)
 
 /* ---- the parts of the file ---- */
 
-/* Replaces the content of `ret_raw` with the decompressed bytes. Returns false if they are not
- * exactly `raw_size` bytes. */
-static bool decompress(struct slice stored, uint64_t raw_size, struct buf *ret_raw)
-{
-    CHECK(raw_size <= SNAPSHOT_CHUNK_SIZE_MAX);
-    buf_clear(ret_raw);
-    uint8_t *at = buf_reserve(ret_raw, raw_size == 0 ? 1 : (size_t)raw_size);
-    size_t size = ZSTD_decompress(at, (size_t)raw_size, stored.data, stored.size);
-    if (ZSTD_getErrorCode(size) == ZSTD_error_memory_allocation) {
-        memory_exhausted("what decompressing a snapshot takes"); /* the file may be whole */
-    }
-    if (ZSTD_isError(size) != 0 || size != raw_size) {
-        return false;
-    }
-    ret_raw->size = (size_t)raw_size;
-    return true;
-}
-
 /* Returns SNAPSHOT_CHUNK when the header is right. */
 static enum snapshot_step take_header(struct snapshot_walk *walk)
 {
@@ -239,7 +219,7 @@ static enum snapshot_step take_membership(struct snapshot_walk *walk)
         return step;
     }
     if (walk->chunk.raw_size > STORAGE_MEMBERSHIP_SIZE_MAX ||
-        !decompress(walk->stored, walk->chunk.raw_size, &walk->membership)) {
+        !snapshot_chunk_decompress(walk->stored, walk->chunk.raw_size, &walk->membership)) {
         return bad(walk, KV_ERR_DAMAGED, "the membership cannot be decompressed");
     }
     step_over_chunk(walk);
@@ -275,7 +255,8 @@ enum snapshot_step snapshot_walk_step(struct snapshot_walk *walk)
     if (step != SNAPSHOT_CHUNK) {
         return step;
     }
-    if (walk->decompresses && !decompress(walk->stored, walk->chunk.raw_size, &walk->raw)) {
+    if (walk->decompresses &&
+        !snapshot_chunk_decompress(walk->stored, walk->chunk.raw_size, &walk->raw)) {
         return bad(walk, KV_ERR_DAMAGED, "a chunk cannot be decompressed");
     }
     step_over_chunk(walk);
@@ -297,8 +278,8 @@ bool snapshot_decode_start(struct slice bytes, struct buf *membership,
         chunk.stored_size > bytes.size - stored_at ||
         chunk.raw_size > STORAGE_MEMBERSHIP_SIZE_MAX ||
         !snapshot_chunk_check(at, chunk.stored_size, place) ||
-        !decompress(slice_of(bytes.data + stored_at, chunk.stored_size), chunk.raw_size,
-                    membership)) {
+        !snapshot_chunk_decompress(slice_of(bytes.data + stored_at, chunk.stored_size),
+                                   chunk.raw_size, membership)) {
         return false;
     }
     *ret_header = header;

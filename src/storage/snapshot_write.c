@@ -19,9 +19,6 @@
 #include <stdlib.h>
 #include <zstd.h>
 
-/* The fastest of the usual levels, because a chunk is compressed within one turn. */
-enum { COMPRESSION_LEVEL = 1 };
-
 struct snapshot_writer {
     struct snapshot_work work;
     struct storage_snapshot_write *owner;
@@ -79,24 +76,9 @@ static void fail(struct snapshot_writer *writer, int64_t result)
 /* Compresses a chunk and adds it to the bytes to append. */
 static void add_chunk(struct snapshot_writer *writer, struct slice raw)
 {
-    uint64_t offset = writer->tempfile.size + writer->bytes.size;
-    size_t start = writer->bytes.size;
-    size_t bound = ZSTD_compressBound(raw.size);
-    uint8_t *at = buf_reserve(&writer->bytes, SNAPSHOT_CHUNK_HEADER_SIZE + bound);
-    size_t size = ZSTD_compressCCtx(writer->compressor, at + SNAPSHOT_CHUNK_HEADER_SIZE, bound,
-                                    raw.data, raw.size, COMPRESSION_LEVEL);
-    if (ZSTD_isError(size) != 0) {
-        memory_exhausted(
-            "what compressing a snapshot takes"); /* not for lack of room in the buffer */
-    }
-    struct snapshot_chunk chunk = {
-        .sequence = writer->sequence++,
-        .raw_size = raw.size,
-        .stored_size = (uint32_t)size,
-    };
-    struct snapshot_place place = {.salt = writer->header.salt, .offset = offset};
-    snapshot_chunk_encode(&chunk, place, at);
-    writer->bytes.size = start + SNAPSHOT_CHUNK_HEADER_SIZE + size;
+    const struct snapshot_place place = {.salt = writer->header.salt,
+                                         .offset = writer->tempfile.size + writer->bytes.size};
+    snapshot_chunk_compress(writer->compressor, raw, writer->sequence++, place, &writer->bytes);
     writer->raw_size += raw.size;
 }
 
