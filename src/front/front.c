@@ -52,7 +52,7 @@ void front_free(struct front *front)
     native_stats_done(&front->native_stats);
     audit_done(&front->audit);
     activity_free(front->activity);
-    history_free(front->history);
+    sample_history_free(front->history);
     buf_done(&front->counters_at_reset);
     free(front->recent_reads);
     free(front->clients);

@@ -92,8 +92,8 @@ struct front {
 
     struct client_buffers buffers;
     struct audit audit;
-    struct activity *activity; /* NULL: nobody looks at what clients do */
-    struct history *history;   /* NULL before the first turn */
+    struct activity *activity;      /* NULL: nobody looks at what clients do */
+    struct sample_history *history; /* NULL before the first turn */
     const struct statistics_table *statistics;
     struct buf counters_at_reset; /* what CONFIG RESETSTAT has noted: statistics/statistics.c */
     struct users *users;

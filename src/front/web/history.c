@@ -33,7 +33,7 @@ struct sample {
     uint64_t values[COLUMNS];
 };
 
-struct history {
+struct sample_history {
     uint64_t due_ms;
     uint64_t count;           /* samples ever taken; number n is at n % HISTORY_SAMPLES_MAX */
     struct histogram *writes; /* the write latencies at the time of the newest sample */
@@ -82,7 +82,7 @@ void history_add_sample(struct front *front)
         front->history = memory_new(1, sizeof *front->history);
         front->history->writes = histogram_new(HISTOGRAM_COARSE);
     }
-    struct history *history = front->history;
+    struct sample_history *history = front->history;
     history->due_ms = front_now_ms(front) + HISTORY_PERIOD_MS;
     history->samples[history->count % HISTORY_SAMPLES_MAX] = measure(front);
     history->count++;
@@ -93,7 +93,7 @@ void history_add_sample(struct front *front)
     }
 }
 
-void history_free(struct history *history)
+void sample_history_free(struct sample_history *history)
 {
     if (history != NULL) {
         free(history->writes);

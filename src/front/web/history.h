@@ -10,7 +10,7 @@
 
 struct buf;
 struct front;
-struct history;
+struct sample_history;
 struct kvapp_node;
 
 enum { HISTORY_PERIOD_MS = 10 * 1000, HISTORY_SAMPLES_MAX = 3600 * 1000 / HISTORY_PERIOD_MS + 1 };
@@ -19,7 +19,7 @@ enum { HISTORY_PERIOD_MS = 10 * 1000, HISTORY_SAMPLES_MAX = 3600 * 1000 / HISTOR
 void history_step(struct kvapp_node *node);
 /* Takes a sample now. It replaces the oldest one if the history is full. */
 void history_add_sample(struct front *front);
-void history_free(struct history *history);
+void sample_history_free(struct sample_history *history);
 
 /* Appends this server's element of `members`: its stored samples, oldest first, and one of now. */
 void history_write_own(struct front *front, struct buf *out);
