@@ -12,6 +12,7 @@
  */
 #include "node/node.h"
 
+#include "base/amounts.h"
 #include "protocol/peer/membership.h"
 
 #include <inttypes.h>
@@ -45,11 +46,14 @@ void snapshot_count_anew(struct kvapp_node *node)
     node->snapshot.log_start = written_bytes(node);
 }
 
+/* Compares the log with the largest state that it covers, not with the present one. Otherwise a
+ * FLUSHALL would make snapshots due, which remove the history that can undo it. */
 static bool log_is_long(const struct kvapp_node *node)
 {
     uint64_t share = (written_bytes(node) - node->snapshot.log_start) / LOG_SIZE_SHARE;
     uint64_t bytes = share > node->snapshot.log_bytes ? share : node->snapshot.log_bytes;
-    return bytes >= node->options.snapshot_bytes && bytes >= kv_memory(node->machine.kv);
+    return bytes >= node->options.snapshot_bytes &&
+           bytes >= larger(node->snapshot.memory_peak, node->snapshot.older_memory_peak);
 }
 
 /*
@@ -164,6 +168,8 @@ static void begin(struct kvapp_node *node)
     snapshot->frozen = kv_freeze(node->machine.kv);
     snapshot->ticket = node->core.tickets.newest;
     snapshot_count_anew(node);
+    snapshot->older_memory_peak = snapshot->memory_peak;
+    snapshot->memory_peak = 0;
     snapshot->renew = false;
     snapshot->began_us = io_now_us(node->io);
     snapshot->taking.on_done = on_stored;
@@ -200,6 +206,7 @@ static void write_chunk(struct kvapp_node *node)
 
 void snapshot_take(struct kvapp_node *node)
 {
+    node->snapshot.memory_peak = larger(node->snapshot.memory_peak, kv_memory(node->machine.kv));
     if (node->snapshot.releasing != NULL) {
         if (kv_snapshot_free_step(node->snapshot.releasing, LAZY_FREE_NODES)) {
             node->snapshot.releasing = NULL;

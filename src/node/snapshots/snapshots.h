@@ -36,6 +36,8 @@ struct snapshot {
     uint64_t ticket;    /* the Raft ticket that has to be durable before the snapshot is complete */
     uint64_t log_bytes; /* bytes of the log entries that were applied since the newest snapshot */
     uint64_t log_start; /* bytes that storage had written when the newest snapshot began */
+    uint64_t memory_peak;       /* the largest kv_memory since the newest snapshot began */
+    uint64_t older_memory_peak; /* the same between the two snapshots */
     uint64_t wanted; /* A snapshot with at least this index should be taken as soon as possible. */
     bool renew;      /* The newest snapshot seems to be damaged: take another one. */
     uint64_t began_us;
