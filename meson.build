@@ -146,6 +146,7 @@ libedit = dependency('libedit')
 jansson = dependency('jansson')
 lz4 = dependency('liblz4')
 
+subdir('src/history')
 subdir('src/sim')
 subdir('src/sim/viewer')
 subdir('src/tools')

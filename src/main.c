@@ -11,6 +11,7 @@
 #include "tools/migrate/migrate.h"
 #include "tools/recovery/recover.h"
 #include "tools/recovery/restore.h"
+#include "tools/rewind/rewind.h"
 #include "tools/shell/command_help.h"
 #include "tools/transfer/transfer.h"
 
@@ -105,6 +106,8 @@ static int run_subcommand(const struct options *options)
         return verify_main(options);
     case OWNER_RESTORE:
         return restore_main(options);
+    case OWNER_REWIND:
+        return rewind_main(options);
     case OWNER_RECOVER:
         return recover_main(options);
     default:

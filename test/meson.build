@@ -18,7 +18,7 @@ foreach name, room : {
     'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
     'etcd': etcd, 'front_etcd': front_etcd, 'front_statistics': front_statistics,
-    'sim': sim, 'viewer': viewer,
+    'history': history, 'sim': sim, 'viewer': viewer,
 }
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
 endforeach
@@ -277,6 +277,8 @@ subdir('front/etcd')
 subdir('front/web')
 subdir('tools/backup')
 subdir('tools/migrate')
+subdir('tools/rewind')
+subdir('history')
 subdir('config')
 subdir('sim')
 subdir('e2e')

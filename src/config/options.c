@@ -182,6 +182,17 @@ static void describe_unknown(const struct parser *parser, struct slice word)
     }
 }
 
+/* Whether an option of another subcommand is meant as that of redis-cli or etcdctl, as --key is. */
+static bool is_of_other_client(const struct parser *parser, struct slice word,
+                               const struct option *option)
+{
+    const struct subcommand *subcommand = parser->options->subcommand;
+    char clause[256];
+    return (subcommand == NULL || subcommand->owner == OWNER_CLIENT) &&
+           (option->owners & (OWNER_CLIENT | OWNERS_OF_COMMANDS)) == 0 &&
+           other_tools_option(word, "", clause, sizeof clause);
+}
+
 /* Reports an argument of redis-server that is no option of kvapp's server. */
 static bool refuses_directive(const struct parser *parser, struct slice word,
                               const struct option *option)
@@ -205,7 +216,7 @@ static int read_option(const struct parser *parser, const struct slice *words, s
     if (refuses_directive(parser, words[*at], option)) {
         return KV_ERR_INVALID;
     }
-    if (option == NULL) {
+    if (option == NULL || is_of_other_client(parser, words[*at], option)) {
         describe_unknown(parser, words[*at]);
         explain_word(parser, words[*at]);
         return KV_ERR_INVALID;

@@ -145,13 +145,14 @@ SERVER_OPTION(COMMAND_TIME_LIMIT, "command-time-limit", OPTION_MS, "MS", GROUP_C
     .help = "A command or transaction fails without any effect if its estimated CPU time exceeds "
             "this limit. For writes, the leader's value applies. 0: no limit.")
 
-SHARED_OPTION(WATCHDOG, "watchdog", OPTION_MS, "MS", GROUP_MONITORING, OWNER_VERIFY | OWNER_RECOVER,
+SHARED_OPTION(WATCHDOG, "watchdog", OPTION_MS, "MS", GROUP_MONITORING,
+    OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND,
     FIELD(watchdog_ms), RANGE(0, YEAR_MS), .initial = "60000",
     .help = "The server aborts when one command has used this much more CPU time than its work "
             "explains, or a sixth of it without a pause, so that the command is quarantined. A "
             "value below both the default and the initial --command-time-limit applies to all CPU "
             "time. 0: never.",
-    .other_owners = OWNER_VERIFY | OWNER_RECOVER,
+    .other_owners = OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND,
     .other_help = "An entry that uses this much CPU time is treated as an infinite loop. 0: no "
                   "limit.")
 
@@ -293,8 +294,8 @@ SERVER_OPTION(SNAPSHOT_ENTRIES, "snapshot-entries", OPTION_U64, "N", GROUP_STORA
 SERVER_OPTION(SNAPSHOT_BYTES, "snapshot-bytes", OPTION_BYTES, "BYTES", GROUP_STORAGE,
     FIELD(snapshot_bytes), RANGE(1, 1024 * GIB), .initial = "64M", .at_run_time = true,
     .help = "Also take a snapshot after this many bytes of entries, once these are as large as "
-            "the data in memory. If a quarter of the bytes that the log has written to disk is "
-            "larger, that figure is used.")
+            "the data in memory was at its largest since the older of the two snapshots. If a "
+            "quarter of the bytes that the log has written to disk is larger, that figure is used.")
 
 SERVER_OPTION(SNAPSHOT_RATE, "snapshot-rate", OPTION_BYTES, "BYTES", GROUP_STORAGE,
     FIELD(snapshot_rate), RANGE(64 * 1024, 64 * GIB), .initial = "64M", .at_run_time = true,

@@ -179,16 +179,24 @@ const struct subcommand subcommand_table[] = {
     {
         .owner = OWNER_INSPECT,
         .name = "inspect",
-        .usage = " DIR",
-        .summary = "show the contents of a server's data directory",
+        .usage = " PLACE",
+        .summary = "show a data directory or an archive, and search its writes",
         .about =
-            "Shows the identity of the server, its term and vote, its snapshots, and the files "
-            "and\n"
-            "entries of its log, and verifies the checksums of everything it reads. The server\n"
-            "may be running, since inspect changes nothing.\n"
+            "PLACE is a server's data directory, or an archive in a directory or a bucket. Shows\n"
+            "the times and revisions that `kvapp rewind` can restore from there. For a data\n"
+            "directory, it also shows the identity of the server, its term and vote, its "
+            "snapshots\n"
+            "and its log, and verifies the checksums of everything it reads. The server may be\n"
+            "running, since inspect changes nothing.\n"
+            "\n"
+            "With --key, --pattern, --command, --since or --until, it lists the committed writes\n"
+            "that match all of these, and suggests the next command:\n"
+            "\n"
+            "    kvapp inspect data --command flush\n"
+            "    kvapp inspect s3://backups/kvapp --key user:42 --since '2h ago'\n"
             "\n"
             "Exit status: 0 everything that was read is intact; 1 something is damaged; 2 wrong\n"
-            "usage, DIR is not a data directory, or the output could not be written.\n",
+            "usage, PLACE cannot be read, or the output could not be written.\n",
         .takes_arguments = true,
     },
     {
@@ -229,6 +237,32 @@ const struct subcommand subcommand_table[] = {
             "\"kvapp client backup --help\" lists the environment variables for S3.\n"
             "\n"
             "Exit status: 0 success; 1 failure; 2 wrong usage.\n",
+        .takes_arguments = true,
+    },
+    {
+        .owner = OWNER_REWIND,
+        .name = "rewind",
+        .usage = " PLACE",
+        .summary = "write a backup of a past moment (point-in-time recovery)",
+        .about =
+            "Replays the log up to a time or a revision, and writes that state as an ordinary\n"
+            "backup, with both keyspaces, users and functions. PLACE is an archive in a directory\n"
+            "or a bucket, or the data directory of any member, which may be running. Rewind\n"
+            "changes nothing there, and needs as much memory as the data used on a server.\n"
+            "\n"
+            "    kvapp rewind data --to-time '10m ago' --output before.backup\n"
+            "    kvapp rewind s3://backups/kvapp --to-revision 4711 --output before.backup\n"
+            "\n"
+            "A time has one of these forms. Without a zone it is local time, and without a date\n"
+            "it is within the last 24 hours:\n"
+            "\n"
+            "    '10m ago'   '1h30m ago'   14:05   'yesterday 2:05pm'   @1798463100\n"
+            "    '2026-12-28 14:05:30 Europe/Berlin'   2026-12-28T14:05:30.250+01:00\n"
+            "\n"
+            "`kvapp inspect PLACE` shows what can be restored, and finds the revision of a write.\n"
+            "\n"
+            "Exit status: 0 success; 1 the moment cannot be restored, or the file could not be\n"
+            "written; 2 wrong usage, or PLACE cannot be read.\n",
         .takes_arguments = true,
     },
     {

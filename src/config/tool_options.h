@@ -77,10 +77,10 @@ OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
     .help = "Void the entry even if a member has already applied it.")
 
 OPTION(FORCE, "force", OPTION_FLAG, NULL,
-    OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE,
+    OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND,
     .help = "Make the change even if the cluster would lose its quorum, or if a migration's "
             "rollback would lose writes.",
-    .other_owners = OWNER_BACKUP | OWNER_EXPORT,
+    .other_owners = OWNER_BACKUP | OWNER_EXPORT | OWNER_REWIND,
     .other_help = "Overwrite an existing file.")
 
 OPTION(EVERY, "every", OPTION_MS, "TIME", OWNER_BACKUP,
@@ -301,6 +301,40 @@ OPTION(FROM, "from", OPTION_U64, "INDEX", OWNER_INSPECT | OWNER_WATCH,
 OPTION(TO, "to", OPTION_U64, "INDEX", OWNER_INSPECT,
     RANGE(1, INT64_MAX),
     .help = "Show the entries up to this index.")
+
+OPTION(KEY, "key", OPTION_TEXT, "KEY", OWNER_INSPECT,
+    .help = "List the writes to this Redis or etcd key, including flushes and range deletes.")
+
+OPTION(PATTERN, "pattern", OPTION_TEXT, "GLOB", OWNER_INSPECT,
+    .help = "List the writes to keys that match this pattern, such as 'user:*'.")
+
+OPTION(COMMAND, "command", OPTION_TEXT, "NAME", OWNER_INSPECT,
+    .help = "List the writes of this command, such as flushall, del, hset, put or txn, also in "
+            "transactions and scripts. Any other word is a part of a name, such as flush.")
+
+OPTION(SINCE, "since", OPTION_TEXT, "TIME", OWNER_INSPECT,
+    .help = "List the writes from this time on, such as '10m ago'. `kvapp rewind --help` shows "
+            "the forms of a time.")
+
+OPTION(UNTIL, "until", OPTION_TEXT, "TIME", OWNER_INSPECT,
+    .help = "List the writes up to this time.")
+
+OPTION(TO_TIME, "to-time", OPTION_TEXT, "TIME", OWNER_REWIND,
+    .help = "Include the writes up to this time.")
+
+OPTION(TO_REVISION, "to-revision", OPTION_U64, "N", OWNER_REWIND,
+    RANGE(1, INT64_MAX),
+    .help = "Include the writes up to this revision, as `kvapp inspect` shows it.")
+
+OPTION(TO_ETCD_REVISION, "to-etcd-revision", OPTION_U64, "N", OWNER_REWIND,
+    RANGE(1, INT64_MAX),
+    .help = "Include the writes up to this revision of the etcd keyspace, as etcdctl shows it.")
+
+OPTION(OUTPUT, "output", OPTION_PATH, "FILE", OWNER_REWIND,
+    .help = "The new backup file; - stands for standard output.")
+
+OPTION(CHAIN, "chain", OPTION_TEXT, "ID", OWNER_INSPECT | OWNER_REWIND,
+    .help = "Use only this chain of an archive. Revisions can repeat if an archive has several.")
 
 SHARED_OPTION(VERBOSE, "verbose", OPTION_FLAG, NULL, GROUP_MONITORING, OWNER_CLIENT,
     .letter = 'v', .at_run_time = true,

@@ -26,24 +26,25 @@ struct moment {
      * or to look at the effects. `command` is empty for a void entry. Returning false ends the
      * replay as a failure, after history_fail. */
     bool (*apply)(struct moment *moment, const struct entry *entry, struct slice command);
-    uint64_t base_index_max; /* if not 0, only bases below this index are used */
-    uint64_t chain;          /* if not 0, only ranges of this chain are used */
+    bool is_altered; /* `apply` has left out a command, so digests are not compared. */
+    uint64_t chain;  /* if not 0, only ranges of this chain are used */
 
     struct history *history; /* borrowed */
     const struct history_range *range;
-    uint64_t base_index; /* where the replay began */
+    uint64_t base_index;  /* where the replay began */
+    uint64_t whole_index; /* the last applied entry that is not in the middle of a series */
     struct history_state state;
 };
 
 /*
  * Builds the state of the target in moment->state. Returns false with history->error, which does
- * not list the ranges. A revision that several chains have is an error unless `chain` is set. Call
- * moment_done in any case.
+ * not list the ranges. A revision that several chains have is an error unless `chain` is set. An
+ * etcd revision is by default one of the newest chain. Call moment_done in any case.
  */
 bool moment_load(struct moment *moment, struct history *history, struct moment_target target);
 
 /* Applies the entries up to a later target in the same range. Unlike moment_load, it may stop
- * inside a series. */
+ * inside a series. After a failure, the state has the entries that could be applied. */
 bool moment_advance(struct moment *moment, struct moment_target target);
 
 void moment_done(struct moment *moment);

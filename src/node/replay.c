@@ -12,10 +12,16 @@ const char replay_sentence[] =
     "this server has not caught up since it started: ask another one, or wait for a leader";
 
 /* The seed keeps a mark from being used with another data directory. */
-static uint64_t checksum_of(const struct kvapp_node *node, const struct replay_mark *mark)
+static uint64_t checksum_of(const struct replay_mark *mark, uint64_t cluster_id,
+                            uint64_t incarnation)
 {
     return hash_bytes_seeded(mark, offsetof(struct replay_mark, checksum),
-                             node->cluster_id ^ node->incarnation);
+                             cluster_id ^ incarnation);
+}
+
+bool replay_mark_is_valid(const struct replay_mark *mark, uint64_t cluster_id, uint64_t incarnation)
+{
+    return mark->applied_index != 0 && mark->checksum == checksum_of(mark, cluster_id, incarnation);
 }
 
 /*
@@ -39,7 +45,7 @@ void replay_start(struct kvapp_node *node)
     replay->is_done = MUTATION(serve_before_replay);
     replay->goal_index = UINT64_MAX;
     replay->started_ms = shared_now_ms(&node->shared);
-    if (mark->applied_index == 0 || mark->checksum != checksum_of(node, mark)) {
+    if (!replay_mark_is_valid(mark, node->cluster_id, node->incarnation)) {
         return;
     }
     if ((record->doubts & DOUBT_OWN) == 0) {
@@ -63,7 +69,7 @@ static void update_mark(struct kvapp_node *node, uint64_t applied_index)
         mark->commit_index = node->core.commit_index;
         mark->commit_term = raft_term_at(node->core.raft, mark->commit_index);
         mark->term = raft_term(node->core.raft);
-        mark->checksum = checksum_of(node, mark);
+        mark->checksum = checksum_of(mark, node->cluster_id, node->incarnation);
     }
 }
 

@@ -31,6 +31,10 @@ struct replay_mark {
     uint64_t checksum;
 };
 
+/* Whether the server with this identity has made the mark. */
+bool replay_mark_is_valid(const struct replay_mark *mark, uint64_t cluster_id,
+                          uint64_t incarnation);
+
 struct replay {
     bool is_done;
     uint64_t marked_index; /* The own log is replayed up to this entry without a leader. */

@@ -33,9 +33,11 @@ tools_lib = static_library(
     'common/interrupt.c',
     'common/line_input.c',
     'common/password.c',
+    'common/shell_quote.c',
     'common/spool.c',
     'common/storage_blocking.c',
     'common/text_table.c',
+    'common/time_text.c',
     'config/config_check.c',
     'config/config_reload.c',
     'connection/channel.c',
@@ -46,9 +48,11 @@ tools_lib = static_library(
     'inspect/inspect.c',
     'inspect/inspect_directory.c',
     'inspect/inspect_entries.c',
+    'inspect/inspect_history.c',
     'inspect/inspect_json.c',
     'inspect/inspect_log.c',
     'inspect/inspect_snapshots.c',
+    'inspect/logged_writes.c',
     'inspect/verify.c',
     'migrate/applier.c',
     'migrate/copy.c',
@@ -94,6 +98,9 @@ tools_lib = static_library(
     'recovery/recover.c',
     'recovery/recover_candidates.c',
     'recovery/restore.c',
+    'rewind/directory_history.c',
+    'rewind/history_place.c',
+    'rewind/rewind.c',
     'shell/client.c',
     'shell/command_help.c',
     'shell/commands.c',
@@ -132,7 +139,7 @@ tools_lib = static_library(
     include_directories: inc,
     implicit_include_directories: false,
     # Without the client library, which tests replace with a mock.
-    dependencies: [base, commands, protocol, io, jansson, libedit, lz4, openssl],
+    dependencies: [base, commands, protocol, io, jansson, libedit, lz4, openssl, zstd],
 )
 # The links use the internals of the client library, so tests replace them with a mock, too.
 links_lib = static_library(
@@ -149,7 +156,7 @@ links_lib = static_library(
 tools = declare_dependency(
     link_with: [tools_lib, links_lib],
     include_directories: inc,
-    dependencies: [base, config, client, server, storage, kv, protocol, io, jansson, libedit, lz4, openssl],
+    dependencies: [base, config, client, server, storage, history, kv, protocol, io, jansson, libedit, lz4, openssl],
 )
 
 # Lets editor_static.c answer what libedit asks the C library and libtinfo.

@@ -415,6 +415,8 @@ static void every_mistake_has_its_own_message(void **state)
         {"server --loud", "unknown option --loud; \"kvapp server --help\" lists the options"},
         {"client get -z", "unknown option -z; \"kvapp client --help\" lists the options, and -- "
                           "goes before words that begin with a dash"},
+        {"client --key k", "unknown option --key; --tls-cert FILE and --tls-key FILE specify the "
+                           "client certificate"},
         {"server --json",
          "--json is an option of kvapp client and kvapp bench and kvapp inspect, not of kvapp "
          "server"},

@@ -123,6 +123,12 @@ def bucket() -> Iterator[bytes]:
     yield b"*.b.test:443, 10.0.0.0/31,[::2]:443 fd00::/8"
 
 
+def times() -> Iterator[bytes]:
+    """Times as people type them."""
+    yield from (b"2026-12-28T14:05:30.250+01:00", b"1.5h 30 minutes ago", b"@1798466700.5",
+                b"yesterday 2:05pm Europe/Berlin", b"14:05 CET")
+
+
 def streams() -> Iterator[bytes]:
     """Frames of a WebSocket, and gzip."""
     yield b"\x01\x81mask\x16" + b"\x89\x82maskab" + b"\x80\x81mask\x10" + b"\x88\x80mask"
@@ -158,7 +164,7 @@ def write(target, folder):
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
              "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply,
-             "fuzz_migrate": migrate}
+             "fuzz_migrate": migrate, "fuzz_time": times}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

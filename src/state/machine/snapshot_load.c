@@ -87,6 +87,14 @@ static int take_state(struct kv_load *load, struct reader *reader)
     return sound && kv->sessions.clock_ms <= kv->store.map.time_ms ? 0 : KV_ERR_DAMAGED;
 }
 
+uint64_t snapshot_time_ms(struct slice first_chunk)
+{
+    enum { TIME_OFFSET = PIECE_HEADER_SIZE + 16 };
+    return first_chunk.size >= TIME_OFFSET + sizeof(uint64_t) && first_chunk.data[0] == PIECE_STATE
+               ? get_u64(first_chunk.data + TIME_OFFSET)
+               : 0;
+}
+
 /* Whether a log up to this revision can have created such an item. A script can write a key
  * many times in one entry, but fewer than 2^32 times, because its changes are below 4 GiB. */
 static bool facts_are_sound(const struct item_facts *facts, uint64_t revision)

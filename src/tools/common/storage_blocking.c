@@ -8,14 +8,11 @@
 #include "state/machine/kv.h"
 #include "storage/data_dir.h"
 #include "storage/storage.h"
-#include "tools/recovery/log_replay.h"
 
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-enum { READ_SIZE = 1024 * 1024 }; /* bytes of entries in one read */
 
 /* ---- snapshot files ---- */
 
@@ -273,9 +270,14 @@ int blocking_storage_load(struct blocking_storage *store, struct blocking_snapsh
     int err = 0;
     enum snapshot_step step = blocking_snapshot_next(reading);
     while (step == SNAPSHOT_CHUNK && err == 0) {
+        if (progress_is_due(&reading->progress)) {
+            (void)fprintf(stderr, "%" PRIu64 " of %" PRIu64 " MiB loaded", walk->offset >> 20,
+                          walk->size >> 20);
+        }
         err = kv_load_chunk(restore, buf_slice(&walk->raw));
         step = err == 0 ? blocking_snapshot_next(reading) : step;
     }
+    progress_end(&reading->progress);
     if (step == SNAPSHOT_END &&
         kv_load_end(restore, walk->header.index, walk->header.digest, ret_kv) == 0) {
         return 0;
@@ -290,57 +292,6 @@ int blocking_storage_load(struct blocking_storage *store, struct blocking_snapsh
         fail(store, err != 0 ? err : KV_ERR_DAMAGED, sentence);
     }
     kv_load_free(restore);
-    return store->err;
-}
-
-struct applying {
-    struct storage_read read;
-    struct blocking_storage *store;
-    struct kv *kv;
-    struct log_replay *replay;
-    bool answered;
-};
-
-static void on_entries(struct storage_read *read, int err, struct slice entries, uint64_t count,
-                       const char *sentence)
-{
-    struct applying *applying = CONTAINER_OF(read, struct applying, read);
-    applying->answered = true;
-    if (err != 0) {
-        fail(applying->store, err, sentence);
-        return;
-    }
-    size_t at = 0;
-    for (uint64_t i = 0; i < count; i++) {
-        struct entry entry;
-        size_t size = 0;
-        CHECK(entry_decode(slice_of(entries.data + at, entries.size - at), &entry, &size) == 0);
-        log_replay_apply(applying->replay, applying->kv, &entry);
-        at += size;
-    }
-}
-
-int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv,
-                               struct log_replay *replay)
-{
-    struct storage_recovered recovered;
-    storage_recovered(store->storage, &recovered);
-    if (decisions_restore(&replay->decisions, &recovered) != 0) {
-        fail(store, KV_ERR_VERSION, "the log has a decision that this version does not know");
-    }
-    log_replay_begin(replay);
-    const uint64_t last = storage_last_index(store->storage);
-    struct applying applying = {.store = store, .kv = kv, .replay = replay};
-    applying.read.on_done = on_entries;
-    while (store->err == 0 && kv_applied_index(kv) < last) {
-        applying.answered = false;
-        storage_read_start(store->storage, &applying.read, kv_applied_index(kv) + 1, last,
-                           READ_SIZE);
-        while (!applying.answered && store->err == 0) {
-            turn(store);
-        }
-    }
-    log_replay_end(replay);
     return store->err;
 }
 

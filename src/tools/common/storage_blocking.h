@@ -8,9 +8,9 @@
 #include "storage/identity.h"
 #include "storage/snapshot.h"
 #include "storage/snapshot_walk.h"
+#include "tools/transfer/progress.h"
 
 struct kv;
-struct log_replay;
 
 /* ---- snapshot files ---- */
 
@@ -18,6 +18,7 @@ struct blocking_snapshot {
     struct snapshot_walk walk;
     struct io *io;
     bool ready;
+    struct progress progress; /* of blocking_storage_load; the caller may set it */
 };
 
 /* Starts to read a snapshot of the cluster `cluster_id`; 0: of any cluster. The caller ends that
@@ -69,10 +70,6 @@ int blocking_storage_open(struct blocking_storage *store, const char *path,
  */
 int blocking_storage_load(struct blocking_storage *store, struct blocking_snapshot *reading,
                           struct kv **ret_kv);
-
-/* Applies the log entries that follow the state. */
-int blocking_storage_apply_log(struct blocking_storage *store, struct kv *kv,
-                               struct log_replay *replay);
 
 /* Writes the state as the first snapshot of a new directory, with this term and membership, and
  * waits until it is durable. */

@@ -1,11 +1,13 @@
 /* kvapp inspect: prints a data directory as text; inspect_json.c prints it as JSON. */
 #include "tools/inspect/inspect.h"
 
+#include "tools/common/time_text.h"
+#include "tools/rewind/directory_history.h"
+
 #include <inttypes.h>
 #include <stdio.h>
-#include <time.h>
 
-enum { ENTRIES_SHOWN = 5, TIME_SIZE = 40 };
+enum { ENTRIES_SHOWN = 5 };
 
 /* Which entries to print: at most `limit` of those with an index in from..to. */
 struct shown {
@@ -154,21 +156,14 @@ static void print_snapshots(const struct inspection *inspection)
     print_snapshot_members(inspection);
 }
 
-static void print_entry(void *context, const struct entry *entry)
+static bool print_entry(void *context, const struct entry *entry)
 {
     struct buf *line = context;
-    char time[TIME_SIZE] = "-";
-    time_t seconds = (time_t)(entry->time_ms / 1000);
-    struct tm parts;
-    if (gmtime_r(&seconds, &parts) != NULL) {
-        size_t size = strftime(time, sizeof time, "%Y-%m-%dT%H:%M:%S", &parts);
-        (void)snprintf(time + size, sizeof time - size, ".%03uZ",
-                       (unsigned)(entry->time_ms % 1000));
-    }
     buf_clear(line);
     entry_describe(entry, line);
-    printf("  %10" PRIu64 "  %6" PRIu64 "  %-24s  %.*s\n", entry->index, entry->term, time,
-           (int)line->size, (const char *)line->data);
+    printf("  %10" PRIu64 "  %6" PRIu64 "  %-24s  %.*s\n", entry->index, entry->term,
+           time_text_utc(entry->time_ms).text, (int)line->size, (const char *)line->data);
+    return true;
 }
 
 static void print_entries(const struct inspection *inspection, const struct shown *shown)
@@ -255,30 +250,37 @@ static struct shown choose(const struct options *options, const struct inspectio
     return shown;
 }
 
+int inspect_flush(const char *name, int exit_status)
+{
+    if (fflush(stdout) != 0 || ferror(stdout)) {
+        return tool_error(name, EXIT_USAGE, "the result could not be written");
+    }
+    return exit_status;
+}
+
 int inspection_finish(struct inspection *inspection, const char *name)
 {
     int status = inspection->finding_count == 0 ? EXIT_DONE : EXIT_FAILED;
     inspection_done(inspection);
-    if (fflush(stdout) != 0 || ferror(stdout)) {
-        return tool_error(name, EXIT_USAGE, "the result could not be written");
-    }
-    return status;
+    return inspect_flush(name, status);
 }
 
 int inspect_main(const struct options *options)
 {
     char error[OPTIONS_ERROR_SIZE];
     if (options->argument_count != 1) {
-        return tool_error("inspect", EXIT_USAGE, "name one data directory: kvapp inspect DIR");
+        return tool_error("inspect", EXIT_USAGE,
+                          "name one data directory or archive: kvapp inspect PLACE");
     }
     bool both = options_given(options, OPTION_FROM) && options_given(options, OPTION_TO);
     if (both && options_number(options, OPTION_FROM) > options_number(options, OPTION_TO)) {
         return tool_error("inspect", EXIT_USAGE, "--from must not be greater than --to");
     }
+    const char *place = (const char *)options->arguments[0].data;
     struct inspection inspection;
-    if (inspection_open(&inspection, (const char *)options->arguments[0].data, error,
-                        sizeof error) != 0) {
-        return tool_error("inspect", EXIT_USAGE, "%s", error);
+    if (inspect_is_search(options) ||
+        inspection_open(&inspection, place, error, sizeof error) != 0) {
+        return inspect_history(place, options);
     }
     inspection_read(&inspection);
     struct shown shown = choose(options, &inspection);
@@ -290,6 +292,9 @@ int inspect_main(const struct options *options)
         print_votes(&inspection);
         print_snapshots(&inspection);
         print_log(&inspection);
+        struct history *history = directory_history_new(&inspection, DIRECTORY_COMMITTED);
+        inspect_print_ranges(history, false);
+        history_free(history);
         print_entries(&inspection, &shown);
         print_findings(&inspection);
     }

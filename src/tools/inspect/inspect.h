@@ -7,6 +7,7 @@
  *     inspect_log.c         the log, batch by batch ◄─────┘──► struct inspection
  *     inspect.c             prints the inspection as text; inspect_json.c: as JSON
  *     inspect_entries.c     reads the log again for the entries to show
+ *     inspect_history.c     restorable ranges and searches, also for archives
  *     verify.c              prints the findings
  *
  * A finding is a place that is not as a server wrote it. Its verdict tells what a server that
@@ -19,6 +20,8 @@
 #define TOOLS_INSPECT_INSPECT_H
 
 #include "config/options.h"
+#include "node/quarantine/decisions.h"
+#include "node/replay.h"
 #include "storage/batch.h"
 #include "storage/data_dir.h"
 #include "storage/entry.h"
@@ -35,7 +38,19 @@ enum {
 int inspect_main(const struct options *options);
 int verify_main(const struct options *options);
 
+struct command;
+struct history;
 struct inspection;
+
+/* Whether the options ask for a search of the writes. */
+bool inspect_is_search(const struct options *options);
+/* The rest of inspect_main for a search or an archive. */
+int inspect_history(const char *place, const struct options *options);
+/* Prints the restorable ranges as a section, or as a member of a JSON object. */
+void inspect_print_ranges(const struct history *history, bool is_json);
+
+/* Returns `exit_status`, or EXIT_USAGE with a message if the output could not be written. */
+int inspect_flush(const char *name, int exit_status);
 
 /* Ends the subcommand `name` after it has printed the inspection: frees the inspection and returns
  * the exit status. */
@@ -98,6 +113,11 @@ struct inspection {
     uint64_t last_term;
     struct replacement *replacements; /* ordered; both fields rise from one to the next */
     size_t replacement_count;
+    struct log_terms terms;     /* of the entries after the last damage */
+    struct decisions decisions; /* committed or not */
+    bool has_unknown_decision;
+    struct replay_mark mark;     /* see inspection_read_mark; read before the log */
+    uint64_t *snapshot_times_ms; /* the cluster time of each of dir.snapshots */
 
     struct finding *findings;
     size_t finding_count; /* `findings` has the first FINDINGS_MAX of them */
@@ -117,6 +137,8 @@ int inspection_open(struct inspection *inspection, const char *path, char *error
                     size_t error_size);
 /* Reads the log and the snapshots. */
 void inspection_read(struct inspection *inspection);
+/* The same, with a progress line on a terminal if there is much to read. */
+void inspection_read_with_progress(struct inspection *inspection);
 void inspection_done(struct inspection *inspection);
 
 /* Reads every snapshot to its end, or to the first damage. */
@@ -127,6 +149,9 @@ void inspection_judge_snapshots(struct inspection *inspection, const struct log_
 
 /* Reads VOTE again without adding findings, because a server is running. */
 void inspection_reread_vote(struct inspection *inspection);
+
+/* Returns how far the server has applied its log, from its crash record; zeros: unknown. */
+struct replay_mark inspection_read_mark(const struct inspection *inspection);
 
 /* Returns the first finding that keeps a server from starting, or NULL. */
 const struct finding *inspection_refusal(const struct inspection *inspection);
@@ -163,8 +188,8 @@ const uint8_t *pieces_at(struct pieces *pieces, uint64_t offset, size_t size);
 
 /* ---- entries ---- */
 
-/* Called for each entry. The payload is only valid during the call. */
-typedef void (*entry_fn)(void *context, const struct entry *entry);
+/* Called for each entry. The payload is only valid during the call. Returns false to stop. */
+typedef bool (*entry_fn)(void *context, const struct entry *entry);
 
 /*
  * Reads the log again and calls `each` for the entries from `from` to `to`, at most `limit`, that
@@ -183,6 +208,9 @@ extern const struct write_condition write_conditions[];
 
 /* Appends a description of the entry's payload in one line, such as "put planet mars". */
 void entry_describe(const struct entry *entry, struct buf *out);
+
+/* Appends what follows the name of a checked command that is not a batch. */
+void command_describe_arguments(const struct command *command, struct buf *out);
 
 /* ---- memberships ---- */
 

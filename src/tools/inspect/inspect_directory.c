@@ -10,6 +10,7 @@
 #include "base/escape.h"
 #include "base/memory.h"
 #include "io/io.h"
+#include "node/quarantine/crash_record.h"
 #include "storage/data_dir.h"
 #include "storage/read_retry.h"
 
@@ -356,6 +357,22 @@ void inspection_reread_vote(struct inspection *inspection)
     pieces_done(&pieces);
 }
 
+struct replay_mark inspection_read_mark(const struct inspection *inspection)
+{
+    const struct identity *identity = data_dir_owner(&inspection->dir);
+    struct replay_mark mark;
+    const int file =
+        openat(inspection->folder, CRASH_RECORD_NAME, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (file < 0) {
+        return (struct replay_mark){0};
+    }
+    const ssize_t size = pread(file, &mark, sizeof mark, offsetof(struct crash_record, mark));
+    (void)close(file);
+    const bool is_valid = size == (ssize_t)sizeof mark && identity != NULL &&
+                          replay_mark_is_valid(&mark, identity->cluster_id, identity->incarnation);
+    return is_valid ? mark : (struct replay_mark){0};
+}
+
 /* ---- the whole ---- */
 
 static void look_for_missing(struct inspection *inspection)
@@ -433,6 +450,7 @@ int inspection_open(struct inspection *inspection, const char *path, char *error
     if (dir->has_vote) {
         read_votes(inspection);
     }
+    inspection->mark = inspection_read_mark(inspection);
     look_for_missing(inspection);
     look_for_loss(inspection);
     add_files(inspection);
@@ -441,6 +459,24 @@ int inspection_open(struct inspection *inspection, const char *path, char *error
         note_name(inspection, name);
     }
     return 0;
+}
+
+static void print_progress(const struct inspection *inspection)
+{
+    (void)fprintf(stderr, "\r%" PRIu64 " of %" PRIu64 " MiB ", inspection->bytes_read >> 20,
+                  inspection->bytes_total >> 20);
+    (void)fflush(stderr);
+}
+
+void inspection_read_with_progress(struct inspection *inspection)
+{
+    enum { PROGRESS_SIZE_MIN = 64 * 1024 * 1024 };
+    const bool shows = isatty(STDERR_FILENO) && inspection->bytes_total >= PROGRESS_SIZE_MIN;
+    inspection->progress = shows ? print_progress : NULL;
+    inspection_read(inspection);
+    if (shows) {
+        (void)fprintf(stderr, "\r\033[K");
+    }
 }
 
 void inspection_done(struct inspection *inspection)
@@ -452,5 +488,8 @@ void inspection_done(struct inspection *inspection)
     buf_done(&inspection->notes);
     free(inspection->segments);
     free(inspection->replacements);
+    log_terms_done(&inspection->terms);
+    decisions_done(&inspection->decisions);
+    free(inspection->snapshot_times_ms);
     free(inspection->findings);
 }

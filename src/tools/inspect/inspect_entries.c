@@ -46,8 +46,7 @@ static void select_from_batch(struct selection *selection, const struct batch *b
     size_t size;
     while (selection->left > 0 && entries.size > 0 && entry_decode(entries, &entry, &size) == 0) {
         if (entry.index >= selection->from && entry.index <= selection->to && entry.index < end) {
-            selection->each(selection->context, &entry);
-            selection->left--;
+            selection->left = selection->each(selection->context, &entry) ? selection->left - 1 : 0;
         }
         entries = slice_of(entries.data + size, entries.size - size);
     }
@@ -188,11 +187,10 @@ static void append_etcd_word(struct buf *out, struct slice bytes)
     append_word(out, bytes, VALUE_SHOWN_MAX);
 }
 
-/* Appends the name and the first COMMANDS_SHOWN_MAX arguments. */
+/* Appends the first COMMANDS_SHOWN_MAX arguments. */
 static void describe_call(const struct command *call, struct buf *out)
 {
     const struct command_row *row = call_row(call->number);
-    buf_print(out, "%s", row->name);
     if (command_is_internal(call)) {
         etcd_call_describe(call, append_etcd_word, out);
         return;
@@ -209,18 +207,12 @@ static void describe_call(const struct command *call, struct buf *out)
     buf_print(out, "%s", arguments.left > 0 ? " ..." : "");
 }
 
-/* Describes a command that is not a batch, or a batch without its commands. */
-static void describe_single(const struct command *command, struct buf *out)
+void command_describe_arguments(const struct command *command, struct buf *out)
 {
-    if (command->database != 0 && command->database != ALL_DATABASES) {
-        buf_print(out, "database %u: ", command->database);
-    }
     if (command->operation == OPERATION_CALL) {
         describe_call(command, out);
         return;
     }
-    buf_print(out, "%s%s", operation_name(command->operation),
-              command->database == ALL_DATABASES ? " all databases" : "");
     bool range = command->operation == OPERATION_DELETE_RANGE;
     if (command_has_key(command)) {
         buf_print(out, "%s", range ? " from" : "");
@@ -243,6 +235,23 @@ static void describe_single(const struct command *command, struct buf *out)
     }
     describe_expiry(command, out);
     describe_conditions(command, out);
+}
+
+/* Describes a command that is not a batch, or a batch without its commands. */
+static void describe_single(const struct command *command, struct buf *out)
+{
+    const bool is_for_all = command->database == ALL_DATABASES;
+    if (command->database != 0 && !is_for_all) {
+        buf_print(out, "database %u: ", command->database);
+    }
+    buf_print(out, "%s%s",
+              command->operation == OPERATION_CALL ? call_row(command->number)->name
+                                                   : operation_name(command->operation),
+              is_for_all ? " all databases" : "");
+    if (command->operation == OPERATION_CLEAR) {
+        buf_print(out, is_for_all ? " (flushall)" : " (flushdb)");
+    }
+    command_describe_arguments(command, out);
 }
 
 static void describe_command(const struct command *command, struct buf *out)

@@ -3,13 +3,14 @@
  * any number of them. Everything else is small and is written at once.
  *
  *     {"directory":..., "server_running":..., "identity":{...}, "votes":[...], "snapshots":[...],
- *      "segments":[...], "findings":[...], "notes":[...], "entries":[...]}
+ *      "segments":[...], "findings":[...], "notes":[...], "restorable":[...], "entries":[...]}
  */
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
 #include "protocol/peer/membership.h"
 #include "state/commands/call.h"
+#include "tools/rewind/directory_history.h"
 #include "tools/shell/output.h"
 
 #include <stdio.h>
@@ -259,7 +260,7 @@ static void set_command(struct output *output, json_t *object, const struct comm
     }
 }
 
-static void print_entry(void *context, const struct entry *entry)
+static bool print_entry(void *context, const struct entry *entry)
 {
     struct entry_list *list = context;
     json_t *object = json_object();
@@ -288,6 +289,7 @@ static void print_entry(void *context, const struct entry *entry)
     CHECK(json_dumpf(object, stdout, JSON_COMPACT) == 0 || ferror(stdout));
     json_decref(object);
     list->count++;
+    return true;
 }
 
 void inspection_print_json(const struct inspection *inspection, uint64_t from, uint64_t to,
@@ -311,6 +313,10 @@ void inspection_print_json(const struct inspection *inspection, uint64_t from, u
     (void)fputs("{", stdout);
     CHECK(json_dumpf(object, stdout, JSON_COMPACT | JSON_EMBED) == 0 || ferror(stdout));
     json_decref(object);
+    (void)fputs(",", stdout);
+    struct history *history = directory_history_new(inspection, DIRECTORY_COMMITTED);
+    inspect_print_ranges(history, true);
+    history_free(history);
     (void)fputs(",\"entries\":[", stdout);
     struct entry_list list = {.output = {.out = stdout, .complaints = stderr, .json = true}};
     inspection_entries(inspection, from, to, limit, print_entry, &list);

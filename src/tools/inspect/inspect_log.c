@@ -120,6 +120,7 @@ static void place_batch(struct log_inspection *walk)
     if (batch->reset || batch->first_index <= terms->last) {
         note_replacement(inspection, batch);
     }
+    decisions_truncate(&inspection->decisions, batch->reset ? 0 : batch->first_index);
     enum log_order order = log_walk_place_batch(&walk->log, terms);
     if (order == LOG_DISAGREES) {
         if (!walk->log.resyncs) {
@@ -152,7 +153,13 @@ static void add_entries(struct log_inspection *walk)
             log_terms_reset(terms, (struct log_position){.index = index - 1});
             (void)log_terms_append(terms, term, 1);
         }
-        at += entry_encoded_size(get_u32(at + ENTRY_SIZE_OFFSET));
+        const struct slice payload =
+            slice_of(at + ENTRY_HEADER_SIZE, get_u32(at + ENTRY_SIZE_OFFSET));
+        if (at[ENTRY_KIND_OFFSET] == ENTRY_DECISION &&
+            decisions_add(&walk->inspection->decisions, index, payload) != 0) {
+            walk->inspection->has_unknown_decision = true;
+        }
+        at = slice_end(payload);
     }
     walk->inspection->last_index = terms->last;
 }
@@ -523,5 +530,5 @@ void inspection_read(struct inspection *inspection)
         drop_torn(inspection);
     }
     pieces_done(&walk.pieces);
-    log_terms_done(&walk.terms);
+    inspection->terms = walk.terms;
 }

@@ -3,7 +3,9 @@
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
 
+#include "base/memory.h"
 #include "io/io.h"
+#include "state/machine/state.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -17,7 +19,10 @@ static void read_one(struct inspection *inspection, size_t at, struct io *io)
     blocking_snapshot_init_in(&reading, io, inspection->path, snapshot->index,
                               identity == NULL ? 0 : identity->cluster_id);
     reading.walk.size = size;
-    enum snapshot_step step = SNAPSHOT_CHUNK;
+    enum snapshot_step step = blocking_snapshot_next(&reading);
+    if (step == SNAPSHOT_CHUNK) {
+        inspection->snapshot_times_ms[at] = snapshot_time_ms(buf_slice(&reading.walk.raw));
+    }
     while (step == SNAPSHOT_CHUNK) {
         step = blocking_snapshot_next(&reading);
     }
@@ -39,6 +44,7 @@ void inspection_read_snapshots(struct inspection *inspection)
     if (dir->snapshot_count == 0) {
         return;
     }
+    inspection->snapshot_times_ms = memory_new(dir->snapshot_count, sizeof(uint64_t));
     struct io *io;
     int err = io_new(IO_BACKEND_PORTABLE, inspection->no_io, sizeof inspection->no_io, &io);
     for (size_t i = 0; i < dir->snapshot_count; i++) {

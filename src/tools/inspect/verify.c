@@ -6,20 +6,11 @@
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
 #include "tools/recovery/log_replay.h"
+#include "tools/rewind/directory_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <sys/stat.h>
-#include <unistd.h>
-
-enum { PROGRESS_SIZE_MIN = 64 * 1024 * 1024 };
-
-static void print_progress(const struct inspection *inspection)
-{
-    (void)fprintf(stderr, "\r%" PRIu64 " of %" PRIu64 " MiB ", inspection->bytes_read >> 20,
-                  inspection->bytes_total >> 20);
-    (void)fflush(stderr);
-}
 
 /* "3 segments, 1979 batches, entries 1 to 4062, 50331648 bytes" */
 static void print_totals(const struct inspection *inspection)
@@ -75,73 +66,23 @@ static void print_verdict(const struct inspection *inspection)
 
 /* ---- --apply ---- */
 
-struct trial {
-    struct log_replay replay;
-    struct kv *kv;
-    bool is_unknown; /* The log has a decision of a later version. */
-};
-
-static void note_decision(void *context, const struct entry *entry)
-{
-    struct trial *trial = context;
-    if (entry->kind == ENTRY_DECISION) {
-        trial->is_unknown |=
-            decisions_add(&trial->replay.decisions, entry->index, entry->payload) != 0;
-    }
-}
-
-/* Stops at a gap, which the inspection reports. */
-static void apply_entry(void *context, const struct entry *entry)
-{
-    struct trial *trial = context;
-    if (!trial->is_unknown && entry->index == kv_applied_index(trial->kv) + 1) {
-        log_replay_apply(&trial->replay, trial->kv, entry);
-    }
-}
-
-/* Returns the state of the newest intact snapshot, or NULL with a sentence. */
-static struct kv *load_snapshot(const struct inspection *inspection, char *error, size_t error_size)
-{
-    const struct data_snapshot *snapshot = data_dir_snapshot(&inspection->dir);
-    struct blocking_storage store = {.path = inspection->path};
-    struct kv *kv = NULL;
-    if (snapshot == NULL) {
-        return kv_new(&kv_options_default);
-    }
-    if (io_new(IO_BACKEND_PORTABLE, error, error_size, &store.io) != 0) {
-        return NULL;
-    }
-    struct blocking_snapshot reading;
-    blocking_snapshot_init_in(&reading, store.io, inspection->path, snapshot->index, 0);
-    if (blocking_storage_load(&store, &reading, &kv) != 0) {
-        (void)snprintf(error, error_size, "%.*s", (int)error_size - 1, store.sentence);
-    }
-    snapshot_walk_done(&reading.walk);
-    io_free(store.io);
-    return kv;
-}
-
 /* Returns an exit status. Does not return if an entry cannot be applied. */
-static int apply_log(const struct inspection *inspection, struct trial *trial)
+static int apply_log(const struct inspection *inspection, struct log_replay *replay)
 {
-    char error[OPTIONS_ERROR_SIZE];
-    trial->kv = load_snapshot(inspection, error, sizeof error);
-    const uint64_t first = trial->kv == NULL ? 0 : kv_applied_index(trial->kv) + 1;
-    if (trial->kv == NULL ||
-        !log_replay_check_skipped(&trial->replay, first, inspection->last_index, error,
-                                  sizeof error)) {
-        kv_free(trial->kv);
-        return tool_error("verify", EXIT_USAGE, "%s", error);
+    struct history *history = directory_history_new(inspection, DIRECTORY_WHOLE_LOG);
+    const bool is_applied = log_replay_whole(replay, history);
+    const struct kv *kv = replay->moment.state.kv;
+    int exit_status = is_applied ? EXIT_DONE : EXIT_FAILED;
+    if (kv != NULL) {
+        printf("%s: the entries up to %" PRIu64 " can be applied%s\n", inspection->path,
+               kv_applied_index(kv), is_applied ? "" : "; the later ones cannot be read");
+    } else {
+        exit_status = tool_error("verify", history->base_count == 0 ? EXIT_FAILED : EXIT_USAGE,
+                                 "%s", history->error);
     }
-    inspection_entries(inspection, first, UINT64_MAX, UINT64_MAX, note_decision, trial);
-    log_replay_begin(&trial->replay);
-    inspection_entries(inspection, first, UINT64_MAX, UINT64_MAX, apply_entry, trial);
-    log_replay_end(&trial->replay);
-    const uint64_t last = kv_applied_index(trial->kv);
-    kv_free(trial->kv);
-    printf("%s: the entries up to %" PRIu64 " can be applied%s\n", inspection->path, last,
-           last < inspection->last_index ? "; the later ones cannot be read" : "");
-    return last < inspection->last_index ? EXIT_FAILED : EXIT_DONE;
+    moment_done(&replay->moment);
+    history_free(history);
+    return exit_status;
 }
 
 /* ---- a backup ---- */
@@ -187,19 +128,14 @@ static int verify_directory(const char *path, const struct options *options)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct inspection inspection;
-    struct trial trial = {0};
-    if (!log_replay_init(&trial.replay, path, options, error, sizeof error) ||
+    struct log_replay replay;
+    if (!log_replay_init(&replay, path, options, error, sizeof error) ||
         inspection_open(&inspection, path, error, sizeof error) != 0) {
         return tool_error("verify", EXIT_USAGE, "%s", error);
     }
-    bool shows = isatty(STDERR_FILENO) && inspection.bytes_total >= PROGRESS_SIZE_MIN;
-    inspection.progress = shows ? print_progress : NULL;
-    inspection_read(&inspection);
-    if (shows) {
-        (void)fprintf(stderr, "\r\033[K");
-    }
+    inspection_read_with_progress(&inspection);
     const int applied =
-        options_number(options, OPTION_APPLY) != 0 ? apply_log(&inspection, &trial) : EXIT_DONE;
+        options_number(options, OPTION_APPLY) != 0 ? apply_log(&inspection, &replay) : EXIT_DONE;
     print_verdict(&inspection);
     const int verified = inspection_finish(&inspection, "verify");
     return applied > verified ? applied : verified;

@@ -44,7 +44,8 @@ static const char offer_words[] =
 bool completion_names_file(const char *placeholder)
 {
     return strstr(placeholder, "FILE") != NULL || strstr(placeholder, "PATH") != NULL ||
-           strstr(placeholder, "DIR") != NULL || strstr(placeholder, "<file>") != NULL;
+           strstr(placeholder, "DIR") != NULL || strstr(placeholder, "PLACE") != NULL ||
+           strstr(placeholder, "<file>") != NULL;
 }
 
 /* ---- values of options ---- */

@@ -3,6 +3,7 @@
 #include "node/quarantine/crash_record.h"
 #include "node/quarantine/explain.h"
 #include "state/machine/kv.h"
+#include "tools/common/time_text.h"
 
 #include <inttypes.h>
 #include <signal.h>
@@ -57,7 +58,7 @@ bool log_replay_check_skipped(const struct log_replay *replay, uint64_t first, u
             const bool is_early = range->first < first;
             (void)snprintf(error, error_size, "entry %" PRIu64 " cannot be skipped: %s %" PRIu64,
                            is_early ? range->first : range->last,
-                           is_early ? "the snapshot already contains the entries up to"
+                           is_early ? "the oldest snapshot already contains the entries up to"
                                     : "the log ends with entry",
                            is_early ? first - 1 : last);
             return false;
@@ -108,7 +109,7 @@ static const char *on_tick(struct io_guard *guard, uint32_t ms, bool is_blocked)
     }
     replay->entry_ms += ms;
     if (replay->limit_ms != 0 &&
-        replay->entry_ms >= replay->limit_ms + kv_explained_ms(replay->kv)) {
+        replay->entry_ms >= replay->limit_ms + kv_explained_ms(replay->moment.state.kv)) {
         fail(replay, CRASH_TIMEOUT);
     }
     if (io_resident_bytes() > replay->memory_max) {
@@ -140,19 +141,6 @@ static uint64_t memory_max(void)
     return most;
 }
 
-void log_replay_begin(struct log_replay *replay)
-{
-    replay->memory_max = memory_max();
-    replay->guard = (struct io_guard){.on_tick = on_tick, .on_fault = on_fault};
-    (void)io_guard_start(&replay->guard);
-}
-
-void log_replay_end(struct log_replay *replay)
-{
-    io_guard_stop(&replay->guard);
-    decisions_done(&replay->decisions);
-}
-
 static void never_pause(struct pauser *pauser)
 {
     (void)pauser;
@@ -165,14 +153,17 @@ static void on_no_memory(struct pauser *pauser, size_t size)
     fail(CONTAINER_OF(pauser, struct log_replay, pauser), CRASH_MEMORY);
 }
 
-void log_replay_apply(struct log_replay *replay, struct kv *kv, const struct entry *entry)
+static bool apply(struct moment *moment, const struct entry *entry, struct slice command)
 {
-    struct slice command = entry_command(entry->kind, entry->payload);
-    if (decisions_find_void(&replay->decisions, entry->index, UINT64_MAX) != NULL) {
-        command = slice_of(NULL, 0);
-    } else if (command.size > 0 && is_skipped(replay, entry->index)) {
+    struct log_replay *replay = CONTAINER_OF(moment, struct log_replay, moment);
+    if (command.size > 0 && is_skipped(replay, entry->index)) {
         command = slice_of(NULL, 0);
         replay->skipped_commands++;
+        moment->is_altered = true;
+    }
+    if (entry->index % 64 == 0 && progress_is_due(&replay->progress)) {
+        (void)fprintf(stderr, "replaying: revision %" PRIu64 ", %s", entry->index,
+                      time_text_local(entry->time_ms).text);
     }
     struct reply reply;
     replay->pauser = (struct pauser){.pause = never_pause,
@@ -180,10 +171,50 @@ void log_replay_apply(struct log_replay *replay, struct kv *kv, const struct ent
                                      .budget = INT64_MAX,
                                      .allocations = INT64_MAX};
     replay->entry_ms = 0;
-    replay->kv = kv;
     pause_begin(&replay->pauser);
     replay->entry = entry;
-    kv_apply(kv, entry->index, entry->time_ms, command, &reply);
+    kv_apply(moment->state.kv, entry->index, entry->time_ms, command, &reply);
     replay->entry = NULL;
     pause_end();
+    return true;
+}
+
+void log_replay_begin(struct log_replay *replay)
+{
+    replay->moment.apply = apply;
+    replay->progress = progress_of(false);
+    replay->memory_max = memory_max();
+    replay->guard = (struct io_guard){.on_tick = on_tick, .on_fault = on_fault};
+    (void)io_guard_start(&replay->guard);
+}
+
+void log_replay_end(struct log_replay *replay)
+{
+    io_guard_stop(&replay->guard);
+    progress_end(&replay->progress);
+}
+
+bool log_replay_whole(struct log_replay *replay, struct history *history)
+{
+    if (history->base_count == 0) {
+        return history_fail(history, "%s: no intact snapshot leads up to the log", history->name);
+    }
+    const struct history_base *base = &history->bases[history->base_count - 1];
+    const struct history_range *range = &history->ranges[base->range];
+    if (!log_replay_check_skipped(replay, range->first.index + 1, range->last.index, history->error,
+                                  sizeof history->error)) {
+        return false;
+    }
+    for (size_t i = 0; i < replay->skipped_count; i++) {
+        while (base->at.index >= replay->skipped[i].first) {
+            base--;
+        }
+    }
+    log_replay_begin(replay);
+    const bool is_replayed =
+        moment_load(&replay->moment, history,
+                    (struct moment_target){MOMENT_REVISION, base->at.index}) &&
+        moment_advance(&replay->moment, (struct moment_target){.kind = MOMENT_END});
+    log_replay_end(replay);
+    return is_replayed;
 }

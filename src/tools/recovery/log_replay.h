@@ -1,29 +1,29 @@
 /*
- * Applies log entries outside a server, for kvapp recover and kvapp verify --apply. It obeys the
- * VOID decisions in the log and the user's --skip. If an entry crashes, does not finish or exhausts
- * the memory, the program names the entry and exits with status 1.
+ * Replays a history (history/moment.h) for a user: shows progress, and obeys --skip. If an entry
+ * crashes, does not finish or exhausts the memory, the program names the entry and exits with
+ * status 1.
  */
 #ifndef TOOLS_RECOVERY_LOG_REPLAY_H
 #define TOOLS_RECOVERY_LOG_REPLAY_H
 
 #include "base/pause.h"
 #include "config/options.h"
+#include "history/moment.h"
 #include "io/crash.h"
-#include "node/quarantine/decisions.h"
-
-struct kv;
+#include "protocol/peer/quarantine.h"
+#include "tools/transfer/progress.h"
 
 enum { SKIPPED_RANGES_MAX = 64 };
 
 struct log_replay {
-    const char *path; /* of the data directory; borrowed */
-    struct decisions decisions;
+    const char *path;     /* of the history; borrowed */
+    struct moment moment; /* the caller ends it with moment_done */
+    struct progress progress;
     struct index_range skipped[SKIPPED_RANGES_MAX];
     size_t skipped_count;
     uint64_t skipped_commands; /* how many commands --skip has removed */
 
     struct io_guard guard;
-    const struct kv *kv;                /* to which the entry is applied */
     struct pauser pauser;               /* catches failed allocations */
     uint64_t limit_ms;                  /* of one entry; 0: none */
     uint64_t memory_max;                /* resident bytes */
@@ -39,10 +39,12 @@ bool log_replay_init(struct log_replay *replay, const char *path, const struct o
 bool log_replay_check_skipped(const struct log_replay *replay, uint64_t first, uint64_t last,
                               char *error, size_t error_size);
 
-/* Call log_replay_apply only between these two, after filling `decisions`. */
+/* Call moment_load and moment_advance on `moment` only between these two. */
 void log_replay_begin(struct log_replay *replay);
 void log_replay_end(struct log_replay *replay);
 
-void log_replay_apply(struct log_replay *replay, struct kv *kv, const struct entry *entry);
+/* Replays the newest range to its end, from the newest base that precedes the skipped entries.
+ * Returns false with history->error; `moment` then has a state only if the base was loaded. */
+bool log_replay_whole(struct log_replay *replay, struct history *history);
 
 #endif

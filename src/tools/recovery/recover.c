@@ -3,26 +3,28 @@
  * the lost servers may have been the only ones with some acknowledged writes. A user who accepts
  * that loss can make a new cluster of one server here.
  *
- * The new data directory contains a snapshot of the state after the newest old snapshot and all log
- * entries after it. This server is the only member. The cluster id is new, so the other old servers
- * cannot connect: their logs may differ. They join again with empty directories.
+ * The new data directory contains a snapshot of the state after the whole old log. This server is
+ * the only member. The cluster id is new, so the other old servers cannot connect: their logs may
+ * differ. They join again with empty directories.
  */
 #include "tools/recovery/recover.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "protocol/peer/membership.h"
 #include "state/machine/kv.h"
 #include "tools/common/exit_status.h"
+#include "tools/common/shell_quote.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/recovery/data_dir_replace.h"
 #include "tools/recovery/log_replay.h"
 #include "tools/recovery/new_revisions.h"
 #include "tools/recovery/recover_candidates.h"
+#include "tools/rewind/directory_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 /* ---- the new directory ---- */
 
@@ -44,31 +46,26 @@ static uint64_t new_cluster_id(struct recovery *recovery)
     return id;
 }
 
-static int read_snapshot(struct recovery *recovery, uint64_t index, struct kv **ret_kv)
+/* Replays the old directory, whose lock this process holds. */
+static int read_old(struct recovery *recovery)
 {
-    struct blocking_snapshot reading;
-    blocking_snapshot_init_in(&reading, recovery->old.io, recovery->candidate.path, index,
-                              recovery->candidate.identity.cluster_id);
-    int err = blocking_storage_load(&recovery->old, &reading, ret_kv);
-    snapshot_walk_done(&reading.walk);
-    return err;
-}
-
-/* Reads the complete state from the old directory. */
-static int read_old(struct recovery *recovery, struct kv **ret_kv)
-{
-    uint64_t snapshot = storage_snapshot_newest(recovery->old.storage);
-    if (!log_replay_check_skipped(&recovery->replay, snapshot + 1,
-                                  storage_last_index(recovery->old.storage), recovery->old.sentence,
-                                  sizeof recovery->old.sentence)) {
+    char *sentence = recovery->old.sentence;
+    const size_t size = sizeof recovery->old.sentence;
+    struct inspection inspection;
+    if (inspection_open(&inspection, recovery->candidate.path, sentence, size) != 0) {
         return KV_ERR_INVALID;
     }
-    if (snapshot == 0) {
-        *ret_kv = kv_new(&kv_options_default);
-    } else if (read_snapshot(recovery, snapshot, ret_kv) != 0) {
-        return recovery->old.err;
+    struct history *history = directory_history_read(&inspection, DIRECTORY_WHOLE_LOG);
+    int err = 0;
+    if (!log_replay_whole(&recovery->replay, history)) {
+        err = EXPLAINED(KV_ERR_INVALID, sentence, size, "%s", history->error);
+    } else if (kv_applied_index(recovery->replay.moment.state.kv) !=
+               storage_last_index(recovery->old.storage)) {
+        err = EXPLAINED(KV_ERR_DAMAGED, sentence, size, "%s: the log cannot be read to its end",
+                        history->name);
     }
-    return blocking_storage_apply_log(&recovery->old, *ret_kv, &recovery->replay);
+    history_free(history);
+    return err;
 }
 
 static int write_new(struct recovery *recovery, struct kv *kv)
@@ -105,15 +102,14 @@ static int make(struct recovery *recovery)
 {
     const struct recover_candidate *candidate = &recovery->candidate;
     const struct identity old = {.node_id = candidate->identity.node_id};
-    struct kv *kv = NULL;
     int err = blocking_storage_open(&recovery->old, candidate->path, &old, (struct slice){0});
-    err = err != 0 ? err : read_old(recovery, &kv);
+    err = err != 0 ? err : read_old(recovery);
     const struct blocking_storage *failed = &recovery->old;
     if (err == 0) {
-        err = write_new(recovery, kv);
+        err = write_new(recovery, recovery->replay.moment.state.kv);
         failed = &recovery->new;
     }
-    kv_free(kv);
+    moment_done(&recovery->replay.moment);
     int closing = blocking_storage_close(&recovery->old);
     if (err == 0 && closing != 0) {
         err = closing;
@@ -203,19 +199,6 @@ static int recover(const char *path, const struct options *options, const struct
 
 /* ---- without --yes ---- */
 
-/* Prints a space and the word, in single quotes if a POSIX shell needs them. */
-static void print_word(const char *word)
-{
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:=@_";
-    const char *quote = word[0] != '\0' && word[strspn(word, plain)] == '\0' ? "" : "'";
-    printf(" %s", quote);
-    for (const char *at = word; *at != '\0'; at++) {
-        printf("%c%s", *at, *at == '\'' ? "\\''" : "");
-    }
-    printf("%s", quote);
-}
-
 /* Prints the command that does what was previewed, so it has all of the preview's options. */
 static void print_command(const char *path, const struct options *options)
 {
@@ -224,14 +207,13 @@ static void print_command(const char *path, const struct options *options)
     for (size_t i = 0; i < sizeof repeated / sizeof repeated[0]; i++) {
         if (options_given(options, repeated[i])) {
             printf(" --%s", option_table[repeated[i]].name);
-            print_word(options_string(options, repeated[i]));
+            shell_quote_print(stdout, options_string(options, repeated[i]));
         }
     }
     if (options_given(options, OPTION_WATCHDOG)) {
         printf(" --watchdog %" PRIu64 "ms", options_number(options, OPTION_WATCHDOG));
     }
-    printf("%s", path[0] == '-' ? " --" : "");
-    print_word(path);
+    shell_quote_print_path(stdout, path);
 }
 
 static void print_plan(const struct recover_candidate *best, const struct options *options)
@@ -285,7 +267,7 @@ static int report(const struct options *options, const struct log_replay *replay
     if (best != NULL && !are_of_one_cluster(candidates, count, best)) {
         exit_status =
             tool_error("recover", EXIT_FAILED, "the directories belong to different clusters");
-    } else if (best != NULL && !log_replay_check_skipped(replay, best->snapshot + 1,
+    } else if (best != NULL && !log_replay_check_skipped(replay, best->oldest_base + 1,
                                                          best->last_index, error, sizeof error)) {
         exit_status = tool_error("recover", EXIT_FAILED, "%s", error);
     } else if (best != NULL) {

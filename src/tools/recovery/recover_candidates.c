@@ -1,6 +1,7 @@
 #include "tools/recovery/recover_candidates.h"
 
 #include "protocol/peer/membership.h"
+#include "tools/rewind/directory_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -16,11 +17,12 @@ static void take_membership(struct recover_candidate *candidate, struct slice en
     }
 }
 
-static void take_entry(void *context, const struct entry *entry)
+static bool take_entry(void *context, const struct entry *entry)
 {
     if (entry->kind == ENTRY_MEMBERSHIP) {
         take_membership(context, entry->payload, entry->index);
     }
+    return true;
 }
 
 static void judge(struct recover_candidate *candidate, const struct inspection *inspection)
@@ -59,6 +61,11 @@ static void take_what_is_there(struct recover_candidate *candidate, struct inspe
         inspection_entries(inspection, candidate->snapshot + 1, inspection->last_index, UINT64_MAX,
                            take_entry, candidate);
     }
+    struct history *history = directory_history_new(inspection, DIRECTORY_WHOLE_LOG);
+    if (history->range_count > 0) {
+        candidate->oldest_base = history->ranges[history->range_count - 1].first.index;
+    }
+    history_free(history);
     if (candidate->term < candidate->last_term) {
         candidate->term = candidate->last_term;
     }

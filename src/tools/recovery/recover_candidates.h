@@ -9,10 +9,11 @@ struct recover_candidate {
     const char *path;    /* borrowed */
     char unusable[1024]; /* why no new cluster can be made from it; empty: it can be used */
     struct identity identity;
-    uint64_t term;       /* the server's term */
-    bool outdated;       /* see storage_mark_outdated */
-    uint64_t snapshot;   /* index of the newest snapshot; 0: there is none */
-    uint64_t last_index; /* last index in log and snapshot; 0: there are no entries */
+    uint64_t term;        /* the server's term */
+    bool outdated;        /* see storage_mark_outdated */
+    uint64_t snapshot;    /* index of the newest snapshot; 0: there is none */
+    uint64_t oldest_base; /* The entries after this index can be replayed, and thus skipped. */
+    uint64_t last_index;  /* last index in log and snapshot; 0: there are no entries */
     uint64_t last_term;
     bool has_membership;
     struct raft_membership membership; /* the newest one, committed or not */

@@ -2,7 +2,8 @@
 #ifndef TOOLS_REWIND_HISTORY_PLACE_H
 #define TOOLS_REWIND_HISTORY_PLACE_H
 
-#include "history/history.h"
+#include "config/options.h"
+#include "history/moment.h"
 
 /* Opens a data directory, or an archive in a directory or a bucket. `word` is borrowed. Returns
  * NULL with a sentence if nothing can be restored from there. history_free frees the result. */
@@ -16,5 +17,19 @@ int history_report(const struct history *history, const char *subcommand);
 
 /* For history_source.load: loads the backup or snapshot file at `path`. */
 bool history_load_file(struct history *history, const char *path, struct history_state *ret_state);
+
+/* ---- options; after a mistake, these print it and return false ---- */
+
+/* Parses an option that is a time, and prints to `out` how it was understood. */
+bool history_option_time(const struct options *options, enum option_id id, const char *subcommand,
+                         FILE *out, uint64_t *ret_ms);
+
+/* Reads --to-time, as above, or --to-revision or --to-etcd-revision. */
+bool history_option_target(const struct options *options, const char *subcommand, FILE *out,
+                           struct moment_target *ret_target);
+
+/* Reads --chain; 0 if it is not given. */
+bool history_option_chain(const struct options *options, const char *subcommand,
+                          uint64_t *ret_chain);
 
 #endif

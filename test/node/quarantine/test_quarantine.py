@@ -281,6 +281,21 @@ def different_requests_that_hit_one_bug_are_voided_together(env: Environment) ->
 
 
 @case(timeout=60)
+def rewind_and_searches_leave_out_a_void_entry(env: Environment) -> None:
+    cluster = start(env, 1)
+    server = cluster.servers[0]
+    with supervised(cluster):
+        attempt(server, poison("check"))
+        wait_for_writes([server])
+    server.terminate()
+    entries = env.run("inspect", "--entries", server.data).stdout
+    index = re.findall(rb"(\d+) .* hset victim", entries)
+    done = env.run("rewind", server.data, "--to-revision", index[0].decode(), "--output", "-")
+    expect(done.returncode == 0 and b"with 0 Redis keys" in done.stderr, "the state", done.stderr)
+    expect(b"HSET" not in env.run("inspect", server.data, "--key", "victim").stdout, "the search")
+
+
+@case(timeout=60)
 def only_the_guilty_command_of_a_transaction_is_refused(env: Environment) -> None:
     cluster = start(env, 1)
     server = cluster.servers[0]

@@ -1,0 +1,13 @@
+/* For commands that the tools suggest, which users must be able to paste. */
+#ifndef TOOLS_COMMON_SHELL_QUOTE_H
+#define TOOLS_COMMON_SHELL_QUOTE_H
+
+#include <stdio.h>
+
+/* Prints a space and the word, in single quotes if a POSIX shell needs them. */
+void shell_quote_print(FILE *out, const char *word);
+
+/* The same for a path that is an argument: one that begins with a dash gets "./" in front. */
+void shell_quote_print_path(FILE *out, const char *path);
+
+#endif

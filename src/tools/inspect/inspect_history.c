@@ -1,0 +1,302 @@
+/*
+ * kvapp inspect for a history: lists the restorable ranges, and searches the writes of a data
+ * directory or an archive. With --json:
+ *
+ *     {"restorable":[{"first_revision":...}, ...], "writes":[{"revision":..., "time_ms":...,
+ *      "command":"flushall", "text":"FLUSHALL"}, ...]}
+ */
+#include "tools/inspect/inspect.h"
+
+#include "base/amounts.h"
+#include "base/glob.h"
+#include "tools/common/shell_quote.h"
+#include "tools/common/time_text.h"
+#include "tools/inspect/logged_writes.h"
+#include "tools/rewind/history_place.h"
+#include "tools/shell/output.h"
+#include "tools/transfer/progress.h"
+
+#include <inttypes.h>
+
+struct search {
+    struct history_visitor visitor;
+    struct logged_writes writes;
+    struct write_filter filter;
+    struct history_point from; /* Both ends are included. */
+    struct history_point to;
+    uint64_t chain;
+    uint64_t limit;
+    bool is_json;
+    struct progress progress;
+
+    const struct history_range *range; /* that is being read */
+    uint64_t count;
+    struct buf line;
+    /* The likely mistake: the last match that deletes keys, or else the last match. */
+    struct {
+        const struct history_range *range;
+        uint64_t index;
+        bool deletes;
+    } suspect;
+};
+
+/* ---- ranges ---- */
+
+static void print_json(json_t *value)
+{
+    CHECK(json_dumpf(value, stdout, JSON_COMPACT) == 0 || ferror(stdout));
+    json_decref(value);
+}
+
+void inspect_print_ranges(const struct history *history, bool is_json)
+{
+    if (!is_json) {
+        struct buf text = {0};
+        history_describe_ranges(history, &text);
+        buf_print(&text, "%s", history->range_count == 0 ? "  none\n" : "");
+        printf("\nRestorable\n%.*s", SLICE_ARGS(buf_slice(&text)));
+        buf_done(&text);
+        return;
+    }
+    json_t *ranges = json_array();
+    for (size_t i = 0; i < history->range_count; i++) {
+        const struct history_range *range = &history->ranges[i];
+        if (range->last.index == 0) {
+            continue;
+        }
+        json_t *object = json_object();
+        output_set_number(object, "first_revision", larger(range->first.index, 1));
+        output_set_number(object, "first_time_ms", range->first.time_ms);
+        output_set_number(object, "last_revision", range->last.index);
+        output_set_number(object, "last_time_ms", range->last.time_ms);
+        output_set(object, "cluster", output_json_hash(range->cluster_id));
+        if (range->chain != 0) {
+            output_set(object, "chain", output_json_hash(range->chain));
+        }
+        output_add(ranges, object);
+    }
+    printf("\"restorable\":");
+    print_json(ranges);
+}
+
+/* ---- searching ---- */
+
+static void print_write(struct search *search, const struct logged_write *write)
+{
+    const struct entry *entry = write->entry;
+    buf_clear(&search->line);
+    logged_write_describe(write, &search->line);
+    progress_end(&search->progress);
+    if (search->is_json) {
+        json_t *object = json_object();
+        output_set_number(object, "revision", entry->index);
+        output_set_number(object, "time_ms", entry->time_ms);
+        if (search->range->chain != 0) {
+            output_set(object, "chain", output_json_hash(search->range->chain));
+        }
+        output_set(object, "command", json_string(logged_write_name(write)));
+        output_set(object, "text", json_stringn((char *)search->line.data, search->line.size));
+        printf("%s", search->count > 0 ? "," : "");
+        print_json(object);
+        return;
+    }
+    const struct time_text time = time_text_local(entry->time_ms);
+    if (search->count == 0) {
+        printf("  %10s  %-*s  %s\n", "REVISION", (int)strlen(time.text), "TIME", "COMMAND");
+    }
+    printf("  %10" PRIu64 "  %s  %.*s\n", entry->index, time.text,
+           SLICE_ARGS(buf_slice(&search->line)));
+}
+
+static bool on_write(struct logged_writes *writes, const struct logged_write *write)
+{
+    struct search *search = CONTAINER_OF(writes, struct search, writes);
+    const struct entry *entry = write->entry;
+    if (entry->index < search->from.index || entry->time_ms < search->from.time_ms ||
+        !logged_write_matches(write, &search->filter)) {
+        return true;
+    }
+    print_write(search, write);
+    const bool deletes = logged_write_deletes(write);
+    if (deletes || !search->suspect.deletes) {
+        search->suspect.range = search->range;
+        search->suspect.index = entry->index;
+        search->suspect.deletes = deletes;
+    }
+    return ++search->count < search->limit;
+}
+
+static bool on_entry(struct history_visitor *visitor, const struct entry *entry, bool is_void)
+{
+    struct search *search = CONTAINER_OF(visitor, struct search, visitor);
+    if (entry->index > search->to.index || entry->time_ms > search->to.time_ms) {
+        return false;
+    }
+    if (entry->index % 256 == 0 && progress_is_due(&search->progress)) {
+        (void)fprintf(stderr, "searching: revision %" PRIu64 " of %" PRIu64, entry->index,
+                      search->range->last.index);
+    }
+    if (!is_void) {
+        logged_writes_add(&search->writes, entry);
+    }
+    return search->count < search->limit && !ferror(stdout);
+}
+
+static bool on_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest)
+{
+    (void)visitor;
+    (void)index;
+    (void)digest;
+    return true;
+}
+
+/* Returns the entry after the newest base that precedes the search, or 0 to skip the range. */
+static uint64_t first_to_read(const struct search *search, const struct history *history)
+{
+    const struct history_range *range = search->range;
+    if ((search->chain != 0 && search->chain != range->chain) ||
+        range->last.index < search->from.index || range->last.time_ms < search->from.time_ms ||
+        range->first.index >= search->to.index || search->count >= search->limit) {
+        return 0;
+    }
+    uint64_t index = range->first.index;
+    for (size_t i = 0; i < history->base_count; i++) {
+        const struct history_base *base = &history->bases[i];
+        if (&history->ranges[base->range] == range &&
+            (base->at.index < search->from.index || base->at.time_ms < search->from.time_ms)) {
+            index = base->at.index;
+        }
+    }
+    return index + 1;
+}
+
+/* Returns false if a range could not be read to its end. */
+static bool search_ranges(struct search *search, struct history *history)
+{
+    bool is_complete = true;
+    for (size_t i = 0; i < history->range_count; i++) {
+        search->range = &history->ranges[i];
+        search->writes = (struct logged_writes){.on_write = on_write};
+        const uint64_t from = first_to_read(search, history);
+        const bool is_read =
+            from == 0 || history->source->read(history, search->range, from, &search->visitor);
+        progress_end(&search->progress);
+        logged_writes_done(&search->writes);
+        if (!is_read) {
+            (void)fflush(stdout);
+            (void)tool_error("inspect", EXIT_FAILED, "%s", history->error);
+            is_complete = false;
+        }
+    }
+    return is_complete;
+}
+
+static void suggest_rewind(const struct search *search, const struct history *history)
+{
+    const uint64_t index = search->suspect.index;
+    if (search->count == 0) {
+        printf("  none; scripts and transactions are logged as the commands that they run\n");
+        return;
+    }
+    if (index == 1) {
+        return;
+    }
+    printf("\nTo write a backup of the moment before revision %" PRIu64 ", the last %s above:\n\n"
+           "    kvapp rewind",
+           index, search->suspect.deletes ? "deletion" : "write");
+    shell_quote_print_path(stdout, history->name);
+    if (history->range_count > 1 && search->suspect.range->chain != 0) {
+        printf(" --chain %016" PRIx64, search->suspect.range->chain);
+    }
+    printf(" --to-revision %" PRIu64 " --output before-%" PRIu64 ".backup\n", index - 1, index);
+}
+
+/* ---- the command ---- */
+
+bool inspect_is_search(const struct options *options)
+{
+    return options_given(options, OPTION_KEY) || options_given(options, OPTION_PATTERN) ||
+           options_given(options, OPTION_COMMAND) || options_given(options, OPTION_SINCE) ||
+           options_given(options, OPTION_UNTIL);
+}
+
+static uint64_t number_or(const struct options *options, enum option_id id, uint64_t fallback)
+{
+    return options_given(options, id) ? options_number(options, id) : fallback;
+}
+
+static bool read_options(struct search *search, const struct options *options)
+{
+    search->is_json = options_number(options, OPTION_JSON) != 0;
+    search->from.index = number_or(options, OPTION_FROM, 0);
+    search->to = (struct history_point){number_or(options, OPTION_TO, UINT64_MAX), UINT64_MAX};
+    search->limit = number_or(options, OPTION_LIMIT, UINT64_MAX);
+    FILE *out = search->is_json ? stderr : stdout;
+    if (!history_option_chain(options, "inspect", &search->chain) ||
+        (options_given(options, OPTION_SINCE) &&
+         !history_option_time(options, OPTION_SINCE, "inspect", out, &search->from.time_ms)) ||
+        (options_given(options, OPTION_UNTIL) &&
+         !history_option_time(options, OPTION_UNTIL, "inspect", out, &search->to.time_ms))) {
+        return false;
+    }
+    if (search->from.time_ms > search->to.time_ms) {
+        (void)tool_error("inspect", EXIT_USAGE, "--since must not be later than --until");
+        return false;
+    }
+    search->filter.command = options_string(options, OPTION_COMMAND);
+    search->filter.key = options->values[OPTION_KEY].text;
+    if (options_given(options, OPTION_PATTERN)) {
+        search->filter.pattern = glob_new(options->values[OPTION_PATTERN].text);
+        search->filter.prefix = glob_prefix(options->values[OPTION_PATTERN].text);
+    }
+    return true;
+}
+
+static bool print_history(struct search *search, struct history *history, bool lists_writes)
+{
+    if (search->is_json) {
+        printf("{");
+        inspect_print_ranges(history, true);
+        printf(",\"writes\":[");
+        const bool is_complete = !lists_writes || search_ranges(search, history);
+        printf("]}\n");
+        return is_complete;
+    }
+    printf("History in %s\n", history->name);
+    inspect_print_ranges(history, false);
+    if (!lists_writes) {
+        printf("\nTo list recent writes (--key, --pattern and --command narrow the search):\n\n"
+               "    kvapp inspect");
+        shell_quote_print_path(stdout, history->name);
+        printf(" --since '10m ago'\n");
+        return true;
+    }
+    printf("\nWrites\n");
+    const bool is_complete = search_ranges(search, history);
+    suggest_rewind(search, history);
+    return is_complete;
+}
+
+int inspect_history(const char *place, const struct options *options)
+{
+    struct search search = {.visitor = {on_entry, on_mark}, .progress = progress_of(false)};
+    if (!read_options(&search, options)) {
+        return EXIT_USAGE;
+    }
+    char error[HISTORY_ERROR_SIZE];
+    struct history *history = history_open(place, error, sizeof error);
+    const bool lists_writes = inspect_is_search(options) || options_given(options, OPTION_FROM) ||
+                              options_given(options, OPTION_TO) ||
+                              options_given(options, OPTION_LIMIT) ||
+                              options_number(options, OPTION_ENTRIES) != 0;
+    int exit_status = EXIT_DONE;
+    if (history == NULL) {
+        exit_status = tool_error("inspect", EXIT_USAGE, "%s", error);
+    } else if (!print_history(&search, history, lists_writes)) {
+        exit_status = EXIT_FAILED;
+    }
+    history_free(history);
+    glob_free(search.filter.pattern);
+    buf_done(&search.line);
+    return inspect_flush("inspect", exit_status);
+}

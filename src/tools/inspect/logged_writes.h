@@ -1,0 +1,56 @@
+/*
+ * Splits log entries into the writes that clients know, with their Redis or etcd names, and matches
+ * them against a search. It needs no state, so it also finds a write that had no effect, and it
+ * does not know which keys a lease or an expiry has removed.
+ *
+ * A request that was logged in parts is put together again. Only such requests take memory.
+ */
+#ifndef TOOLS_INSPECT_LOGGED_WRITES_H
+#define TOOLS_INSPECT_LOGGED_WRITES_H
+
+#include "state/commands/command.h"
+#include "storage/entry.h"
+
+struct glob;
+struct logged_upload;
+
+struct logged_write {
+    const struct entry *entry;
+    /* For etcd, the arguments have the whole request. A JOIN stands for a large request whose parts
+     * precede the entries that were read. */
+    const struct command *command;
+};
+
+/* The caller zeroes it and sets on_write, which returns false to skip the rest of the entry. */
+struct logged_writes {
+    bool (*on_write)(struct logged_writes *writes, const struct logged_write *write);
+    struct logged_upload *uploads;
+    size_t upload_count;
+    size_t upload_capacity;
+    uint64_t used_index; /* the last entry that has used an upload */
+};
+
+/* Calls on_write for each write of an entry that is not void. Entries must come in order. */
+void logged_writes_add(struct logged_writes *writes, const struct entry *entry);
+void logged_writes_done(struct logged_writes *writes);
+
+/* Returns the name in lower case, such as "flushall", "hset" or "etcd.del". */
+const char *logged_write_name(const struct logged_write *write);
+
+/* Appends the name and the arguments, shortened, and without passwords. */
+void logged_write_describe(const struct logged_write *write, struct buf *out);
+
+/* Whether it is a FLUSHALL, a FLUSHDB, or a delete of keys. */
+bool logged_write_deletes(const struct logged_write *write);
+
+/* A write must match all that is set. */
+struct write_filter {
+    const char *command;  /* a name in any letter case, or a part of names; NULL: any */
+    struct slice key;     /* data is NULL: any */
+    struct glob *pattern; /* NULL: any */
+    struct slice prefix;  /* of all keys that match the pattern */
+};
+
+bool logged_write_matches(const struct logged_write *write, const struct write_filter *filter);
+
+#endif

@@ -1,0 +1,131 @@
+#include "tools/rewind/history_place.h"
+
+#include "base/amounts.h"
+#include "base/fixed_text.h"
+#include "tools/common/storage_blocking.h"
+#include "tools/common/time_text.h"
+#include "tools/inspect/inspect.h"
+#include "tools/rewind/directory_history.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct history *history_open(const char *word, char *error, size_t error_size)
+{
+    struct inspection inspection;
+    if (inspection_open(&inspection, word, error, error_size) != 0) {
+        return NULL;
+    }
+    struct history *history = directory_history_read(&inspection, DIRECTORY_COMMITTED);
+    if (history->range_count == 0) {
+        history_free(history);
+        return EXPLAINED(NULL, error, error_size,
+                         "%s: has neither an intact snapshot nor a log that begins with entry 1; "
+                         "`kvapp verify` shows the details",
+                         word);
+    }
+    return history;
+}
+
+bool history_load_file(struct history *history, const char *path, struct history_state *ret_state)
+{
+    struct blocking_storage store = {.path = path};
+    if (io_new(IO_BACKEND_PORTABLE, history->error, sizeof history->error, &store.io) != 0) {
+        return false;
+    }
+    struct blocking_snapshot reading;
+    blocking_snapshot_init(&reading, store.io, path, 0);
+    reading.progress = progress_of(false);
+    const bool is_loaded = blocking_storage_load(&store, &reading, &ret_state->kv) == 0;
+    if (is_loaded) {
+        ret_state->term = reading.walk.header.term;
+        buf_append_slice(&ret_state->membership, buf_slice(&reading.walk.membership));
+    }
+    snapshot_walk_done(&reading.walk);
+    io_free(store.io);
+    return is_loaded || history_fail(history, "%s", store.sentence);
+}
+
+void history_describe_ranges(const struct history *history, struct buf *out)
+{
+    for (size_t i = 0; i < history->range_count; i++) {
+        const struct history_range *range = &history->ranges[i];
+        if (range->last.index == 0) {
+            buf_print(out, "  none, because no entry is known to be committed\n");
+            continue;
+        }
+        buf_print(out, "  %s to %s, revisions %" PRIu64 " to %" PRIu64,
+                  time_text_local(range->first.time_ms).text,
+                  time_text_local(range->last.time_ms).text, larger(range->first.index, 1),
+                  range->last.index);
+        if (range->chain != 0) {
+            buf_print(out, ", chain %016" PRIx64, range->chain);
+        }
+        buf_print(out, "\n");
+    }
+}
+
+int history_report(const struct history *history, const char *subcommand)
+{
+    struct buf ranges = {0};
+    history_describe_ranges(history, &ranges);
+    (void)fflush(stdout);
+    (void)tool_error(subcommand, EXIT_FAILED, "%s", history->error);
+    (void)fprintf(stderr, "Restorable:\n%.*s", SLICE_ARGS(buf_slice(&ranges)));
+    buf_done(&ranges);
+    return EXIT_FAILED;
+}
+
+bool history_option_time(const struct options *options, enum option_id id, const char *subcommand,
+                         FILE *out, uint64_t *ret_ms)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    const char *text = options_string(options, id);
+    if (!time_text_parse(text, time_text_now_ms(), ret_ms, error, sizeof error)) {
+        (void)tool_error(subcommand, EXIT_USAGE, "--%s '%s': %s", option_table[id].name, text,
+                         error);
+        return false;
+    }
+    const struct time_text local = time_text_local(*ret_ms);
+    const struct time_text utc = time_text_utc(*ret_ms);
+    const bool differs = strcmp(local.text, utc.text) != 0;
+    (void)fprintf(out, "--%s '%s' is %s%s%s\n", option_table[id].name, text, local.text,
+                  differs ? ", which is " : "", differs ? utc.text : "");
+    return true;
+}
+
+bool history_option_chain(const struct options *options, const char *subcommand,
+                          uint64_t *ret_chain)
+{
+    const char *text = options_string(options, OPTION_CHAIN);
+    char *end = NULL;
+    *ret_chain = text == NULL ? 0 : strtoull(text, &end, 16);
+    if (text != NULL && (*ret_chain == 0 || *end != '\0' || !isxdigit((unsigned char)text[0]))) {
+        (void)tool_error(subcommand, EXIT_USAGE,
+                         "--chain takes the hexadecimal id that `kvapp inspect` shows");
+        return false;
+    }
+    return true;
+}
+
+bool history_option_target(const struct options *options, const char *subcommand, FILE *out,
+                           struct moment_target *ret_target)
+{
+    const bool has_time = options_given(options, OPTION_TO_TIME);
+    const bool has_revision = options_given(options, OPTION_TO_REVISION);
+    if (has_time + has_revision + options_given(options, OPTION_TO_ETCD_REVISION) != 1) {
+        (void)tool_error(subcommand, EXIT_USAGE,
+                         "choose the moment with one of --to-time, --to-revision and "
+                         "--to-etcd-revision; `kvapp inspect` shows what can be restored");
+        return false;
+    }
+    if (has_time) {
+        ret_target->kind = MOMENT_TIME;
+        return history_option_time(options, OPTION_TO_TIME, subcommand, out, &ret_target->value);
+    }
+    ret_target->kind = has_revision ? MOMENT_REVISION : MOMENT_ETCD_REVISION;
+    ret_target->value =
+        options_number(options, has_revision ? OPTION_TO_REVISION : OPTION_TO_ETCD_REVISION);
+    return true;
+}

@@ -1,0 +1,220 @@
+/* The result is an ordinary backup of the old cluster, so restore, verify and export take it. */
+#include "tools/rewind/rewind.h"
+
+#include "base/fixed_text.h"
+#include "base/memory.h"
+#include "state/etcd/keyspace.h"
+#include "state/machine/kv.h"
+#include "storage/snapshot_format.h"
+#include "tools/common/destination.h"
+#include "tools/common/exit_status.h"
+#include "tools/common/interrupt.h"
+#include "tools/common/shell_quote.h"
+#include "tools/common/time_text.h"
+#include "tools/recovery/log_replay.h"
+#include "tools/rewind/history_place.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/random.h>
+#include <zstd.h>
+
+struct rewinding {
+    struct log_replay replay;
+    struct moment_target target;
+    const char *output;
+    struct destination destination;
+    FILE *out; /* for messages; standard output may be the backup */
+    char error[HISTORY_ERROR_SIZE];
+};
+
+/* ---- the backup ---- */
+
+struct backup_writer {
+    int file;
+    ZSTD_CCtx *compressor;
+    struct snapshot_place place;
+    struct snapshot_chunk end; /* counts the chunks and their bytes */
+    struct buf bytes;
+};
+
+static bool flush_bytes(struct backup_writer *writer)
+{
+    const bool is_written = destination_write(writer->file, buf_slice(&writer->bytes));
+    writer->place.offset += writer->bytes.size;
+    buf_clear(&writer->bytes);
+    return is_written;
+}
+
+static bool write_chunk(struct backup_writer *writer, struct slice raw)
+{
+    snapshot_chunk_compress(writer->compressor, raw, writer->end.sequence++, writer->place,
+                            &writer->bytes);
+    writer->end.raw_size += raw.size;
+    return flush_bytes(writer);
+}
+
+static bool write_chunks(struct backup_writer *writer, struct kv *kv)
+{
+    struct progress progress = progress_of(false);
+    struct kv_snapshot *frozen = kv_freeze(kv);
+    struct buf chunk = {0};
+    bool is_written = true;
+    while (is_written && kv_snapshot_next(frozen, &chunk)) {
+        if (progress_is_due(&progress)) {
+            (void)fprintf(stderr, "%" PRIu64 " MiB written", writer->place.offset >> 20);
+        }
+        is_written = !interrupt_pending() && write_chunk(writer, buf_slice(&chunk));
+        buf_clear(&chunk);
+    }
+    const int number = errno;
+    progress_end(&progress);
+    buf_done(&chunk);
+    CHECK(kv_snapshot_free_step(frozen, SIZE_MAX));
+    errno = number;
+    return is_written;
+}
+
+static bool write_backup(struct rewinding *rewinding, int file)
+{
+    const struct moment *moment = &rewinding->replay.moment;
+    const struct history_state *state = &moment->state;
+    struct snapshot_header header = {
+        .cluster_id = moment->range->cluster_id,
+        .index = kv_applied_index(state->kv),
+        .term = state->term,
+        .digest = kv_digest(state->kv),
+    };
+    struct backup_writer writer = {.file = file, .compressor = ZSTD_createCCtx(), .end.end = true};
+    if (writer.compressor == NULL) {
+        memory_exhausted("what compressing a backup takes");
+    }
+    bool is_written = getentropy(&header.salt, sizeof header.salt) == 0;
+    writer.place.salt = header.salt;
+    snapshot_header_encode(&header, buf_extend(&writer.bytes, SNAPSHOT_HEADER_SIZE));
+    is_written = is_written && flush_bytes(&writer) &&
+                 write_chunk(&writer, buf_slice(&state->membership)) &&
+                 write_chunks(&writer, state->kv);
+    if (is_written) {
+        snapshot_chunk_encode(&writer.end, writer.place,
+                              buf_extend(&writer.bytes, SNAPSHOT_CHUNK_HEADER_SIZE));
+        is_written = flush_bytes(&writer);
+    }
+    if (!is_written) {
+        const char *why = strerror(errno);
+        (void)snprintf(rewinding->error, sizeof rewinding->error, "%s: %s", rewinding->output,
+                       interrupt_pending() ? "interrupted" : why);
+    }
+    ZSTD_freeCCtx(writer.compressor);
+    buf_done(&writer.bytes);
+    return is_written;
+}
+
+/* Writes a regular file, which gets its name when it is complete. */
+static bool write_file(struct rewinding *rewinding)
+{
+    struct unfinished_file unfinished;
+    char *error = rewinding->error;
+    const size_t size = sizeof rewinding->error;
+    interrupt_hold();
+    if (!unfinished_file_create(&unfinished, &rewinding->destination, error, size)) {
+        return false;
+    }
+    unfinished.interrupted = interrupt_pending;
+    const bool is_finished = write_backup(rewinding, unfinished.file) &&
+                             unfinished_file_finish(&unfinished, NULL, error, size);
+    unfinished_file_done(&unfinished);
+    return is_finished;
+}
+
+/* ---- the command ---- */
+
+static void report(const struct rewinding *rewinding)
+{
+    const struct kv *kv = rewinding->replay.moment.state.kv;
+    FILE *out = rewinding->out;
+    const uint64_t index = kv_applied_index(kv);
+    if (rewinding->target.kind == MOMENT_REVISION && index < rewinding->target.value) {
+        (void)fprintf(out,
+                      "Revision %" PRIu64 " is in the middle of a script's writes, so the backup "
+                      "ends before that script.\n",
+                      rewinding->target.value);
+    }
+    uint64_t keys = 0;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        keys += kv_database_counts(kv, i).stored;
+    }
+    (void)fprintf(out, "%s: a backup of revision %" PRIu64 ", %s, with %" PRIu64 " Redis %s",
+                  rewinding->output, index, time_text_local(kv_time_ms(kv)).text, keys,
+                  keys == 1 ? "key" : "keys");
+    if (etcd_is_used(kv_map(kv))) {
+        keys = etcd_sizes(kv_map(kv)).keys;
+        (void)fprintf(out, " and %" PRIu64 " etcd %s at etcd revision %" PRId64, keys,
+                      keys == 1 ? "key" : "keys", etcd_revision(kv_map(kv)));
+    }
+    (void)fputs("\n", out);
+    if (rewinding->destination.stream < 0) {
+        (void)fputs("\nTo create a new single-node cluster from it:\n\n    kvapp restore", out);
+        shell_quote_print_path(out, rewinding->output);
+        (void)fprintf(out, " --data-dir rewound-%" PRIu64 "\n", index);
+    }
+}
+
+static bool load_moment(struct rewinding *rewinding, struct history *history)
+{
+    struct moment *moment = &rewinding->replay.moment;
+    log_replay_begin(&rewinding->replay);
+    const bool is_loaded = moment_load(moment, history, rewinding->target);
+    log_replay_end(&rewinding->replay);
+    /* A server that has joined learns the members, and the feature level, from its log. */
+    return is_loaded &&
+           ((moment->state.membership.size > 0 && kv_applied_index(moment->state.kv) > 0) ||
+            history_fail(history, "%s: the cluster had no data yet at that moment", history->name));
+}
+
+static int run(struct rewinding *rewinding, const char *place)
+{
+    struct history *history = history_open(place, rewinding->error, sizeof rewinding->error);
+    if (history == NULL) {
+        return tool_error("rewind", EXIT_USAGE, "%s", rewinding->error);
+    }
+    const int stream = rewinding->destination.stream;
+    int exit_status = EXIT_DONE;
+    if (!load_moment(rewinding, history)) {
+        exit_status = history_report(history, "rewind");
+    } else if (stream >= 0 ? write_backup(rewinding, stream) : write_file(rewinding)) {
+        report(rewinding);
+    } else {
+        exit_status = tool_error("rewind", EXIT_FAILED, "%s", rewinding->error);
+    }
+    moment_done(&rewinding->replay.moment);
+    history_free(history);
+    return exit_status;
+}
+
+int rewind_main(const struct options *options)
+{
+    struct rewinding rewinding = {.output = options_string(options, OPTION_OUTPUT)};
+    char *error = rewinding.error;
+    const size_t size = sizeof rewinding.error;
+    if (options->argument_count != 1 || rewinding.output == NULL) {
+        return tool_error("rewind", EXIT_USAGE,
+                          "name one data directory or archive, a moment and a new file: "
+                          "kvapp rewind PLACE --to-time '10m ago' --output FILE");
+    }
+    const char *place = (const char *)options->arguments[0].data;
+    const struct destination_options how = {.force = options_number(options, OPTION_FORCE) != 0};
+    if (!log_replay_init(&rewinding.replay, place, options, error, size) ||
+        !destination_find(&rewinding.destination, rewinding.output, &how, error, size)) {
+        return tool_error("rewind", EXIT_USAGE, "%s", error);
+    }
+    rewinding.out = rewinding.destination.stream == STDOUT_FILENO ? stderr : stdout;
+    const bool is_valid =
+        history_option_chain(options, "rewind", &rewinding.replay.moment.chain) &&
+        history_option_target(options, "rewind", rewinding.out, &rewinding.target);
+    const int exit_status = is_valid ? run(&rewinding, place) : EXIT_USAGE;
+    destination_done(&rewinding.destination);
+    interrupt_release();
+    return exit_status;
+}
