@@ -1,0 +1,57 @@
+/*
+ * What the cluster remembers of its log archives. An archiver reports its progress with
+ * KV.BACKUP ARCHIVE. Every server retains the log after the reported position
+ * (node/snapshots/retention.h), and health shows the restorable range.
+ *
+ * The notes are one item in the database of backups.h. Times are cluster times, in milliseconds.
+ */
+#ifndef STATE_COMMANDS_ADMIN_ARCHIVES_H
+#define STATE_COMMANDS_ADMIN_ARCHIVES_H
+
+#include "base/bytes.h"
+
+struct codec;
+struct map;
+struct store;
+
+enum {
+    ARCHIVES_MAX = 4,         /* One more replaces the archive that is furthest out of date. */
+    ARCHIVE_PLACE_SIZE = 256, /* with the zero byte; a longer name is truncated for display */
+    /* An archiver logs a note at least this often, or once per interval if that is longer. */
+    ARCHIVE_NOTE_MS = 60 * 1000,
+};
+
+struct archive_note {
+    char place[ARCHIVE_PLACE_SIZE]; /* the directory or bucket */
+    uint64_t chain;                 /* the id of the present chain; 0: there is no note */
+    uint64_t every_ms;              /* the archiver's interval */
+    uint64_t position;              /* The archive needs only the entries after this one. */
+    /* The restorable range. All four are 0 until the first base backup is stored. */
+    uint64_t first_index;
+    uint64_t first_ms;
+    uint64_t last_index; /* at most `position` */
+    uint64_t last_ms;
+    uint64_t complete_ms; /* `asked_ms` of the newest mark that is stored or was not needed */
+};
+
+struct archives {
+    size_t count;
+    struct archive_note notes[ARCHIVES_MAX]; /* the highest complete_ms first */
+    uint64_t places[ARCHIVES_MAX];           /* the hashes of their full names */
+};
+
+/* The encoding of a note, in the item and in the native protocol. */
+void archive_note_fields(struct codec *codec, struct archive_note *note);
+
+void archives_load(const struct map *map, struct archives *ret_archives);
+
+/* Returns the note of a place, or the most recent note if `place` is empty; NULL: there is none. */
+const struct archive_note *archives_find(const struct archives *archives, struct slice place);
+
+/* Executes KV.BACKUP ARCHIVE, whose arguments follow in `arguments`. */
+void archives_execute_note(struct store *store, struct reader *arguments);
+
+/* Removes all notes, which ends retention. */
+void archives_forget(struct map *map);
+
+#endif
