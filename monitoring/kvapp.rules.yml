@@ -277,6 +277,21 @@ groups:
             the backup job, or check its output for errors.
           runbook: docs/BACKUP.md
 
+      - alert: KvappArchiveOverdue
+        # The leader reports either problem after three minutes and two `--log-every` intervals.
+        expr: |-
+          max by (job, namespace, cluster) (kvapp_problem{problem=~"archive_overdue|archive_gap"})
+            == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The log archive of cluster {{ $labels.cluster }} lacks recent writes
+          description: >-
+            Point-in-time recovery cannot reach these writes. `kvapp client health` shows the
+            restorable range. Start the backup job, or check its output for errors.
+          runbook: docs/MONITORING.md#log-archive
+
       - alert: KvappCertificateEnds
         # A one-day certificate always expires soon. The server knows whether it is overdue for
         # renewal: in the last quarter of its lifetime.

@@ -289,6 +289,8 @@ struct kvapp_node_options {
     /* A script is stopped without any effect after this much CPU time. The leader's value applies
      * [5000; 0: no limit]. */
     uint32_t script_time_limit_ms;
+    /* The most bytes of log that are retained because an archive lacks them [4 GiB]. */
+    uint64_t archive_retention;
 };
 
 /* ---- changing options while the node runs ---- */
@@ -327,8 +329,8 @@ struct kvapp_settings {
  * memory_max, priority, clients_max, client_timeout_ms, redis_writes, redis_mode, redis_role,
  * slowlog_us, slowlog_entries, tracking_keys, latency_monitor_ms, snapshot_entries, snapshot_bytes,
  * snapshot_rate, cluster_settings, hold_feature_level, repl_backlog_size, command_time_limit_ms,
- * script_time_limit_ms, all fields whose names begin with tls, and network_delay_ms and
- * client_delay_ms of `timing`.
+ * script_time_limit_ms, archive_retention, all fields whose names begin with tls, and
+ * network_delay_ms and client_delay_ms of `timing`.
  *
  * A change of `tls` applies to new connections. KVAPP_TLS_REQUIRE also makes the node connect to
  * the other servers again, with TLS; it is refused unless TLS was allowed before.

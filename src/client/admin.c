@@ -7,21 +7,6 @@
 
 /* ---- answers ---- */
 
-/* Remembers the members in a reply as servers that can be asked later. */
-static void add_members(struct kvapp_client *client, const struct raft_membership *membership)
-{
-    for (size_t i = 0; i < membership->count; i++) {
-        char address[ADDRESS_SIZE_MAX];
-        const struct raft_member *member = &membership->members[i];
-        if (address_add_port(member->address, client->port_offset, address) == 0) {
-            struct endpoint *endpoint = endpoint_at(client, address, member->id);
-            if (endpoint != NULL) {
-                endpoint->id = member->id;
-            }
-        }
-    }
-}
-
 /* Handles a reply of a server that did not execute the request, and returns true: the request is
  * sent again if that is safe. Returns false if the reply is final. */
 static bool retry_later(struct endpoint *endpoint, struct pending_request *pending,
@@ -74,7 +59,7 @@ int admin_received(struct endpoint *endpoint, struct slice payload)
     };
     client_finish(client, pending, &reply);
     if (response.has_membership) {
-        add_members(client, &response.membership);
+        endpoints_add_members(client, &response.membership);
     }
     return 0;
 }

@@ -130,7 +130,7 @@ struct pending_request *client_submit_read(struct kvapp_client *client,
                                            const struct command *command, enum kvapp_reads reads,
                                            request_done_fn done, void *context);
 
-/* Queues a request that has no command. The caller sets `admin`, `config`, `backup` or
+/* Queues a request that has no command. The caller sets `admin`, `config`, `log`, `backup` or
  * `asks_activity` in the result. To the rest of the client it looks like a get: safe to repeat, and
  * without a session. */
 struct pending_request *client_submit_request(struct kvapp_client *client, request_done_fn done,
@@ -144,6 +144,9 @@ void client_open_session(struct kvapp_client *client, request_done_fn done);
 /* Returns the endpoint with this address and adds it if it is new. Returns NULL if there is no room
  * for it at the moment. */
 struct endpoint *endpoint_at(struct kvapp_client *client, const char *address, uint64_t id);
+
+/* Remembers the members in a reply as servers that can be asked later. */
+void endpoints_add_members(struct kvapp_client *client, const struct raft_membership *membership);
 
 /* Stores why a server did not serve a request, for the explanation of a later timeout. */
 void endpoint_note_problem(struct endpoint *endpoint, const char *what, struct slice text);
@@ -282,6 +285,13 @@ void status_ask(struct endpoint *endpoint);
 int status_received(struct endpoint *endpoint, struct slice payload);
 /* Notes that the endpoint will not reply to its StatusRequest. */
 void status_unreachable(struct endpoint *endpoint);
+
+/* ---- log.c ---- */
+
+/* Handles a LogResponse. Returns 0 or KV_ERR_MALFORMED. */
+int log_received(struct endpoint *endpoint, struct slice payload);
+/* The server did not understand a frame, as released versions do not understand a LogRequest. */
+void log_rejected(struct endpoint *endpoint);
 
 /* ---- backup.c ---- */
 

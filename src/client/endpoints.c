@@ -82,6 +82,20 @@ struct endpoint *endpoint_at(struct kvapp_client *client, const char *address, u
     return endpoint;
 }
 
+void endpoints_add_members(struct kvapp_client *client, const struct raft_membership *membership)
+{
+    for (size_t i = 0; i < membership->count; i++) {
+        char address[ADDRESS_SIZE_MAX];
+        const struct raft_member *member = &membership->members[i];
+        if (address_add_port(member->address, client->port_offset, address) == 0) {
+            struct endpoint *endpoint = endpoint_at(client, address, member->id);
+            if (endpoint != NULL) {
+                endpoint->id = member->id;
+            }
+        }
+    }
+}
+
 /* ---- what to tell the user ---- */
 
 void endpoint_note_problem(struct endpoint *endpoint, const char *what, struct slice text)

@@ -71,9 +71,4 @@ int client_log_mark(struct kvapp_client *client, struct log_fetch *fetch);
 int client_note_archive(struct kvapp_client *client, const char *place,
                         const struct archive_note *note);
 
-/* Asks one server for the most recent note; chain 0: there is none. Like kvapp_health, it needs
- * neither a leader nor any permission. KV_ERR_VERSION: the server is too old. */
-int client_archive_at(struct kvapp_client *client, const char *address,
-                      struct archive_note *ret_note);
-
 #endif

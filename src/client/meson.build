@@ -9,6 +9,7 @@ client_lib = static_library(
     'config.c',
     'connection.c',
     'endpoints.c',
+    'log.c',
     'login.c',
     'loop.c',
     'replies.c',

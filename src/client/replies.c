@@ -243,6 +243,9 @@ static int on_response(struct endpoint *endpoint, struct slice payload)
         leave(endpoint, response.error);
         return 0;
     }
+    if (response.request_id == 0 && response.reply.status == KV_ERR_MALFORMED) {
+        log_rejected(endpoint);
+    }
     if (endpoint->is_logging_in) {
         return login_received(endpoint, &response);
     }
@@ -362,6 +365,8 @@ static int on_message(struct endpoint *endpoint, const struct frame *frame)
         return admin_received(endpoint, frame->payload);
     case FRAME_BACKUP_RESPONSE:
         return backup_received(endpoint, frame->payload);
+    case FRAME_LOG_RESPONSE:
+        return log_received(endpoint, frame->payload);
     case FRAME_CONFIG_RESPONSE:
         return config_received(endpoint, frame->payload);
     case FRAME_TIMELINE:

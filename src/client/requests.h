@@ -21,6 +21,7 @@
 #include "protocol/native/admin.h"
 #include "protocol/native/backup.h"
 #include "protocol/native/config.h"
+#include "protocol/native/log.h"
 #include "protocol/native/native.h"
 
 enum { IN_FLIGHT_MAX = 4096 };
@@ -53,6 +54,7 @@ struct pending_request {
     struct command command;              /* borrows from the caller */
     const struct admin_request *admin;   /* sent instead of `command`; borrowed, NULL: none */
     const struct config_request *config; /* the same */
+    const struct log_request *log;       /* the same */
     bool asks_activity;                  /* sent instead of `command` */
     bool waited_for_session; /* the request's timeout started again when the session was open */
     bool maybe_applied;      /* a write that a server may have applied when it was sent before */

@@ -115,6 +115,10 @@ static void send_one(struct endpoint *endpoint, struct pending_request *pending)
         struct config_request request = *pending->config;
         request.request_id = pending->request_id;
         config_request_encode(&request, out);
+    } else if (pending->log != NULL) {
+        struct log_request request = *pending->log;
+        request.request_id = pending->request_id;
+        log_request_encode(&request, out);
     } else if (pending->asks_activity) {
         activity_request_encode(pending->request_id, out);
     } else if (pending->backup != NULL) {

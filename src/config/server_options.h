@@ -297,6 +297,13 @@ SERVER_OPTION(SNAPSHOT_BYTES, "snapshot-bytes", OPTION_BYTES, "BYTES", GROUP_STO
             "the data in memory was at its largest since the older of the two snapshots. If a "
             "quarter of the bytes that the log has written to disk is larger, that figure is used.")
 
+SERVER_OPTION(ARCHIVE_RETENTION, "archive-retention", OPTION_BYTES, "BYTES", GROUP_STORAGE,
+    FIELD(archive_retention), RANGE(0, 1024 * 1024 * GIB), .initial = "4G", .at_run_time = true,
+    .is_new = true,
+    .help = "Retain up to this much log that `kvapp client backup --log-every` has not archived "
+            "yet. Beyond it, or when the disk is nearly full, the log is compacted as usual, and "
+            "the archive needs a new base backup.")
+
 SERVER_OPTION(SNAPSHOT_RATE, "snapshot-rate", OPTION_BYTES, "BYTES", GROUP_STORAGE,
     FIELD(snapshot_rate), RANGE(64 * 1024, 64 * GIB), .initial = "64M", .at_run_time = true,
     .help = "The rate limit for sending a snapshot to another member, in bytes per second.")

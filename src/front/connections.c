@@ -56,6 +56,7 @@ void connection_abort(struct client_connection *connection)
     send_buffer_clear(&connection->out);
     read_ahead_clear(connection);
     backup_lost(connection);
+    log_slots_lost(connection);
     if (connection->protocol != NULL && connection->protocol->lost != NULL) {
         connection->protocol->lost(connection);
     }

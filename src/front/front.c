@@ -42,6 +42,7 @@ struct front *front_new(const struct front *process)
     *front = *process;
     front->clients = port_new(front);
     backups_init(front);
+    log_slots_init(front);
     return front;
 }
 
@@ -49,6 +50,7 @@ void front_free(struct front *front)
 {
     CHECK(front_is_closed(front));
     backups_done(front);
+    log_slots_done(front);
     native_stats_done(&front->native_stats);
     audit_done(&front->audit);
     activity_free(front->activity);

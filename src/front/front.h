@@ -9,6 +9,7 @@
 #include "front/client_buffers.h"
 #include "front/connections.h"
 #include "front/native/backup.h"
+#include "front/native/log.h"
 #include "front/native/native_stats.h"
 #include "node/config.h"
 #include "node/interface/feature_level.h"
@@ -99,6 +100,7 @@ struct front {
     struct users *users;
     struct native_stats native_stats;
     struct backup backups[BACKUPS_MAX];
+    struct log_slot log_slots[LOG_SLOTS];
     struct redis_server *redis;
     struct etcd_front *etcd;
 };

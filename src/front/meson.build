@@ -11,6 +11,7 @@ front_lib = static_library(
     'unfinished.c',
     'native/backup.c',
     'native/config.c',
+    'native/log.c',
     'native/native.c',
     'native/native_stats.c',
     'statistics/statistics.c',

@@ -306,6 +306,27 @@ static void check_backup(struct kvapp_node *node, struct health *health)
     }
 }
 
+/* Notes trail the archiver, so a position before the log is a problem only if it is also old. */
+static void check_archive(struct kvapp_node *node, struct health *health)
+{
+    struct archive_view archive;
+    char lag[DURATION_TEXT_SIZE];
+    view_archive(node, &archive);
+    if (archive.is_overdue && archive.is_retained) {
+        add(health, HEALTH_ARCHIVE, node->config.id,
+            "the log archive in %s lacks the writes of the last %s: start `kvapp client backup "
+            "--log-every`, or check its output for errors",
+            archive.note.place, number_describe_duration(archive.lag_ms, lag));
+    } else if (archive.is_overdue) {
+        add(health, HEALTH_ARCHIVE_GAP, node->config.id,
+            "the log archive in %s lacks the writes of the last %s, and the leader no longer has "
+            "entry %" PRIu64 ": start `kvapp client backup --log-every`, or check its output for "
+            "errors. It takes a new base backup if no member has that entry",
+            archive.note.place, number_describe_duration(archive.lag_ms, lag),
+            archive.note.position + 1);
+    }
+}
+
 static void check_migration(struct kvapp_node *node, struct health *health)
 {
     struct migration migration;
@@ -374,6 +395,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     if (node->core.role == RAFT_LEADER) {
         check_members(node, health);
         check_backup(node, health);
+        check_archive(node, health);
         check_migration(node, health);
     }
     char text[NODE_TLS_TEXT_SIZE];

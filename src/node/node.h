@@ -42,6 +42,7 @@
 #include "node/replay.h"
 #include "node/shared.h"
 #include "node/snapshots/compaction.h"
+#include "node/snapshots/retention.h"
 #include "node/snapshots/snapshots.h"
 #include "node/state_digest.h"
 #include "node/state_machine.h"
@@ -98,6 +99,7 @@ struct kvapp_node {
 
     struct disk_full disk_full;
     struct compaction compaction;
+    struct retention retention;
     struct snapshot snapshot;
     struct snapshot_load load;
 

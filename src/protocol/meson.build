@@ -16,6 +16,7 @@ protocol_lib = static_library(
     'native/frame.c',
     'native/frame_reader.c',
     'native/health_problem.c',
+    'native/log.c',
     'native/native.c',
     'native/timeline.c',
     'peer/admission.c',

@@ -116,6 +116,7 @@ static const struct part parts[] = {
     {.step = eviction_applied},
     /* use state */
     {.step = backups_step},
+    {.step = log_slots_step},
     {.step = take_snapshot},
     {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
     {.step = configured_settings_step},

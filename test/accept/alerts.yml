@@ -309,6 +309,26 @@ tests:
               job="kvapp", cluster="cron"}
             value: 1
 
+  # Log archives: that of `main` is late, that of `lost` has a gap, and that of `well` keeps up.
+  - interval: 1m
+    input_series:
+      - series: kvapp_problem{problem="archive_overdue", job="kvapp", cluster="main", instance="a"}
+        values: 1x5
+      - series: kvapp_problem{problem="archive_gap", job="kvapp", cluster="lost", instance="a"}
+        values: 1x5
+      - series: kvapp_problem{problem="archive_overdue", job="kvapp", cluster="well", instance="a"}
+        values: 0x5
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - labels: ALERTS{alertname="KvappArchiveOverdue", alertstate="firing", severity="warning",
+              job="kvapp", cluster="main"}
+            value: 1
+          - labels: ALERTS{alertname="KvappArchiveOverdue", alertstate="firing", severity="warning",
+              job="kvapp", cluster="lost"}
+            value: 1
+
   # A server was tried alone, and now has a list of members.
   - interval: 1m
     input_series:

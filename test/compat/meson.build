@@ -22,7 +22,7 @@ foreach name, suites : {
         python,
         # One variant for all cases, since old versions have no network threads.
         args: [files('test_@0@.py'.format(name)), binaries, '--io', 'portable'],
-        depends: [compat_program, compat_replay],
+        depends: [compat_program, compat_replay, log_tool],
         protocol: 'tap',
         suite: ['cases'] + suites,
     )

@@ -19,6 +19,7 @@ from collections.abc import Iterator
 import released  # puts test/lib into the path
 from released import case_for_each
 
+import log_tool
 import native
 import resp
 from surface import check_holds, use_client
@@ -730,6 +731,21 @@ def regular_backups_of_an_older_cluster_work_and_leave_the_way_back_open(env, re
             regular.wait_for_more(2)
             exchange(cluster, cluster.servers[0], binary, [])
         regular.wait_for_more()
+
+
+@case(timeout=90)
+def the_log_is_served_during_an_upgrade_and_retained_after_it(env: Environment) -> None:
+    cluster = env.cluster(binary=old_binary(env, "e33d4c93"))
+    fill(cluster, 10, 100)
+    expect_equal([log_tool.fetch(env, cluster)["status"], log_tool.note(env, cluster, 1)],
+                 ["VERSION"] * 2, "with old servers")
+    for server in cluster.servers:
+        exchange(cluster, server, env.binary, [])
+        result = log_tool.fetch(env, cluster)
+        expect_equal((result["status"], result["replayed"]), ("OK", result["digest"]), "the fetch")
+        expect_equal(log_tool.note(env, cluster, 1), "VERSION", "the note")
+    expect_equal(finish(env, cluster).returncode, 0, "exit status")
+    expect_equal(log_tool.note(env, cluster, 1), "OK", "the note")
 
 
 @case(timeout=60)

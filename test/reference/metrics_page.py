@@ -84,6 +84,7 @@ def use_features(env: Environment, cluster: Cluster, leader: Server) -> None:
     with resp.Connection(leader.client_address) as connection:
         connection.ask("INCR", "planet")
         connection.ask("KV.BACKUP", "DONE", "directory", "3600000", "program", "0", "host")
+        connection.ask("KV.BACKUP", "ARCHIVE", "directory", 7, 10000, 1, 1, 1, 1, 1, 2 ** 62)
     etcd_port = leader.arguments[leader.arguments.index("--etcd-port") + 1]
     fetch("%s:%s" % (HOST, etcd_port), "/v3/kv/put", b'{"key": "YQ=="}')
 

@@ -23,7 +23,7 @@ FUNCTION_LINES_MAX = 80
 # What fronts may know: the interface of the replicated group, and the parts of the process.
 FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
-                           "migration", "feature_level")] + [
+                           "migration", "feature_level", "log_reader")] + [
     "node/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 
@@ -47,7 +47,8 @@ ARROWS = {
     "state/machine": ["state/access", "state/tree", "state/values", "state/etcd", "state/commands"],
     "state/redis": ["state/access", "state/tree", "state/commands", "protocol"],
     "state/scripts": ["state/redis", "state/commands", "state/machine", "state/rdb", "protocol"],
-    "protocol": ["state/commands/command.h", "kvapp/raft.h"],
+    "protocol": ["state/commands/command.h", "state/commands/admin/archives.h", "storage/entry.h",
+                 "kvapp/raft.h"],
     "node": ["raft", "storage", "state/tree", "state/commands", "state/machine", "protocol", "io",
              "state/scripts/script.h"] + ["state/values/%s.h" % name for name in (
                  "changes", "usage", "victims", "links")],

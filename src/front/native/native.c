@@ -376,6 +376,8 @@ static int take_frame(void *context, const struct frame *frame)
         return take_login(connection, frame->payload);
     case FRAME_BACKUP_REQUEST:
         return backup_take(connection, frame->payload);
+    case FRAME_LOG_REQUEST:
+        return log_slots_take(connection, frame->payload);
     case FRAME_CONFIG_REQUEST:
         return config_take(connection, frame->payload);
     case FRAME_ACTIVITY_REQUEST:

@@ -283,6 +283,42 @@ static void keys_rows(struct front *front, struct renderer *renderer)
     RENDER(renderer, rows);
 }
 
+/* The most recent log archive. Its range is missing until its first base backup is stored. */
+static void archive_rows(struct front *front, struct renderer *renderer)
+{
+    struct archive_view archive;
+    view_archive(front->node, &archive);
+    const struct archive_note *note = &archive.note;
+    const bool is_unused = note->chain == 0;
+    const bool is_empty = note->last_index == 0;
+    const struct statistic rows[] = {
+        {"archive_place", .text = note->place, .no_info = is_unused},
+        {"archive_position", .value = note->position, .no_info = is_unused},
+        {"archive_first_revision", .value = note->first_index, .no_info = is_empty},
+        {"archive_first_time_ms", .value = note->first_ms, .no_info = is_empty},
+        {"archive_last_revision", .value = note->last_index, .no_info = is_empty},
+        {"archive_last_time_ms", .value = note->last_ms, .no_info = is_empty},
+        {"archive_lag_ms", .value = archive.lag_ms, .no_info = is_unused},
+        {NULL, "kvapp_archive_first_timestamp_seconds", GAUGE,
+         "The earliest time that `kvapp rewind` can restore from the log archive.",
+         .value = note->first_ms / 1000, .no_metric = is_empty},
+        {NULL, "kvapp_archive_last_timestamp_seconds", GAUGE,
+         "The latest time that the log archive is known to restore.", .value = note->last_ms / 1000,
+         .no_metric = is_empty},
+        {NULL, "kvapp_archive_lag_seconds", GAUGE,
+         "Time since the log archive was last reported to contain every acknowledged write.",
+         .value = archive.lag_ms / 1000, .no_metric = is_unused},
+        {"archive_pending_bytes", "kvapp_archive_pending_bytes", GAUGE,
+         "Bytes of this server's log after the archive's reported position. --archive-retention "
+         "limits them.",
+         .value = archive.pending_bytes, .no_info = is_unused, .no_metric = is_unused},
+        {"archive_retention_drops", "kvapp_archive_retention_drops_total", COUNTER,
+         "Times that this server removed log entries which an archive still needed.",
+         .value = archive.dropped_count, .no_info = is_unused},
+    };
+    RENDER(renderer, rows);
+}
+
 static void persistence_rows(struct front *front, struct renderer *renderer)
 {
     const struct view_stats stats = view_stats(front->node);
@@ -314,6 +350,7 @@ static void persistence_rows(struct front *front, struct renderer *renderer)
          .value = stats.snapshots_received},
     };
     RENDER(renderer, rows);
+    archive_rows(front, renderer);
 }
 
 /* ---- the cluster ---- */

@@ -147,7 +147,7 @@ static const struct command_row *find_row(const struct tried *tried, const char 
 static bool may_execute(struct tried *tried, const struct command *command)
 {
     if (command_is_call(command->operation)) {
-        return command->number == BACKUP_NUMBER ? may_back_up(tried) : may_call(tried, command);
+        return backups_is_number(command->number) ? may_back_up(tried) : may_call(tried, command);
     }
     const char *name = operation_redis_name(command);
     if (name == NULL) {
@@ -227,6 +227,7 @@ static bool may_send(struct tried *tried, const struct frame *frame)
                                            ? "config|get"
                                            : "config|set"));
     case FRAME_BACKUP_REQUEST:
+    case FRAME_LOG_REQUEST:
         return may_back_up(tried);
     case FRAME_ACTIVITY_REQUEST:
         return may_run(tried, find_row(tried, "info")) &&

@@ -130,6 +130,24 @@ static void put_backup(struct front *front, struct buf *out)
     buf_put_u8(out, '}');
 }
 
+static void put_archive(struct front *front, struct buf *out)
+{
+    struct archive_view archive;
+    view_archive(front->node, &archive);
+    if (archive.note.chain == 0) {
+        json_put_null(out, "archive");
+        return;
+    }
+    json_begin_object(out, "archive");
+    json_put_text(out, "place", archive.note.place);
+    json_put_number(out, "first_revision", archive.note.first_index);
+    json_put_number(out, "first_time_ms", archive.note.first_ms);
+    json_put_number(out, "last_revision", archive.note.last_index);
+    json_put_number(out, "last_time_ms", archive.note.last_ms);
+    json_put_number(out, "lag_ms", archive.lag_ms);
+    buf_put_u8(out, '}');
+}
+
 /* Writes the ids of the voters. A member that starts or has lost its data does not know that it is
  * one. */
 static void put_voters(const struct members *members, struct buf *out)
@@ -150,6 +168,7 @@ void http_cluster_write(struct front *front, struct buf *out)
     buf_put_u8(out, '{');
     json_put_number(out, "id", front->config->id);
     put_backup(front, out);
+    put_archive(front, out);
     put_voters(&members, out);
     json_begin_array(out, "members");
     if (view_of_member(front->node, front->config->id).address == NULL) {

@@ -27,6 +27,18 @@ struct last_backup {
     bool is_overdue;   /* There was no good backup for two intervals. */
 };
 
+/* The most recent log archive, as this server knows it. */
+struct archive_view {
+    struct archive_note note; /* chain 0: there is none */
+    uint64_t lag_ms;          /* Writes of this last period are not known to be archived. */
+    bool is_overdue;          /* The lag is longer than two intervals and three minutes. */
+    bool is_retained;         /* This server has all entries after the note's position, */
+    uint64_t pending_bytes;   /* and this is their size on the disk. */
+    uint64_t dropped_count;   /* how often this server gave up entries that any archive needed */
+};
+
+void view_archive(struct kvapp_node *node, struct archive_view *ret_archive);
+
 struct health {
     bool serves_reads; /* This server leads, or can ask the leader, so linearizable reads are
                           answered. */

@@ -100,6 +100,19 @@ const struct logged_decision *decisions_pending_void(const struct decisions *dec
     return NULL;
 }
 
+uint64_t decisions_lowest_voided(const struct decisions *decisions, uint64_t first, uint64_t last)
+{
+    uint64_t lowest = 0;
+    for (size_t i = 0; i < decisions->count && decisions->at[i].index <= last; i++) {
+        const struct logged_decision *logged = &decisions->at[i];
+        if (logged->decision.kind == DECISION_VOID && logged->index >= first &&
+            (lowest == 0 || decision_subject(logged) < lowest)) {
+            lowest = decision_subject(logged);
+        }
+    }
+    return lowest;
+}
+
 uint64_t decisions_commit_limit(const struct decisions *decisions, uint64_t last)
 {
     uint64_t limit = UINT64_MAX;

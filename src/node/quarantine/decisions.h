@@ -55,6 +55,9 @@ struct logged_decision *decisions_find_void(const struct decisions *decisions, u
 const struct logged_decision *decisions_pending_void(const struct decisions *decisions,
                                                      uint64_t applied, uint64_t limit);
 
+/* Returns the lowest entry that a VOID from index `first` to `last` cancels, or 0. */
+uint64_t decisions_lowest_voided(const struct decisions *decisions, uint64_t first, uint64_t last);
+
 /* Returns the highest commit index that a leader may tell a follower whose log ends at `last`: the
  * follower must not apply an entry before it has the decisions about that entry. */
 uint64_t decisions_commit_limit(const struct decisions *decisions, uint64_t last);

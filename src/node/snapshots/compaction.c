@@ -1,6 +1,7 @@
 /*
  * Removes log entries that no server needs. This server itself needs only the entries after its
- * older snapshot (snapshot_create.c). A leader keeps more for members that catch up:
+ * older snapshot (snapshot_create.c). Every server keeps more for archives (retention.h), and a
+ * leader for members that catch up:
  *
  *     entries    ──────────┬─────────────────────┬───────────────┬──────────►
  *                          │ snapshot that       │ older own     │ newest own
@@ -109,6 +110,13 @@ static bool needs_space(const struct kvapp_node *node)
            storage_compact_frees(storage, storage_snapshot_newest(storage));
 }
 
+/* A restarted server does not know that it had withheld some log. */
+static bool has_surplus_on_full_disk(const struct storage *storage)
+{
+    return storage_is_full(storage) &&
+           storage_compact_frees(storage, storage_snapshot_oldest(storage));
+}
+
 void compaction_run(struct kvapp_node *node)
 {
     /* After a snapshot was received, the log begins after the older snapshot. */
@@ -120,7 +128,8 @@ void compaction_run(struct kvapp_node *node)
         return;
     }
     uint64_t oldest = needs_space(node) ? newest : storage_snapshot_oldest(node->core.storage);
-    uint64_t index = oldest > base ? unneeded_by_members(node, oldest) : base;
+    uint64_t index =
+        oldest > base ? unneeded_by_members(node, retention_limit(node, oldest)) : base;
     if (newest >= node->compaction.unreadable && node->compaction.unreadable > 0) {
         if (index < node->compaction.unreadable) {
             index = newest;
@@ -183,7 +192,8 @@ void compaction_step(struct kvapp_node *node)
     if (compaction->withheld &&
         (io_now_us(node->io) >= compaction->retry_us || storage_is_full(node->core.storage))) {
         compaction_run(node);
-    } else if (!compaction->withheld && needs_space(node)) {
+    } else if (!compaction->withheld &&
+               (needs_space(node) || has_surplus_on_full_disk(node->core.storage))) {
         compaction_run(node);
     }
 }

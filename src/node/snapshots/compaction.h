@@ -6,8 +6,8 @@ struct kvapp_node;
 
 struct compaction {
     uint64_t given_up;   /* how often the leader removed entries that a member still needed */
-    bool withheld;       /* Members need more of the log than this server's snapshots do. */
-    uint64_t retry_us;   /* when to check next whether members still need the withheld log */
+    bool withheld;       /* Members or archives need more of the log than the snapshots do. */
+    uint64_t retry_us;   /* when to check next whether they still need the withheld log */
     uint64_t unreadable; /* the last entry that cannot be read from the disk, 0: none */
     uint64_t stuck_ms; /* when the unreadable entry began to keep this leader from committing, 0: it
                           does not */

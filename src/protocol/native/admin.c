@@ -63,17 +63,10 @@ DEFINE_MESSAGE(admin_request, FRAME_ADMIN_REQUEST)
 
 /* Encodes the membership without its feature level, because clients of the first release do not
  * know that field. */
-static void membership_field(struct codec *codec, struct raft_membership *membership)
+static void members_field(struct codec *codec, struct raft_membership *membership)
 {
-    if (codec->out == NULL) {
-        codec_require(codec, membership_decode(reader_sized(&codec->in), membership) == 0);
-        return;
-    }
-    struct buf encoded = {0};
     membership->level = 0;
-    membership_encode(membership, &encoded);
-    buf_put_sized(codec->out, buf_slice(&encoded));
-    buf_done(&encoded);
+    membership_field(codec, membership);
 }
 
 static void voters_fields(struct codec *codec, struct admin_voters *voters)
@@ -105,7 +98,7 @@ static void admin_response_fields(struct codec *codec, struct admin_response *re
     codec_sized(codec, &response->text);
     codec_require(codec, response->id != 0 && response->status <= 0);
     if (response->has_membership) {
-        membership_field(codec, &response->membership);
+        members_field(codec, &response->membership);
         for (size_t i = 0; i < response->membership.count; i++) {
             codec_flags(codec, &response->members[i].connected, NULL, NULL);
             codec_u32(codec, &response->members[i].priority);
@@ -116,7 +109,7 @@ static void admin_response_fields(struct codec *codec, struct admin_response *re
         codec_flags(codec, &response->plan.joint, NULL, NULL);
         voters_fields(codec, &response->plan.before);
         voters_fields(codec, &response->plan.after);
-        membership_field(codec, &response->plan.wanted);
+        members_field(codec, &response->plan.wanted);
     }
     if (response->has_health) {
         health_fields(codec, &response->health);

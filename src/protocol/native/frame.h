@@ -49,6 +49,8 @@ enum frame_type {
     FRAME_TIMELINE = 40,
     FRAME_ACTIVITY_REQUEST = 41, /* protocol/native/activity.h */
     FRAME_ACTIVITY_RESPONSE = 42,
+    FRAME_LOG_REQUEST = 48, /* protocol/native/log.h */
+    FRAME_LOG_RESPONSE = 49,
     /* Between servers: protocol/peer/peer.h. */
     FRAME_PEER_HELLO = 7,
     FRAME_PEER_WELCOME = 8,

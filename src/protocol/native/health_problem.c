@@ -21,6 +21,8 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_QUARANTINE] = "quarantine",
     [HEALTH_LINK_BROKEN] = "migration_broken",
     [HEALTH_LINK_SILENT] = "migration_silent",
+    [HEALTH_ARCHIVE] = "archive_overdue",
+    [HEALTH_ARCHIVE_GAP] = "archive_gap",
 };
 
 const char *health_problem_name(enum health_problem problem)

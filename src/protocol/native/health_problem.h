@@ -23,6 +23,8 @@ enum health_problem {
     HEALTH_QUARANTINE,    /* A request that has crashed a server is refused. */
     HEALTH_LINK_BROKEN,   /* leader: a write of a migration's source has failed here */
     HEALTH_LINK_SILENT,   /* leader: `kvapp migrate` has stopped, or cannot reach its source */
+    HEALTH_ARCHIVE,     /* leader: the log archive is not keeping up. Everything is still served. */
+    HEALTH_ARCHIVE_GAP, /* leader: the same, and the entries that it needs are gone here */
     HEALTH_PROBLEM_COUNT,
 };
 

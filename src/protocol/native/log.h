@@ -2,9 +2,8 @@
  * Requests for committed log entries, which archivers send to any member. The server keeps no state
  * between requests. The byte formats are in log.c.
  *
- *     mark    ──► after a linearizable read: a mark, and where the server's log begins
- *     read    ──► the next entries, exactly as they are in the log (storage/entry.h)
- *     archive ──► only the cluster's note of an archive, as far as the server has applied it
+ *     mark ──► after a linearizable read: a mark, and where the server's log begins
+ *     read ──► the next entries, exactly as they are in the log (storage/entry.h)
  *
  * Errors are reported by a ClientResponse (protocol/native/native.h).
  */
@@ -31,19 +30,17 @@ struct log_mark {
 };
 
 enum log_action {
-    LOG_MARK = 0,
-    LOG_READ = 1,
-    LOG_ARCHIVE = 2,
-    LOG_ACTION_COUNT,
+    LOG_MARK = 1,
+    LOG_READ = 2,
 };
 
 struct log_request {
     uint64_t request_id;
     enum log_action action;
-    uint64_t first;       /* mark, read: the first entry that the client wants; at least 1 */
+    uint64_t first;       /* the first entry that the client wants; at least 1 */
     uint64_t last;        /* read: the last one, which is not after a mark of this server */
     uint64_t incarnation; /* read: from the response with that mark */
-    struct slice place;   /* mark, archive: selects the note; empty: the most recent one */
+    struct slice place;   /* mark: selects the note; empty: the most recent one */
 };
 
 /* Only the fields of the request's action are set. */
@@ -56,7 +53,6 @@ struct log_response {
     uint64_t base_index;    /* The server has the entries after this one. */
     uint64_t previous_term; /* of the entry before `first`; 0: unknown */
     uint64_t voided_index; /* the lowest entry that a VOID from `first` to the mark cancels, or 0 */
-    /* mark, archive */
     struct archive_note note;
     /* read: at least one entry, beginning with `first`; borrowed */
     struct slice entries;

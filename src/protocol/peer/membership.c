@@ -108,3 +108,15 @@ int membership_decode(struct slice payload, struct raft_membership *ret_membersh
     *ret_membership = membership;
     return 0;
 }
+
+void membership_field(struct codec *codec, struct raft_membership *membership)
+{
+    if (codec->out == NULL) {
+        codec_require(codec, membership_decode(reader_sized(&codec->in), membership) == 0);
+        return;
+    }
+    struct buf encoded = {0};
+    membership_encode(membership, &encoded);
+    buf_put_sized(codec->out, buf_slice(&encoded));
+    buf_done(&encoded);
+}

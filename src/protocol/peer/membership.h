@@ -27,6 +27,9 @@ void membership_of_list(const struct address_list *members, struct raft_membersh
 /* Copies a member's address to a string. Returns KV_ERR_MALFORMED unless it is "host:port". */
 int membership_address_decode(struct slice bytes, char ret_address[RAFT_ADDRESS_SIZE]);
 
+/* A membership as a sized field. */
+void membership_field(struct codec *codec, struct raft_membership *membership);
+
 /* A member's address as a sized field. The decoder accepts "host:port" or an empty address. */
 void membership_address_field(struct codec *codec, char address[RAFT_ADDRESS_SIZE]);
 

@@ -21,6 +21,7 @@ commands_sources = files(
     'set_algebra.c',
     'sort.c',
     'translation.c',
+    'admin/archives.c',
     'admin/backups.c',
     'admin/follow.c',
     'admin/largest_keys.c',

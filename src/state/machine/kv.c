@@ -208,7 +208,7 @@ static void apply_command(struct kv *kv, struct slice bytes, struct reply *reply
     }
     purge(&kv->store, EXPIRED_PER_ENTRY);
     if (err == 0) {
-        if (command.number == BACKUP_NUMBER && command.operation == OPERATION_CALL) {
+        if (backups_is_number(command.number) && command.operation == OPERATION_CALL) {
             count_note(kv);
         }
         apply_write(kv, &command, reply);

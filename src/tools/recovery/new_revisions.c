@@ -1,6 +1,7 @@
 #include "tools/recovery/new_revisions.h"
 
 #include "base/assert.h"
+#include "state/commands/admin/archives.h"
 #include "state/commands/admin/follow.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/keyspace.h"
@@ -44,8 +45,9 @@ void new_revisions_apply(struct kv *kv, uint64_t revision, uint32_t level)
         revision = kv_revision(kv) + GAP_WITHOUT_CLOCK;
     }
     kv_skip_entries(kv, revision - kv_applied_index(kv));
-    /* Also if the keyspace is unused: clients may have begun to use it after the backup. */
     struct map *map = &kv_store(kv)->map;
+    archives_forget(map); /* Their chains end with the old cluster's log. */
+    /* Also if the keyspace is unused: clients may have begun to use it after the backup. */
     if (level >= LEVEL_ETCD || etcd_is_used(map)) {
         etcd_continue_restored(map, (int64_t)revision);
     }

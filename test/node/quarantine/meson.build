@@ -11,7 +11,7 @@ test(
     'quarantine',
     python,
     args: [files('test_quarantine.py'), binaries],
-    depends: kvapp_planted,
+    depends: [kvapp_planted, log_tool],
     protocol: 'tap',
     suite: 'cases',
 )

@@ -17,6 +17,7 @@ from typing import Any, Callable, Iterator, Optional, Sequence
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
 # pylint: disable=wrong-import-position
+import log_tool
 import resp
 from certificates import Authority
 from cluster import Cluster, Environment, Server, check_all_there
@@ -339,6 +340,25 @@ def a_server_with_a_fault_of_its_own_gets_a_snapshot(env: Environment) -> None:
         cluster.wait_equal()
         expect_equal(attempt(faulty, ("HLEN", "victim")), [1], "the write at the faulty server")
         expect_equal(supervisor.deaths[faulty.id], 2, "its deaths")
+
+
+@case(timeout=90)
+def a_fetch_of_the_log_reports_that_an_archived_entry_was_voided(env: Environment) -> None:
+    cluster = env.cluster(1)
+    server = cluster.servers[0]
+    expect_equal(attempt(server, poison("check")), [1], "the write is acknowledged")
+    archived = log_tool.fetch(env, cluster)
+    server.kill()
+    server.binary = planted(env)
+    server.start()
+    with supervised(cluster):
+        wait_until(lambda: is_held(server), RESUME_S, "the server is held")
+        done = env.client(cluster, "quarantine", "void", "--even-if-applied", timeout=60)
+        expect_equal(done.returncode, 0, "exit status of %r" % (done,))
+        wait_for_writes([server])
+        result = log_tool.fetch(env, cluster, archived["after"])
+        expect_equal((result["status"], result["voided"]), ("OK", archived["mark"]), "the fetch")
+        expect_equal(log_tool.fetch(env, cluster, result["after"])["voided"], 0, "the next one")
 
 
 @case(timeout=60)

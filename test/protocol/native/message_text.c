@@ -169,6 +169,49 @@ static void timeline_text(const struct timeline_message *message, struct buf *ou
     }
 }
 
+static void log_request_text(const struct log_request *request, struct buf *out)
+{
+    NUMBER(request, request_id);
+    NUMBER(request, action);
+    NUMBER(request, first);
+    if (request->action == LOG_MARK) {
+        BYTES(request, place);
+    } else {
+        NUMBER(request, last);
+        NUMBER(request, incarnation);
+    }
+}
+
+static void log_response_text(const struct log_response *response, struct buf *out)
+{
+    NUMBER(response, request_id);
+    NUMBER(response, action);
+    if (response->action == LOG_READ) {
+        BYTES(response, entries);
+        return;
+    }
+    NUMBER(&response->mark, cluster_id);
+    NUMBER(&response->mark, index);
+    NUMBER(&response->mark, term);
+    NUMBER(&response->mark, time_ms);
+    NUMBER(&response->mark, digest);
+    NUMBER(&response->mark, asked_ms);
+    membership_text(&response->mark.membership, out);
+    NUMBER(response, incarnation);
+    NUMBER(response, base_index);
+    NUMBER(response, previous_term);
+    NUMBER(response, voided_index);
+    STRING(&response->note, place);
+    NUMBER(&response->note, chain);
+    NUMBER(&response->note, every_ms);
+    NUMBER(&response->note, position);
+    NUMBER(&response->note, first_index);
+    NUMBER(&response->note, first_ms);
+    NUMBER(&response->note, last_index);
+    NUMBER(&response->note, last_ms);
+    NUMBER(&response->note, complete_ms);
+}
+
 static void activity_text(const struct activity_response *response, struct buf *out)
 {
     NUMBER(response, request_id);
@@ -597,6 +640,12 @@ void message_text(const struct message *message, struct buf *out)
         return;
     case MESSAGE_ACTIVITY_RESPONSE:
         activity_text(&message->activity, out);
+        return;
+    case MESSAGE_LOG_REQUEST:
+        log_request_text(&message->log, out);
+        return;
+    case MESSAGE_LOG_RESPONSE:
+        log_response_text(&message->log_answer, out);
         return;
     default:
         peer_text(message, out);

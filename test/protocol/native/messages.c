@@ -16,6 +16,7 @@ STATIC_CHECK((int)MESSAGE_LOGIN_REQUEST == (int)FRAME_LOGIN_REQUEST, "kinds are 
 STATIC_CHECK((int)MESSAGE_WAIT_OFFER == (int)FRAME_WAIT_OFFER, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_REPORT_RESPONSE == (int)FRAME_REPORT_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_TIMELINE == (int)FRAME_TIMELINE, "kinds are frame types");
+STATIC_CHECK((int)MESSAGE_LOG_RESPONSE == (int)FRAME_LOG_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
              "kinds are frame types");
 
@@ -626,6 +627,43 @@ static void any_activity(struct prng *prng, struct buf *arena, struct activity_r
     buf_done(&entries);
 }
 
+static void any_log_request(struct prng *prng, struct buf *arena, struct log_request *request)
+{
+    request->request_id = any_u64(prng);
+    request->action = any_bool(prng) ? LOG_MARK : LOG_READ;
+    request->first = (any_u64(prng) >> 2) + 1;
+    if (request->action == LOG_MARK) {
+        request->place = any_bytes(prng, arena, 0, 300);
+    } else {
+        request->last = request->first + (any_u64(prng) >> 2);
+        request->incarnation = any_u64(prng);
+    }
+}
+
+static void any_log_response(struct prng *prng, struct buf *arena, struct log_response *response)
+{
+    *response = (struct log_response){.request_id = any_u64(prng)};
+    response->action = any_bool(prng) ? LOG_MARK : LOG_READ;
+    if (response->action == LOG_READ) {
+        response->entries = any_bytes(prng, arena, 1, 500);
+        return;
+    }
+    struct log_mark *mark = &response->mark;
+    struct archive_note *note = &response->note;
+    uint64_t *const numbers[] = {
+        &mark->cluster_id,       &mark->index,          &mark->term,
+        &mark->time_ms,          &mark->digest,         &mark->asked_ms,
+        &response->incarnation,  &response->base_index, &response->previous_term,
+        &response->voided_index, &note->chain,          &note->every_ms,
+        &note->position,         &note->first_index,    &note->first_ms,
+        &note->last_index,       &note->last_ms,        &note->complete_ms};
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        *numbers[i] = any_u64(prng);
+    }
+    any_membership(prng, &mark->membership);
+    memset(note->place, 'p', prng_between(prng, 0, ARCHIVE_PLACE_SIZE - 1));
+}
+
 static void any_newest(struct prng *prng, struct buf *arena, struct message *message)
 {
     switch (message->kind) {
@@ -645,6 +683,12 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         return;
     case MESSAGE_ACTIVITY_RESPONSE:
         any_activity(prng, arena, &message->activity);
+        return;
+    case MESSAGE_LOG_REQUEST:
+        any_log_request(prng, arena, &message->log);
+        return;
+    case MESSAGE_LOG_RESPONSE:
+        any_log_response(prng, arena, &message->log_answer);
         return;
     case MESSAGE_QUARANTINE_REPORT:
         any_quarantine(prng, &message->quarantine);
@@ -844,6 +888,10 @@ static void encode_newest(const struct message *message, struct buf *out)
         activity_request_encode(message->activity_request_id, out);
     } else if (message->kind == MESSAGE_ACTIVITY_RESPONSE) {
         activity_response_encode(&message->activity, out);
+    } else if (message->kind == MESSAGE_LOG_REQUEST) {
+        log_request_encode(&message->log, out);
+    } else if (message->kind == MESSAGE_LOG_RESPONSE) {
+        log_response_encode(&message->log_answer, out);
     } else if (message->kind == MESSAGE_ADMISSION_REQUEST) {
         admission_request_encode(&message->admission, out);
     } else if (message->kind == MESSAGE_ADMISSION_RESPONSE) {
@@ -1038,6 +1086,10 @@ int message_decode(const struct frame *frame, struct message *ret_message)
         return activity_request_decode(frame->payload, &ret_message->activity_request_id);
     case MESSAGE_ACTIVITY_RESPONSE:
         return activity_response_decode(frame->payload, &ret_message->activity);
+    case MESSAGE_LOG_REQUEST:
+        return log_request_decode(frame->payload, &ret_message->log);
+    case MESSAGE_LOG_RESPONSE:
+        return log_response_decode(frame->payload, &ret_message->log_answer);
     case MESSAGE_READ_REQUEST:
     case MESSAGE_TRACE_REQUEST:
         return read_request_decode(frame->payload, &ret_message->read);

@@ -10,6 +10,7 @@
 #include "protocol/native/admin.h"
 #include "protocol/native/backup.h"
 #include "protocol/native/config.h"
+#include "protocol/native/log.h"
 #include "protocol/native/native.h"
 #include "protocol/native/timeline.h"
 #include "protocol/peer/admission.h"
@@ -69,6 +70,8 @@ enum message_kind {
     MESSAGE_USERS_APPLIED,
     MESSAGE_KEY_USES,
     MESSAGE_QUARANTINE_REPORT,
+    MESSAGE_LOG_REQUEST,
+    MESSAGE_LOG_RESPONSE,
     MESSAGE_KIND_COUNT,
 };
 
@@ -116,6 +119,8 @@ struct message {
         struct timeline_message timeline;
         uint64_t activity_request_id;
         struct activity_response activity;
+        struct log_request log;
+        struct log_response log_answer;
         struct admission_request admission;
         struct admission_response admission_answer;
     };

@@ -428,6 +428,23 @@ static void record_activity(struct buf *out)
     buf_done(&entries);
 }
 
+static void record_log(struct buf *out)
+{
+    struct message message = {
+        .kind = MESSAGE_LOG_REQUEST,
+        .log = {.request_id = 20, .action = LOG_MARK, .first = 8, .place = slice_of_string("/a")}};
+    record(out, "log_request", "name a mark; the archive in /a ends at entry 7", &message);
+    message = (struct message){
+        .kind = MESSAGE_LOG_RESPONSE,
+        .log_answer = {.request_id = 20,
+                       .action = LOG_MARK,
+                       .mark = {.cluster_id = 5, .index = 9, .term = 2, .digest = 77},
+                       .incarnation = 6,
+                       .previous_term = 2,
+                       .note = {.place = "/a", .chain = 3, .every_ms = 10000, .position = 7}}};
+    record(out, "log_response", "the mark is at entry 9, and the whole log is there", &message);
+}
+
 static void record_reads(struct buf *out)
 {
     struct buf command = {0};
@@ -463,6 +480,7 @@ static void client_messages_are_as_recorded(struct buf *out)
     record_login(out);
     record_trace(out);
     record_activity(out);
+    record_log(out);
 }
 
 static void record_handshake(struct buf *out)

@@ -157,6 +157,82 @@ static void only_entries_that_are_notes_alone_leave_a_snapshot_complete(void **s
     driver_done(&driver);
 }
 
+/* ---- archives ---- */
+
+/* Notes a position of an archive that was complete at `complete_ms`. */
+static void note(struct driver *driver, const char *place, int chain, int position, int complete_ms)
+{
+    char line[100];
+    (void)snprintf(line, sizeof line, "archive %s %d 1000 %d 0 0 0 0 %d", place, chain, position,
+                   complete_ms);
+    assert_int_equal(run(driver, ARCHIVE_NUMBER, line).kind, VALUE_OK);
+}
+
+static int64_t position_of(const struct driver *driver, const char *place)
+{
+    const struct backup_summary summary = summary_of(driver);
+    const struct archive_note *found = archives_find(&summary.archives, slice_of_string(place));
+    return found == NULL ? -1 : (int64_t)found->position;
+}
+
+static void a_position_only_goes_back_in_a_new_chain(void **state)
+{
+    (void)state;
+    struct driver driver = begin();
+    note(&driver, "s3", -7, 0, 1);
+    note(&driver, "s3", -7, 1, 1);
+    note(&driver, "s3", -7, 0, 2);
+    assert_int_equal(position_of(&driver, "s3"), 1);
+    note(&driver, "s3", 8, 0, 2);
+    assert_int_equal(position_of(&driver, "s3"), 0);
+    driver_done(&driver);
+}
+
+static void a_new_archive_replaces_the_one_that_is_furthest_out_of_date(void **state)
+{
+    (void)state;
+    struct driver driver = begin();
+    note(&driver, "a", 1, 0, 10);
+    note(&driver, "b", 1, 1, 20);
+    note(&driver, "c", 1, 2, 40);
+    note(&driver, "d", 1, 3, 30);
+    assert_int_equal(position_of(&driver, ""), 2);
+    note(&driver, "a", 1, 4, 50);
+    note(&driver, "e", 1, 5, 5);
+    const char *const places[] = {"", "a", "b", "c", "d", "e"};
+    const int64_t positions[] = {4, 4, -1, 2, 3, 5};
+    for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
+        assert_int_equal(position_of(&driver, places[i]), positions[i]);
+    }
+    driver_done(&driver);
+}
+
+static void wrong_archive_notes_and_forget_leave_nothing(void **state)
+{
+    (void)state;
+    static const char *const lines[] = {"archive s3 1 1 0 0 0 0 0",
+                                        "archive s3 0 1 0 0 0 0 0 0",
+                                        "archive s3 1 0 0 0 0 0 0 0",
+                                        "archive s3 1 1 -1 0 0 0 0 0",
+                                        "archive s3 1 1 1000 0 0 0 0 0",
+                                        "archive s3 1 1 1 1 0 2 0 0",
+                                        "archive s3 1 1 2 2 0 1 0 0",
+                                        "archive s3 1 1 2 1 9 2 8 0",
+                                        "archive s3 1 1 2 1 9 2 9223372036854775807 0",
+                                        "archive s3 1 9223372036854775807 0 0 0 0 0 0"};
+    struct driver driver = begin();
+    for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++) {
+        assert_int_equal(run(&driver, ARCHIVE_NUMBER, lines[i]).kind, VALUE_ERROR);
+    }
+    /* Released versions have logged this number, and replied with an error. */
+    assert_int_equal(run(&driver, BACKUP_NUMBER, "archive s3 1 1 0 0 0 0 0 0").kind, VALUE_ERROR);
+    assert_int_equal(backups_digest(kv_map(driver.kv)), 0);
+    note(&driver, "s3", 1, 0, 0);
+    assert_int_equal(run(&driver, BACKUP_NUMBER, "forget").kind, VALUE_OK);
+    assert_int_equal(backups_digest(kv_map(driver.kv)), 0);
+    driver_done(&driver);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +244,9 @@ int main(void)
         cmocka_unit_test(wrong_calls_and_forget_leave_nothing),
         cmocka_unit_test(the_note_survives_flushall_and_is_in_a_snapshot),
         cmocka_unit_test(only_entries_that_are_notes_alone_leave_a_snapshot_complete),
+        cmocka_unit_test(a_position_only_goes_back_in_a_new_chain),
+        cmocka_unit_test(a_new_archive_replaces_the_one_that_is_furthest_out_of_date),
+        cmocka_unit_test(wrong_archive_notes_and_forget_leave_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -70,7 +70,17 @@ function drawBackup(backup, problems) {
         : drawTotal('Newest backup', 'none', 'see kvapp client help backup', colour);
 }
 
-function showTotals({ members, backup }, problems) {
+function drawArchive(archive, problems) {
+    const dateOf = (time) => new Date(time).toLocaleString();
+    const isLate = problems.some(({ problem }) => problem.startsWith('archive_'));
+    const range = archive.last_revision === 0 ? 'no base backup yet'
+        : `${dateOf(archive.first_time_ms)} to ${dateOf(archive.last_time_ms)}`;
+    return drawTotal('Restorable range', range,
+        `in ${archive.place}, reported complete ${formatAge(archive.lag_ms)} ago`,
+        `${isLate ? 'warning' : 'plain'} archive`);
+}
+
+function showTotals({ members, backup, archive }, problems) {
     const largest = (name) => most(members, (member) => member[name]);
     const clients = total(members, (member) => member.clients);
     show(place('totals'),
@@ -78,7 +88,7 @@ function showTotals({ members, backup }, problems) {
             `${formatBytes(largest('state_bytes'))} in memory`),
         drawTotal('Clients', formatCount(clients), 'across all members'),
         drawTotal('Elections', formatCount(largest('leader_changes')), 'since the servers started'),
-        drawBackup(backup, problems));
+        drawBackup(backup, problems), ...(archive ? [drawArchive(archive, problems)] : []));
 }
 
 // ---- answers ----

@@ -15,6 +15,7 @@ struct map;
 struct store;
 
 enum {
+    LEVEL_ARCHIVES = 9,       /* the feature level at which servers know the notes */
     ARCHIVES_MAX = 4,         /* One more replaces the archive that is furthest out of date. */
     ARCHIVE_PLACE_SIZE = 256, /* with the zero byte; a longer name is truncated for display */
     /* An archiver logs a note at least this often, or once per interval if that is longer. */

@@ -22,8 +22,6 @@
 
 enum { SCHEDULES_MAX = 16, MARGIN_MS_MIN = 1000, MARGIN_MS_MAX = 30 * 1000 };
 
-static const int64_t TIME_MS_MAX = 10LL * 366 * 24 * 3600 * 1000;
-
 /* The backups of one destination. Destinations and programs are hashes of their names. */
 struct schedule {
     uint64_t destination;
@@ -54,14 +52,13 @@ static struct slice item_key(void)
     return slice_of_string("backups");
 }
 
-/* Health, pages and terminals show the text, so it has only printable bytes. */
-static void set_by(struct backup_summary *summary, struct slice by)
+void backups_copy_text(char *to, size_t size, struct slice text)
 {
-    const size_t size = by.size < BACKUP_BY_SIZE ? by.size : BACKUP_BY_SIZE - 1;
-    for (size_t i = 0; i < size; i++) {
-        summary->by[i] = (char)(by.data[i] >= ' ' && by.data[i] <= '~' ? by.data[i] : '?');
+    const size_t length = least(text.size, size - 1);
+    for (size_t i = 0; i < length; i++) {
+        to[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
     }
-    summary->by[size] = '\0';
+    to[length] = '\0';
 }
 
 static void load(const struct map *map, struct backups *backups)
@@ -77,7 +74,7 @@ static void load(const struct map *map, struct backups *backups)
     backups->summary.every_ms = reader_u64(&reader);
     backups->summary.expected_ms = reader_u64(&reader);
     backups->watched = reader_u64(&reader);
-    set_by(&backups->summary, reader_sized(&reader));
+    backups_copy_text(backups->summary.by, BACKUP_BY_SIZE, reader_sized(&reader));
     while (reader.left > 0 && !reader.failed && backups->count < SCHEDULES_MAX) {
         struct schedule *schedule = &backups->schedules[backups->count++];
         schedule->destination = reader_u64(&reader);
@@ -113,6 +110,7 @@ void backups_summarize(const struct map *map, struct backup_summary *ret_summary
     struct backups backups;
     load(map, &backups);
     *ret_summary = backups.summary;
+    archives_load(map, &ret_summary->archives);
 }
 
 uint64_t backups_digest(const struct map *map)
@@ -169,7 +167,7 @@ static bool parse_time(struct store *store, struct slice argument, uint64_t *ret
         return false;
     }
     *ret_ms = (uint64_t)ms;
-    return (ms >= 0 && ms <= TIME_MS_MAX) || fail(store, "ERR time is out of range");
+    return (ms >= 0 && ms <= BACKUP_TIME_MS_MAX) || fail(store, "ERR time is out of range");
 }
 
 static bool parse_program(struct store *store, struct reader *arguments, struct program *program)
@@ -232,7 +230,7 @@ static void note_done(struct store *store, struct reader *arguments, struct back
     }
     if (taken_ms >= backups->summary.taken_ms) {
         backups->summary.taken_ms = taken_ms;
-        set_by(&backups->summary, by);
+        backups_copy_text(backups->summary.by, BACKUP_BY_SIZE, by);
     }
     if (program.every_ms != 0) {
         schedule->holder = program.name;
@@ -250,6 +248,7 @@ static void forget(struct store *store)
     if (item != NULL) {
         map_delete(&store->map, item);
     }
+    archives_forget(&store->map);
     reply_put_ok(&store->page);
 }
 
@@ -264,6 +263,8 @@ static void execute_backup(struct store *store, struct reader *arguments, struct
         ask_turn(store, arguments, &backups);
     } else if (slice_is_word(action, "done") && count == 5) {
         note_done(store, arguments, &backups);
+    } else if (slice_is_word(action, "archive") && count == 9 && store->is_newer) {
+        archives_execute_note(store, arguments);
     } else if (slice_is_word(action, "forget") && count == 0) {
         forget(store);
     } else {
@@ -275,22 +276,31 @@ bool backups_is_note(struct slice bytes)
 {
     struct command command;
     return command_decode(bytes, &command) == 0 && command.operation == OPERATION_CALL &&
-           command.number == BACKUP_NUMBER;
+           backups_is_number(command.number);
+}
+
+static bool is_archive(struct reader arguments)
+{
+    return slice_is_word(reader_sized(&arguments), "archive");
 }
 
 static const struct command_row rows[] = {
     {.name = "kv.backup",
      .number = BACKUP_NUMBER,
      .level = LEVEL_BACKUPS,
+     .newer = {ARCHIVE_NUMBER, LEVEL_ARCHIVES, is_archive},
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",
      .since = "0.4",
      .complexity = "O(1)",
      .summary =
-         "Coordinates scheduled backups: claims a turn, records a success, or clears the records",
+         "Coordinates backups: claims a turn, records a success or the progress of a log archive, "
+         "or clears the records",
      .syntax = "{TURN {destination every:integer program} | DONE {destination every:integer "
-               "program took:integer by} | FORGET}",
+               "program took:integer by} | ARCHIVE {destination chain:integer every:integer "
+               "position:integer first:integer first-ms:integer last:integer last-ms:integer "
+               "complete-ms:integer} | FORGET}",
      .execute = execute_backup},
 };
 

@@ -9,26 +9,38 @@
 #ifndef STATE_COMMANDS_ADMIN_BACKUPS_H
 #define STATE_COMMANDS_ADMIN_BACKUPS_H
 
-#include "base/bytes.h"
+#include "state/commands/admin/archives.h"
 
 struct map;
 
 enum {
-    BACKUP_NUMBER = 2701, /* of the row of KV.BACKUP */
-    BACKUP_BY_SIZE = 128, /* with the zero byte */
+    BACKUP_NUMBER = 2701,  /* of the row of KV.BACKUP */
+    ARCHIVE_NUMBER = 2702, /* its second number, which has the subcommand ARCHIVE */
+    BACKUP_BY_SIZE = 128,  /* with the zero byte */
 };
+
+#define BACKUP_TIME_MS_MAX (10LL * 366 * 24 * 3600 * 1000) /* the longest interval or duration */
 
 struct backup_summary {
     uint64_t taken_ms;       /* when the newest good backup began */
     char by[BACKUP_BY_SIZE]; /* who took it, in printable ASCII; empty: there is none */
     uint64_t every_ms;       /* the interval of regular backups; 0: there are none */
     uint64_t expected_ms;    /* since when there should be regular backups */
+    struct archives archives;
 };
 
 void backups_summarize(const struct map *map, struct backup_summary *ret_summary);
 
 /* Returns a number that changes with the item; 0 without it. */
 uint64_t backups_digest(const struct map *map);
+
+/* Copies a text for health, pages and terminals: truncated, and with only printable bytes. */
+void backups_copy_text(char *to, size_t size, struct slice text);
+
+static inline bool backups_is_number(int64_t call_number)
+{
+    return call_number == BACKUP_NUMBER || call_number == ARCHIVE_NUMBER;
+}
 
 /* Whether an encoded write is KV.BACKUP. */
 bool backups_is_note(struct slice command);

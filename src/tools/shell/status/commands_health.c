@@ -215,7 +215,7 @@ static void print_verdict(FILE *out, const struct cluster_health *health, const 
                       failure, advice_for(KV_ERR_TIMEOUT, failure, false));
     } else if (health->serves_reads && health->serves_writes && has_other_cluster(health)) {
         (void)fputs("The servers are not one cluster\n", out);
-    } else if (overview->numbers[OVERVIEW_LINKS] > 0) {
+    } else if (health->serves_writes && overview->numbers[OVERVIEW_LINKS] > 0) {
         (void)fprintf(out,
                       "OK, the cluster follows %s, so its %s keys are read-only until the "
                       "cut-over\n",
@@ -273,19 +273,21 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
     }
     const bool is_well = health.serves_reads && health.serves_writes && !has_other_cluster(&health);
     struct overview overview = {0};
-    if (is_well) {
+    if (health.serves_reads) {
         ask_for_overview(cli, members, count, &overview);
     }
     if (cli->output.json) {
         output_json(&cli->output,
-                    json_pack("{s:b, s:b, s:b, s:o, s:o, s:o}", "ok", is_well, "serves_reads",
+                    json_pack("{s:b, s:b, s:b, s:o, s:o, s:o, s:o}", "ok", is_well, "serves_reads",
                               health.serves_reads, "serves_writes", health.serves_writes,
                               "problems", commands_health_json(&health), "backup",
-                              backup_json(&health), "migration", migration_json(&overview)));
+                              backup_json(&health), "migration", migration_json(&overview),
+                              "archive", overview_archive_json(&overview)));
     } else {
         print_verdict(cli->output.out, &health, failure, &overview);
         commands_health_print(cli->output.out, &health);
         print_backup(cli->output.out, &health);
+        overview_print_archive(cli->output.out, &overview);
     }
     return is_well ? EXIT_DONE : EXIT_NOT;
 }

@@ -7,6 +7,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <time.h>
 
 enum {
     WAIT_MS = 1000,
@@ -14,7 +15,7 @@ enum {
         1000, /* evictions and misses; src/front/web/pages/cluster_health.js has the same rule */
 };
 
-enum part { CACHE, ETCD, MEMORY, CLIENTS, MIGRATION, REPLICAS, PARTS };
+enum part { CACHE, ETCD, MEMORY, CLIENTS, MIGRATION, REPLICAS, ARCHIVE, PARTS };
 
 static const struct {
     const char *field; /* of INFO */
@@ -44,6 +45,11 @@ static const struct {
     [OVERVIEW_LAG] = {"migration_lag", MIGRATION, "lag"},
     [OVERVIEW_SILENCE_MS] = {"migration_silence_ms", MIGRATION, "silence_ms"},
     [OVERVIEW_REPLICA_LAG] = {"migration_replica_lag", REPLICAS, "lag_bytes"},
+    [OVERVIEW_FIRST_REVISION] = {"archive_first_revision", ARCHIVE, "first_revision"},
+    [OVERVIEW_FIRST_MS] = {"archive_first_time_ms", ARCHIVE, "first_time_ms"},
+    [OVERVIEW_LAST_REVISION] = {"archive_last_revision", ARCHIVE, "last_revision"},
+    [OVERVIEW_LAST_MS] = {"archive_last_time_ms", ARCHIVE, "last_time_ms"},
+    [OVERVIEW_ARCHIVE_LAG_MS] = {"archive_lag_ms", ARCHIVE, "lag_ms"},
 };
 
 static void take_text(const struct kvapp_reply *info, const char *field,
@@ -62,7 +68,7 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
     struct redis_link *link = redis_link_new(cli->client, member, WAIT_MS);
     struct kvapp_reply info;
     uint64_t etcd_keys = 0;
-    if (info_ask(link, "clients memory stats etcd migration", &info)) {
+    if (info_ask(link, "clients memory persistence stats etcd migration", &info)) {
         overview->has_info = true;
         for (size_t i = 0; i < OVERVIEW_NUMBERS; i++) {
             const uint64_t own =
@@ -78,6 +84,7 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
         take_text(&info, "migration_keyspace", overview->followed);
         take_text(&info, "migration_source", overview->source);
         take_text(&info, "migration_phase", overview->phase);
+        take_text(&info, "archive_place", overview->archive);
         etcd_keys = info_number(&info, "etcd_keys");
     }
     redis_link_free(link);
@@ -99,6 +106,8 @@ static bool is_used(const struct overview *overview, enum part part)
         return overview->has_info;
     case REPLICAS:
         return numbers[OVERVIEW_REPLICAS] > 0;
+    case ARCHIVE:
+        return overview->archive[0] != '\0';
     default:
         return numbers[OVERVIEW_LINKS] > 0;
     }
@@ -202,14 +211,50 @@ static void print_migration(FILE *out, const struct overview *overview)
                   number_describe_duration(numbers[OVERVIEW_SILENCE_MS], silence));
 }
 
+/* RFC 3339 with milliseconds, so that `kvapp rewind --to-time` accepts both ends of a range. */
+static void print_time(FILE *out, const char *before, uint64_t ms)
+{
+    const time_t seconds = (time_t)(ms / 1000);
+    struct tm parts;
+    char text[48] = "?";
+    if (gmtime_r(&seconds, &parts) != NULL) {
+        (void)strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
+    }
+    (void)fprintf(out, "%s%s.%03uZ", before, text, (unsigned)(ms % 1000));
+}
+
+static void print_archive(FILE *out, const struct overview *overview)
+{
+    const uint64_t *numbers = overview->numbers;
+    (void)fprintf(out, "Archive:   %s", overview->archive);
+    if (numbers[OVERVIEW_LAST_REVISION] == 0) {
+        (void)fputs(", no base backup yet", out);
+        return;
+    }
+    print_time(out, ", restorable from ", numbers[OVERVIEW_FIRST_MS]);
+    print_time(out, " to ", numbers[OVERVIEW_LAST_MS]);
+    (void)fprintf(out, " (revisions %" PRIu64 " to %" PRIu64 ")", numbers[OVERVIEW_FIRST_REVISION],
+                  numbers[OVERVIEW_LAST_REVISION]);
+}
+
+void overview_print_archive(FILE *out, const struct overview *overview)
+{
+    if (is_used(overview, ARCHIVE)) {
+        print_archive(out, overview);
+        (void)fputc('\n', out);
+    }
+}
+
 typedef void part_printer(FILE *out, const struct overview *overview);
 static part_printer *const printers[PARTS] = {print_cache,   print_etcd,      print_memory,
-                                              print_clients, print_migration, print_replicas};
+                                              print_clients, print_migration, print_replicas,
+                                              print_archive};
 
 size_t overview_print(FILE *out, const struct overview *overview, bool always)
 {
     const bool has_feature = is_used(overview, CACHE) || is_used(overview, ETCD) ||
                              is_used(overview, MIGRATION) || is_used(overview, REPLICAS) ||
+                             is_used(overview, ARCHIVE) ||
                              overview->numbers[OVERVIEW_STREAM_MEMORY] > 0;
     size_t lines = 0;
     for (enum part part = CACHE; part < PARTS && (always || has_feature); part++) {
@@ -226,14 +271,15 @@ size_t overview_print(FILE *out, const struct overview *overview, bool always)
 
 void overview_set_json(json_t *object, const struct overview *overview)
 {
-    static const char *const names[PARTS] = {"cache",       "etcd",      "memory",
-                                             "connections", "migration", "replicas"};
+    static const char *const names[PARTS] = {"cache",     "etcd",     "memory", "connections",
+                                             "migration", "replicas", "archive"};
     json_t *parts[PARTS] = {
         [CACHE] = json_pack("{s:o}", "policy", output_json_text(overview->policy)),
         [ETCD] = json_object(),
         [MEMORY] = json_object(),
         [CLIENTS] = json_object(),
         [REPLICAS] = json_object(),
+        [ARCHIVE] = json_pack("{s:o}", "place", output_json_text(overview->archive)),
         [MIGRATION] = json_pack("{s:o, s:o, s:o}", "keyspace", output_json_text(overview->followed),
                                 "source", output_json_text(overview->source), "phase",
                                 output_json_text(overview->phase)),
@@ -246,4 +292,13 @@ void overview_set_json(json_t *object, const struct overview *overview)
                    is_used(overview, part) ? json_incref(parts[part]) : json_null());
         json_decref(parts[part]);
     }
+}
+
+json_t *overview_archive_json(const struct overview *overview)
+{
+    json_t *all = json_object();
+    overview_set_json(all, overview);
+    json_t *archive = json_incref(json_object_get(all, "archive"));
+    json_decref(all);
+    return archive;
 }

@@ -31,6 +31,11 @@ enum overview_number {
     OVERVIEW_LAG,
     OVERVIEW_SILENCE_MS,
     OVERVIEW_REPLICA_LAG,
+    OVERVIEW_FIRST_REVISION,
+    OVERVIEW_FIRST_MS,
+    OVERVIEW_LAST_REVISION,
+    OVERVIEW_LAST_MS,
+    OVERVIEW_ARCHIVE_LAG_MS,
     OVERVIEW_NUMBERS,
 };
 
@@ -44,6 +49,7 @@ struct overview {
     char followed[OVERVIEW_TEXT_SIZE]; /* the keyspace of a migration */
     char source[OVERVIEW_TEXT_SIZE];
     char phase[OVERVIEW_TEXT_SIZE];
+    char archive[OVERVIEW_TEXT_SIZE]; /* its place; empty: the log is not archived */
 };
 
 /* Adds the INFO of a member, unless it refuses or is slow. Returns its number of etcd keys. */
@@ -52,6 +58,10 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
 /* Prints a line for each feature in use, and lines for memory and clients if there is such a line
  * or if `always` is set. Returns the number of lines. */
 size_t overview_print(FILE *out, const struct overview *overview, bool always);
+
+/* For `health`: only the line about the log archive, if there is one, and its object or null. */
+void overview_print_archive(FILE *out, const struct overview *overview);
+json_t *overview_archive_json(const struct overview *overview);
 
 /* Sets a member for each feature; null for what is unused or unknown. */
 void overview_set_json(json_t *object, const struct overview *overview);

@@ -1,0 +1,22 @@
+/* Gives a front marks and committed log entries, for archivers (protocol/native/log.h). */
+#ifndef NODE_INTERFACE_LOG_READER_H
+#define NODE_INTERFACE_LOG_READER_H
+
+#include "protocol/native/log.h"
+#include "storage/storage.h"
+
+struct kvapp_node;
+
+/*
+ * Fills in the response to LOG_MARK from the present state, except for `asked_ms`. Call it when a
+ * linearizable read has ended. Returns false if no mark can lie here: try again in a later turn.
+ */
+bool log_reader_mark(struct kvapp_node *node, const struct log_request *request,
+                     struct log_response *ret_response);
+
+/* Starts a LOG_READ, which cannot be cancelled. Returns 0, and read->on_done follows; or an error
+ * with a static sentence. */
+int log_reader_start(struct kvapp_node *node, const struct log_request *request,
+                     struct storage_read *read, const char **ret_sentence);
+
+#endif

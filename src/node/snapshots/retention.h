@@ -1,0 +1,24 @@
+/*
+ * Retains the log that archives still need (state/commands/admin/archives.h). Every server does so,
+ * because an archiver may ask any of them after a failover.
+ *
+ * Serving clients comes first. A server gives up the log of an archive that needs more than
+ * --archive-retention bytes, and does so before its disk fills. If no member has the entries, the
+ * archive has a gap, and the archiver starts a new chain with a base backup.
+ */
+#ifndef NODE_SNAPSHOTS_RETENTION_H
+#define NODE_SNAPSHOTS_RETENTION_H
+
+#include <stdint.h>
+
+struct kvapp_node;
+
+struct retention {
+    uint64_t dropped_count;    /* how often this server removed entries that an archive needed */
+    uint64_t dropped_position; /* the archive's position at the last time */
+};
+
+/* Returns the last entry that can be removed, if this server needs none up to `index`. */
+uint64_t retention_limit(struct kvapp_node *node, uint64_t index);
+
+#endif

@@ -1,0 +1,158 @@
+/*
+ * The item has, for each archive, the hash of its place (u64) and its note:
+ *
+ *     place, sized │ chain │ every_ms │ position │ first_index │ first_ms │ last_index │ last_ms
+ *     │ complete_ms
+ */
+#include "state/commands/admin/archives.h"
+
+#include "base/amounts.h"
+#include "base/codec.h"
+#include "base/hash.h"
+#include "state/commands/admin/backups.h"
+#include "state/commands/arguments.h"
+
+static struct slice item_key(void)
+{
+    return slice_of_string("archives");
+}
+
+void archive_note_fields(struct codec *codec, struct archive_note *note)
+{
+    struct slice place = slice_of_string(note->place);
+    codec_sized(codec, &place);
+    if (codec->out == NULL) {
+        backups_copy_text(note->place, sizeof note->place, place);
+        codec_require(codec, slice_equal(place, slice_of_string(note->place)));
+    }
+    codec_u64(codec, &note->chain);
+    codec_u64(codec, &note->every_ms);
+    codec_u64(codec, &note->position);
+    codec_u64(codec, &note->first_index);
+    codec_u64(codec, &note->first_ms);
+    codec_u64(codec, &note->last_index);
+    codec_u64(codec, &note->last_ms);
+    codec_u64(codec, &note->complete_ms);
+}
+
+void archives_load(const struct map *map, struct archives *ret_archives)
+{
+    struct item room;
+    const struct item *item = map_find_stored(map, BACKUPS_DATABASE, item_key(), &room);
+    *ret_archives = (struct archives){0};
+    if (item == NULL) {
+        return;
+    }
+    struct codec codec = codec_decoder(item->value);
+    while (codec.in.left > 0 && !codec.in.failed && ret_archives->count < ARCHIVES_MAX) {
+        const size_t at = ret_archives->count++;
+        codec_u64(&codec, &ret_archives->places[at]);
+        archive_note_fields(&codec, &ret_archives->notes[at]);
+    }
+}
+
+/* Returns archives->count if the place has no note. */
+static size_t index_of(const struct archives *archives, uint64_t place)
+{
+    size_t at = 0;
+    while (at < archives->count && archives->places[at] != place) {
+        at++;
+    }
+    return at;
+}
+
+const struct archive_note *archives_find(const struct archives *archives, struct slice place)
+{
+    const size_t at = place.size == 0 ? 0 : index_of(archives, hash_bytes(place.data, place.size));
+    return at < archives->count ? &archives->notes[at] : NULL;
+}
+
+void archives_forget(struct map *map)
+{
+    struct item room;
+    const struct item *item = map_find_stored(map, BACKUPS_DATABASE, item_key(), &room);
+    if (item != NULL) {
+        map_select(map, BACKUPS_DATABASE);
+        map_delete(map, item);
+    }
+}
+
+/* ---- KV.BACKUP ARCHIVE ---- */
+
+static bool parse_note(struct store *store, struct reader *arguments, struct archive_note *note)
+{
+    uint64_t *const numbers[] = {&note->every_ms,   &note->position,   &note->first_index,
+                                 &note->first_ms,   &note->last_index, &note->last_ms,
+                                 &note->complete_ms};
+    int64_t number;
+    if (!parse_integer(store, reader_sized(arguments), &number)) {
+        return false;
+    }
+    note->chain = (uint64_t)number;
+    for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {
+        if (!parse_integer_from(store, reader_sized(arguments), 0, "ERR value is out of range",
+                                &number)) {
+            return false;
+        }
+        *numbers[i] = (uint64_t)number;
+    }
+    if (note->place[0] == '\0' || note->chain == 0 || note->every_ms == 0 ||
+        note->every_ms > BACKUP_TIME_MS_MAX) {
+        return fail(store, "ERR an archive needs a place, a chain and an interval");
+    }
+    if (note->position >= store->index) {
+        return fail(store, "ERR the position is after the end of this cluster's log");
+    }
+    if (note->first_index > note->last_index || note->last_index > note->position ||
+        note->first_ms > note->last_ms || note->last_ms > store->map.time_ms) {
+        return fail(store, "ERR the restorable range is not within the archived log");
+    }
+    /* The clock of the server that named the mark may be slightly ahead. */
+    note->complete_ms = least(note->complete_ms, store->map.time_ms);
+    return true;
+}
+
+/* Puts the note into the slot `at`, and moves it to its rank. */
+static void save(struct store *store, struct archives *archives, size_t at, uint64_t place,
+                 const struct archive_note *note)
+{
+    for (; at + 1 < archives->count; at++) {
+        archives->notes[at] = archives->notes[at + 1];
+        archives->places[at] = archives->places[at + 1];
+    }
+    for (; at > 0 && archives->notes[at - 1].complete_ms <= note->complete_ms; at--) {
+        archives->notes[at] = archives->notes[at - 1];
+        archives->places[at] = archives->places[at - 1];
+    }
+    archives->notes[at] = *note;
+    archives->places[at] = place;
+    buf_clear(&store->value);
+    struct codec codec = codec_encoder(&store->value);
+    for (size_t i = 0; i < archives->count; i++) {
+        codec_u64(&codec, &archives->places[i]);
+        archive_note_fields(&codec, &archives->notes[i]);
+    }
+    map_put_in(&store->map, BACKUPS_DATABASE, item_key(), buf_slice(&store->value));
+}
+
+void archives_execute_note(struct store *store, struct reader *arguments)
+{
+    const struct slice name = reader_sized(arguments);
+    struct archive_note note = {0};
+    backups_copy_text(note.place, sizeof note.place, name);
+    if (!parse_note(store, arguments, &note)) {
+        return;
+    }
+    struct archives archives;
+    archives_load(&store->map, &archives);
+    const uint64_t place = hash_bytes(name.data, name.size);
+    const size_t at = index_of(&archives, place);
+    if (at == archives.count) {
+        archives.count = least(archives.count + 1, ARCHIVES_MAX);
+        save(store, &archives, archives.count - 1, place, &note);
+    } else if (archives.notes[at].chain != note.chain ||
+               archives.notes[at].position <= note.position) {
+        save(store, &archives, at, place, &note);
+    }
+    reply_put_ok(&store->page);
+}
