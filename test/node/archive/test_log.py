@@ -215,11 +215,11 @@ def beyond_the_limit_the_log_is_compacted_and_the_fetch_reports_a_gap(env: Envir
     cluster = env.cluster(size=1, arguments=["--archive-retention", "1G"])
     server = cluster.servers[0]
     after = archive_all(env, cluster)
-    expect_equal(ask(server, "CONFIG", "SET", "archive-retention", "2M"), b"OK", "CONFIG SET")
+    expect_equal(ask(server, "CONFIG", "SET", "archive-retention", "10M"), b"OK", "CONFIG SET")
     fill(cluster, 10, 100000)
     compact(cluster)
     expect_serves(env, server, after)
-    fill(cluster, 20, 100000)
+    fill(cluster, 100, 100000)
     wait_until(lambda: "larger than --archive-retention" in server.log(), 20, "the warning")
     result = fetch(env, cluster, after)
     expect_equal((result["status"], result["unreached"]), ("NOT_FOUND", 0), "the fetch")
