@@ -39,6 +39,11 @@ bool quarantine_serve_void(struct kvapp_node *node, const struct admin_request *
     }
     *ret_status = quarantine_plan_void(node, request->target, request->force, text);
     if (*ret_status == KV_ERR_BUSY) {
+        /* The leader must also read its own HOLD. If the request lapsed meanwhile, the leader would
+         * release an entry that was applied before, and start over forever. */
+        if (request->force && !request->dry_run && node->quarantine.held.index == request->target) {
+            node->quarantine.forced_index = request->target;
+        }
         return false;
     }
     if (*ret_status != 0 || request->dry_run) {
