@@ -100,7 +100,8 @@ static bool parse_note(struct store *store, struct reader *arguments, struct arc
         note->every_ms > BACKUP_TIME_MS_MAX) {
         return fail(store, "ERR an archive needs a place, a chain and an interval");
     }
-    if (note->position >= store->index) {
+    /* The revision is never below the index, and every copy of the map has it. */
+    if (note->position >= store->map.revision) {
         return fail(store, "ERR the position is after the end of this cluster's log");
     }
     if (note->first_index > note->last_index || note->last_index > note->position ||
