@@ -30,12 +30,21 @@ void uring_direct_done(struct uring_direct *direct)
     uring_direct_init(direct);
 }
 
-/* Returns the size of all parts, or 0 if they cannot be written directly. */
+static bool has_aligned_pages(const struct io_file_request *request)
+{
+    uint64_t bits = request->offset;
+    for (size_t i = 0; i < request->part_count; i++) {
+        bits |= (uintptr_t)request->parts[i].iov_base | request->parts[i].iov_len;
+    }
+    return bits % ALIGNMENT == 0;
+}
+
+/* Returns the size of all parts, or 0 if a copy of them cannot be written directly. */
 static size_t fitting_size(const struct io_file_request *request)
 {
     size_t size = 0;
     for (size_t i = 0; i < request->part_count; i++) {
-        if (request->parts[i].iov_len > URING_DIRECT_SIZE_MAX - size) {
+        if (request->parts[i].iov_len > URING_DIRECT_COPY_MAX - size) {
             return 0;
         }
         size += request->parts[i].iov_len;
@@ -59,26 +68,18 @@ static void make_room(struct uring_direct *direct, size_t size)
     }
     size_t capacity = CAPACITY_MIN;
     while (capacity < size) {
-        capacity *= 2;
+        capacity += capacity < URING_DIRECT_SMALL_MAX ? capacity : CAPACITY_MIN;
     }
     free(direct->bytes);
     direct->bytes = aligned_alloc(ALIGNMENT, capacity);
     direct->capacity = direct->bytes == NULL ? 0 : capacity;
 }
 
-bool uring_direct_take(struct uring_direct *direct, int fd, const struct io_file_request *request,
-                       struct iovec *ret_part)
+static bool copy_parts(struct uring_direct *direct, const struct io_file_request *request,
+                       size_t size)
 {
-    const bool may = !direct->refused && !direct->busy && !direct->pace.uses_cache;
-    size_t size = may ? fitting_size(request) : 0;
-    if (size == 0 || (request->flags & IO_WRITE_DURABLE) == 0) {
-        return false;
-    }
-    if (direct->fd < 0) {
-        open_twin(direct, fd);
-    }
     make_room(direct, size);
-    if (direct->fd < 0 || direct->bytes == NULL) {
+    if (direct->bytes == NULL) {
         return false;
     }
     size_t at = 0;
@@ -89,6 +90,28 @@ bool uring_direct_take(struct uring_direct *direct, int fd, const struct io_file
         }
     }
     CHECK(at == size);
+    return true;
+}
+
+bool uring_direct_take(struct uring_direct *direct, int fd, const struct io_file_request *request,
+                       struct iovec *ret_part)
+{
+    if (direct->refused || direct->busy) {
+        return false;
+    }
+    size_t size = 0;
+    if (!has_aligned_pages(request)) {
+        size = (request->flags & IO_WRITE_DURABLE) != 0 ? fitting_size(request) : 0;
+        if (size == 0 || (size <= URING_DIRECT_SMALL_MAX && direct->pace.uses_cache)) {
+            return false;
+        }
+    }
+    if (direct->fd < 0) {
+        open_twin(direct, fd);
+    }
+    if (direct->fd < 0 || (size > 0 && !copy_parts(direct, request, size))) {
+        return false;
+    }
     direct->busy = true;
     *ret_part = (struct iovec){.iov_base = direct->bytes, .iov_len = size};
     return true;
@@ -98,6 +121,11 @@ void uring_direct_release(struct uring_direct *direct)
 {
     CHECK(direct->busy);
     direct->busy = false;
+    if (direct->capacity > URING_DIRECT_SMALL_MAX) {
+        free(direct->bytes);
+        direct->bytes = NULL;
+        direct->capacity = 0;
+    }
 }
 
 /*

@@ -4,8 +4,8 @@
  *
  *     READ, WRITE ──► short result ──► the rest ──► ... ──► done
  *     WRITE, durable, more parts than one request takes ──► all parts ──► fdatasync ──► done
- *     WRITE, durable, whole sectors ──► directly (uring_direct.h) ──► done
- *                                           └─ not supported ──► as above
+ *     WRITE, whole sectors ──► directly (uring_direct.h) ──► done
+ *                                  └─ not supported ──► as above
  *
  * SIZE and LIST are system calls, made at once and completed through the ready queue. SIZE does not
  * wait, and io_uring has no operation for LIST, which is only used at startup.
@@ -33,8 +33,8 @@ struct uring_file {
     bool durable_each;   /* every request writes durably */
     bool syncing;        /* the fdatasync after the writes is in flight */
     uint64_t started_us; /* of a durable write */
-    bool direct; /* a direct write: `task` has one part, and plain_parts are the original ones */
-    struct iovec direct_part;
+    bool direct;
+    struct iovec direct_part; /* If `task` has this copy, plain_parts are the original ones. */
     struct iovec *plain_parts;
     size_t plain_count;
     struct uring_request request;
@@ -44,7 +44,7 @@ struct uring_file {
 static void finish(struct uring_file *own, int64_t result)
 {
     struct io_file_op *op = own->op;
-    if (own->durable_each && own->transferred <= URING_DIRECT_SIZE_MAX) {
+    if (own->durable_each && own->transferred <= URING_DIRECT_SMALL_MAX) {
         uring_direct_measured(&own->task.request.file->direct.pace, own->direct,
                               posix_now_us() - own->started_us);
     }
@@ -118,9 +118,11 @@ static void leave_direct(struct uring_file *own)
     struct io_file_request *work = &own->task.request;
     own->direct = false;
     uring_direct_release(&work->file->direct);
-    work->parts = own->plain_parts;
-    work->part_count = own->plain_count;
-    parts_advance(&work->parts, &work->part_count, own->transferred);
+    if (own->plain_parts != NULL) {
+        work->parts = own->plain_parts;
+        work->part_count = own->plain_count;
+        parts_advance(&work->parts, &work->part_count, own->transferred);
+    }
 }
 
 static void written(struct uring_file *own, int result)
@@ -247,10 +249,12 @@ static void enter_direct(struct uring_file *own)
         return;
     }
     own->direct = true;
-    own->plain_parts = work->parts;
-    own->plain_count = work->part_count;
-    work->parts = &own->direct_part;
-    work->part_count = 1;
+    if (own->direct_part.iov_len > 0) {
+        own->plain_parts = work->parts;
+        own->plain_count = work->part_count;
+        work->parts = &own->direct_part;
+        work->part_count = 1;
+    }
 }
 
 void uring_file_start(struct io *io, struct io_file_op *op, const struct io_file_request *request)
@@ -263,10 +267,8 @@ void uring_file_start(struct io *io, struct io_file_op *op, const struct io_file
         io_ready_push(io, &own->ready, on_ready);
         return;
     }
-    own->durable_each = request->kind == IO_FILE_WRITE &&
-                        (request->flags & IO_WRITE_DURABLE) != 0 &&
-                        own->task.request.part_count <= IOV_MAX;
-    if (own->durable_each) {
+    if (request->kind == IO_FILE_WRITE && own->task.request.part_count <= IOV_MAX) {
+        own->durable_each = (request->flags & IO_WRITE_DURABLE) != 0;
         own->started_us = posix_now_us();
         enter_direct(own);
     }

@@ -161,6 +161,31 @@ static void large_write_and_read_are_whole(void **state)
     io_file_close(world->io, file);
 }
 
+/* Some of these writes bypass the page cache, in place or as a copy: io/uring_direct.h. */
+static void aligned_and_unaligned_writes_can_alternate(void **state)
+{
+    struct world *world = *state;
+    enum { PAGE = 4096, LARGE = 100 * PAGE, SIZE = 8 * LARGE };
+    static const size_t sizes[] = {LARGE, 512, LARGE, PAGE - 512 - 7, 7, PAGE};
+    struct io_file *file = open_file(world, "mixed", IO_OPEN_CREATE);
+    uint8_t *bytes = aligned_alloc(PAGE, (size_t)2 * SIZE);
+    assert_non_null(bytes);
+    for (size_t i = 0; i < SIZE; i++) {
+        bytes[i] = (uint8_t)(i * 31 + i / PAGE);
+    }
+    size_t at = 0;
+    for (int round = 0; round < 2; round++) {
+        for (size_t i = 0; i < sizeof sizes / sizeof sizes[0]; at += sizes[i++]) {
+            const unsigned flags = round == 0 ? 0 : IO_WRITE_DURABLE;
+            assert_int_equal(write_bytes(world, file, at, bytes + at, sizes[i], flags), sizes[i]);
+        }
+    }
+    assert_int_equal(read_bytes(world, file, 0, bytes + SIZE, SIZE), at);
+    assert_memory_equal(bytes, bytes + SIZE, at);
+    free(bytes);
+    io_file_close(world->io, file);
+}
+
 static void several_operations_in_flight_on_one_file(void **state)
 {
     struct world *world = *state;
@@ -339,6 +364,7 @@ int main(void)
         cmocka_unit_test(read_only_file_refuses_writes),
         cmocka_unit_test(a_write_can_have_more_parts_than_the_system_allows),
         cmocka_unit_test(large_write_and_read_are_whole),
+        cmocka_unit_test(aligned_and_unaligned_writes_can_alternate),
         cmocka_unit_test(several_operations_in_flight_on_one_file),
         cmocka_unit_test(sync_works_on_files_and_directories),
         cmocka_unit_test(names_are_listed_renamed_and_removed),
