@@ -6,7 +6,8 @@
 #include <inttypes.h>
 
 static const char spare_name[] = "spare.tmp";
-static const uint8_t zeros[PREALLOC_ZEROS_SIZE];
+/* Aligned, so that they bypass the page cache (io/uring_direct.h). */
+static _Alignas(DISK_SECTOR_SIZE_MIN) const uint8_t zeros[PREALLOC_ZEROS_SIZE];
 
 static void on_op_done(struct io_file_op *op, int64_t result);
 static void created(struct segment_prealloc *prealloc);
@@ -28,16 +29,23 @@ static void on_pause_over(struct io_timer *timer)
     segment_prealloc_continue(prealloc);
 }
 
+static void on_growth_over(struct io_timer *timer)
+{
+    segment_prealloc_continue(CONTAINER_OF(timer, struct segment_prealloc, growth));
+}
+
 void segment_prealloc_init(struct segment_prealloc *prealloc, struct storage *storage)
 {
     prealloc->storage = storage;
     io_timer_init(&prealloc->pause, on_pause_over);
+    io_timer_init(&prealloc->growth, on_growth_over);
 }
 
 void segment_prealloc_done(struct segment_prealloc *prealloc)
 {
     CHECK(!prealloc->busy);
     io_timer_cancel(prealloc->storage->io, &prealloc->pause);
+    io_timer_cancel(prealloc->storage->io, &prealloc->growth);
     end(prealloc);
 }
 
@@ -71,6 +79,11 @@ static void spare_unlinked(struct segment_prealloc *prealloc)
     end(prealloc);
 }
 
+void segment_prealloc_note_shortage(struct segment_prealloc *prealloc)
+{
+    prealloc->short_until_us = io_now_us(prealloc->storage->io) + PREALLOC_SHORTAGE_US;
+}
+
 static void note_full(struct segment_prealloc *prealloc)
 {
     struct storage *storage = prealloc->storage;
@@ -81,6 +94,7 @@ static void note_full(struct segment_prealloc *prealloc)
               storage->path, prealloc->segment.size);
     }
     prealloc->full = true;
+    segment_prealloc_note_shortage(prealloc);
 }
 
 static void wait_for_space(struct segment_prealloc *prealloc)
@@ -266,6 +280,7 @@ static void next_start(struct segment_prealloc *prealloc, bool has_freed)
     storage_segment_init(storage, &prealloc->segment);
     prealloc->segment.number = count == 0 ? 1 : storage->segments.at[count - 1].number + 1;
     prealloc->busy = true;
+    io_timer_set(storage->io, &prealloc->growth, prealloc->began_us + PREALLOC_GROWTH_US);
     if (storage->writer.next_file != NULL) {
         recycle_prepared(prealloc);
     } else if (has_freed) {
@@ -273,6 +288,15 @@ static void next_start(struct segment_prealloc *prealloc, bool has_freed)
     } else {
         create_file(prealloc);
     }
+}
+
+/* Returns how many freed segments are kept for reuse. */
+static uint64_t freed_max(const struct segment_prealloc *prealloc)
+{
+    const struct storage *storage = prealloc->storage;
+    const bool is_short =
+        storage->snapshots.keeps_one || io_now_us(storage->io) < prealloc->short_until_us;
+    return io_timer_is_set(&prealloc->growth) && !is_short ? storage->segments.count : 1;
 }
 
 void segment_prealloc_continue(struct segment_prealloc *prealloc)
@@ -288,7 +312,7 @@ void segment_prealloc_continue(struct segment_prealloc *prealloc)
                      !log_read_uses_below(storage, prealloc->freed_end);
     if (writer->next_file == NULL || storage_needs_larger_sectors(storage, &writer->next_segment)) {
         next_start(prealloc, has_freed);
-    } else if (has_freed && prealloc->freed_end - prealloc->freed_first > 1) {
+    } else if (has_freed && prealloc->freed_end - prealloc->freed_first > freed_max(prealloc)) {
         prealloc->busy = true;
         storage_unlink_file(storage, begin(prealloc, unlinked),
                             segment_name(prealloc->freed_first++).text);

@@ -39,8 +39,15 @@ static void on_timer(struct io_timer *timer)
 {
     struct snapshot_tempfile *tempfile = CONTAINER_OF(timer, struct snapshot_tempfile, timer);
     struct storage *storage = tempfile->storage;
-    answer(tempfile, -ECANCELED);
+    answer(tempfile, snapshot_may_write(storage) ? tempfile->result : -ECANCELED);
     storage_continue(storage);
+}
+
+/* Calls `on_done` from io_run. */
+static void answer_later(struct snapshot_tempfile *tempfile, int64_t result)
+{
+    tempfile->result = result;
+    io_timer_set(tempfile->storage->io, &tempfile->timer, 0);
 }
 
 /* Returns true if writing is not allowed any more, and then calls `on_done` from io_run. */
@@ -48,7 +55,7 @@ static bool is_stopped(struct snapshot_tempfile *tempfile)
 {
     bool stopped = !snapshot_may_write(tempfile->storage);
     if (stopped) {
-        io_timer_set(tempfile->storage->io, &tempfile->timer, 0);
+        answer_later(tempfile, -ECANCELED);
     }
     return stopped;
 }
@@ -85,6 +92,9 @@ static void on_op_done(struct io_file_op *op, int64_t result)
     bool may_fail =
         tempfile->step == removed || tempfile->step == older_removed || tempfile->step == unlinked;
     tempfile->result = result;
+    if (result < 0 && storage_io_error(result) == KV_ERR_FULL) {
+        segment_prealloc_note_shortage(&storage->prealloc);
+    }
     if (result >= 0 && tempfile->step == opened) {
         tempfile->file = op->file;
     }
@@ -177,6 +187,10 @@ static void appended(struct snapshot_tempfile *tempfile)
 void snapshot_tempfile_append(struct snapshot_tempfile *tempfile, struct slice bytes)
 {
     if (is_stopped(tempfile)) {
+        return;
+    }
+    if (bytes.size == 0) {
+        answer_later(tempfile, 0);
         return;
     }
     tempfile->appending = bytes.size;

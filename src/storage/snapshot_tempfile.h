@@ -46,7 +46,7 @@ void snapshot_tempfile_done(struct snapshot_tempfile *tempfile);
 void snapshot_tempfile_create(struct snapshot_tempfile *tempfile);
 /* Opens the file to continue at `size`. */
 void snapshot_tempfile_resume(struct snapshot_tempfile *tempfile, uint64_t size);
-/* The bytes must stay in place until `on_done`. */
+/* The bytes must stay in place until `on_done`. They may be empty. */
 void snapshot_tempfile_append(struct snapshot_tempfile *tempfile, struct slice bytes);
 void snapshot_tempfile_sync(struct snapshot_tempfile *tempfile);
 /* Gives the file its final name and makes it the newest snapshot. Header and membership must stay

@@ -4,6 +4,10 @@
  *
  *     begin ─► header and membership ─► chunk ─► chunk ─► ... ─► commit: end, sync, rename
  *
+ * The first chunks are written one by one, so a small snapshot needs little memory. Later chunks
+ * are collected and written as whole, aligned pages, which bypass the page cache
+ * (io/uring_direct.h).
+ *
  * A failure, or storage_snapshot_abandon, removes the temporary file.
  *
  * zstd at level 1 takes about as long for a chunk as two durable writes, so compression needs no
@@ -19,13 +23,28 @@
 #include <stdlib.h>
 #include <zstd.h>
 
+enum {
+    PAGE_BYTES = LIMIT(DISK_SECTOR_SIZE_MIN, 64),
+    WRITE_SIZE = LIMIT(256 * 1024, 256), /* collected bytes at which a write begins */
+};
+
+/* The bytes that are not in the file yet. */
+struct pages {
+    uint8_t *memory;
+    size_t start; /* the first aligned offset in the memory */
+    size_t size;
+    size_t capacity;
+    size_t appending; /* bytes at the start that are being written */
+};
+
 struct snapshot_writer {
     struct snapshot_work work;
     struct storage_snapshot_write *owner;
     struct snapshot_tempfile tempfile;
     struct snapshot_header header;
     struct buf membership;
-    struct buf bytes; /* the bytes to append */
+    struct buf chunk; /* the newest one, compressed */
+    struct pages pages;
     ZSTD_CCtx *compressor;
     uint64_t sequence; /* sequence number of the next chunk */
     uint64_t raw_size;
@@ -43,7 +62,8 @@ static void writer_free(struct snapshot_work *work)
     work->storage->snapshots.writer = NULL;
     snapshot_tempfile_done(&writer->tempfile);
     buf_done(&writer->membership);
-    buf_done(&writer->bytes);
+    buf_done(&writer->chunk);
+    free(writer->pages.memory);
     ZSTD_freeCCtx(writer->compressor);
     free(writer);
 }
@@ -73,12 +93,46 @@ static void fail(struct snapshot_writer *writer, int64_t result)
     discard(writer);
 }
 
+/* Adds `size` bytes, which the caller fills. */
+static uint8_t *pages_extend(struct pages *pages, size_t size)
+{
+    if (pages->size + size > pages->capacity) {
+        const size_t before = pages->start;
+        pages->capacity = pages->size + size;
+        pages->memory = memory_grow(pages->memory, PAGE_BYTES + pages->capacity);
+        pages->start = -(uintptr_t)pages->memory % PAGE_BYTES;
+        if (pages->start != before) {
+            memmove(pages->memory + pages->start, pages->memory + before, pages->size);
+        }
+    }
+    uint8_t *at = pages->memory + pages->start + pages->size;
+    pages->size += size;
+    return at;
+}
+
+static void pages_drop_appended(struct pages *pages)
+{
+    uint8_t *first = pages->memory + pages->start;
+    if (pages->appending > 0) {
+        pages->size -= pages->appending;
+        memmove(first, first + pages->appending, pages->size);
+    }
+}
+
+/* Returns the place of the next chunk in the file. */
+static struct snapshot_place next_place(const struct snapshot_writer *writer)
+{
+    return (struct snapshot_place){.salt = writer->header.salt,
+                                   .offset = writer->tempfile.size + writer->pages.size};
+}
+
 /* Compresses a chunk and adds it to the bytes to append. */
 static void add_chunk(struct snapshot_writer *writer, struct slice raw)
 {
-    const struct snapshot_place place = {.salt = writer->header.salt,
-                                         .offset = writer->tempfile.size + writer->bytes.size};
-    snapshot_chunk_compress(writer->compressor, raw, writer->sequence++, place, &writer->bytes);
+    struct buf *chunk = &writer->chunk;
+    buf_clear(chunk);
+    snapshot_chunk_compress(writer->compressor, raw, writer->sequence++, next_place(writer), chunk);
+    memcpy(pages_extend(&writer->pages, chunk->size), chunk->data, chunk->size);
     writer->raw_size += raw.size;
 }
 
@@ -89,13 +143,22 @@ static void add_end(struct snapshot_writer *writer)
         .sequence = writer->sequence,
         .raw_size = writer->raw_size,
     };
-    struct snapshot_place place = {.salt = writer->header.salt, .offset = writer->tempfile.size};
-    snapshot_chunk_encode(&chunk, place, buf_extend(&writer->bytes, SNAPSHOT_CHUNK_HEADER_SIZE));
+    const struct snapshot_place place = next_place(writer);
+    snapshot_chunk_encode(&chunk, place, pages_extend(&writer->pages, SNAPSHOT_CHUNK_HEADER_SIZE));
 }
 
 static void append(struct snapshot_writer *writer)
 {
-    snapshot_tempfile_append(&writer->tempfile, buf_slice(&writer->bytes));
+    struct pages *pages = &writer->pages;
+    if (writer->committing || writer->tempfile.size < WRITE_SIZE) {
+        pages->appending = pages->size;
+    } else if (pages->size >= WRITE_SIZE) {
+        pages->appending = pages->size - next_place(writer).offset % PAGE_BYTES;
+    } else {
+        pages->appending = 0;
+    }
+    snapshot_tempfile_append(&writer->tempfile,
+                             slice_of(pages->memory + pages->start, pages->appending));
 }
 
 static void give_up_overtaken(struct snapshot_writer *writer)
@@ -126,12 +189,12 @@ static void on_tempfile_done(struct snapshot_tempfile *tempfile, int64_t result)
         snapshot_tempfile_finish(&writer->tempfile, &writer->header,
                                  buf_slice(&writer->membership));
     } else if (writer->sequence == 0) {
-        uint8_t *at = buf_extend(&writer->bytes, SNAPSHOT_HEADER_SIZE);
+        uint8_t *at = pages_extend(&writer->pages, SNAPSHOT_HEADER_SIZE);
         snapshot_header_encode(&writer->header, at);
         add_chunk(writer, buf_slice(&writer->membership));
         append(writer);
     } else {
-        buf_clear(&writer->bytes);
+        pages_drop_appended(&writer->pages);
         writer->work.busy = false;
         writer->owner->on_done(writer->owner, 0, "");
     }

@@ -345,7 +345,8 @@ void storage_stats(const struct storage *storage, struct storage_stats *ret_stat
 {
     *ret_stats = storage->stats;
     ret_stats->durable_index = storage->synced_last;
-    ret_stats->segment_count = storage->segments.count;
+    ret_stats->segment_count =
+        storage->segments.count + (storage->prealloc.freed_end - storage->prealloc.freed_first);
     ret_stats->cache_bytes = storage->cache.bytes;
     ret_stats->write_durations = storage->writer.durations;
 }

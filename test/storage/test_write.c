@@ -6,6 +6,7 @@
 #include "kvapp/err.h"
 #include "storage/cache.h"
 #include "storage/layout.h"
+#include "storage/snapshot.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -537,18 +538,85 @@ static void segments_of_another_size_are_not_recycled(void **state)
     assert_int_equal(storage_last_index(scene->storage), 100);
 }
 
-static void the_next_start_removes_compacted_segments(void **state)
+static void write_entries(struct scene *scene, int count)
 {
-    struct bench *bench = *state;
-    struct scene *scene = &bench->scene;
-    for (int i = 0; i < 100; i++) {
+    for (int i = 0; i < count; i++) {
         scene_append(scene, 1, 1000);
         scene_flush(scene);
         scene_settle(scene);
     }
-    scene_snapshot(scene, 94, 1);
-    storage_compact(scene->storage, 95);
     run_some(scene);
+}
+
+static void stay_idle(struct scene *scene)
+{
+    for (int turn = 0; turn < 3000; turn++) { /* of a millisecond */
+        scene_run_once(scene);
+    }
+}
+
+static unsigned segment_files(struct disk *disk)
+{
+    unsigned count = 0;
+    for (unsigned number = 1; number < 64; number++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "data/log-%016x", number);
+        count += disk_bytes(disk, path) != NULL;
+    }
+    return count;
+}
+
+/* Writes 100 entries and compacts the log before `first`. Returns the files before that. */
+static unsigned write_and_compact(struct bench *bench, uint64_t first)
+{
+    write_entries(&bench->scene, 100);
+    const unsigned before = segment_files(bench->disk);
+    scene_snapshot(&bench->scene, first - 1, 1);
+    storage_compact(bench->scene.storage, first);
+    run_some(&bench->scene);
+    return before;
+}
+
+static void a_growing_log_reuses_its_freed_segments(void **state)
+{
+    struct bench *bench = *state;
+    const unsigned before = write_and_compact(bench, 50);
+    disk_control(bench->disk)->full_from = 1; /* so that no new file can be filled */
+    write_entries(&bench->scene, 35);
+    assert_int_equal(bench->scene.stored, bench->scene.ticket);
+    assert_false(storage_is_full(bench->scene.storage));
+    assert_int_equal(segment_files(bench->disk), before);
+}
+
+static void an_idle_log_removes_its_freed_segments(void **state)
+{
+    struct bench *bench = *state;
+    const unsigned before = write_and_compact(bench, 50);
+    stay_idle(&bench->scene);
+    assert_true(segment_files(bench->disk) <= before - 3);
+}
+
+static void a_log_that_has_shrunk_keeps_few_freed_segments(void **state)
+{
+    struct bench *bench = *state;
+    assert_true(write_and_compact(bench, 100) > 10);
+    assert_true(segment_files(bench->disk) <= 4);
+}
+
+static void a_small_disk_keeps_only_one_freed_segment(void **state)
+{
+    struct bench *bench = *state;
+    storage_snapshot_keep_one(bench->scene.storage, true);
+    const unsigned before = write_and_compact(bench, 50);
+    assert_true(segment_files(bench->disk) <= before - 3);
+}
+
+static void the_next_start_removes_compacted_segments(void **state)
+{
+    struct bench *bench = *state;
+    struct scene *scene = &bench->scene;
+    (void)write_and_compact(bench, 95);
+    stay_idle(scene);
     scene_close(scene);
     /* One is kept while the server runs, to be the next segment. */
     const char *kept = "data/log-0000000000000009";
@@ -666,6 +734,10 @@ int main(void)
         CASE(entries_received_from_a_leader_are_stored_byte_for_byte),
         CASE(segments_of_another_size_are_not_recycled),
         CASE(the_size_of_the_log_from_an_entry_on_is_known),
+        CASE(a_growing_log_reuses_its_freed_segments),
+        CASE(an_idle_log_removes_its_freed_segments),
+        CASE(a_log_that_has_shrunk_keeps_few_freed_segments),
+        CASE(a_small_disk_keeps_only_one_freed_segment),
         CASE(the_next_start_removes_compacted_segments),
         CASE(any_part_of_a_torn_batch_is_cut_off),
         cmocka_unit_test(shared_entries_keep_their_bytes_after_they_have_left_the_cache),
