@@ -134,14 +134,13 @@ static int take_frame(void *context, const struct frame *frame)
     } else if (frame->type > RAFT_APPEND_RESPONSE && !inbox_accepts(frame->type)) {
         return KV_ERR_MALFORMED;
     }
-    if (node->peers->inbox.size > memory_share(&node->memory, INBOX_MAX) ||
+    if (node->peers->inbox.size + node->peers->inbox_taken_size >
+            memory_share(&node->memory, INBOX_MAX) ||
         (frame->type == FRAME_FORWARD_RESPONSE && frame->payload.size > LARGE_REPLY_SIZE &&
          memory_holds_writes(&node->memory))) {
         return FRAME_READER_RETRY;
     }
-    buf_put_u64(&node->peers->inbox, inbound->from);
-    buf_put_u8(&node->peers->inbox, frame->type);
-    buf_put_sized(&node->peers->inbox, frame->payload);
+    inbox_put(inbound, frame);
     return 0;
 }
 
@@ -189,6 +188,7 @@ static void refuse_bytes(struct inbound *inbound, size_t size, int error)
 
 static void take_bytes(struct inbound *inbound, struct slice bytes)
 {
+    inbound->in.is_trusted = inbound->from != 0;
     int result = frame_reader_push(&inbound->in, bytes, take_frame, inbound);
     if (result < 0 && inbound_wants_tls(inbound) && inbound_may_use_tls(inbound)) {
         inbound_accept_tls(inbound);

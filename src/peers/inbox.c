@@ -6,7 +6,56 @@
 #include "node/node.h"
 #include "peers/forward.h"
 
+#include <stdlib.h>
+
 enum { NOBODY = 0 }; /* the sender of a message that was dropped; no server has this id */
+
+/* The payload follows the record, unless the record owns the frame. */
+struct record {
+    uint64_t from;
+    uint8_t *frame; /* NULL, or the buffer in which a large frame was collected */
+    uint32_t size;  /* of the payload */
+    uint8_t type;
+};
+
+void inbox_put(struct inbound *inbound, const struct frame *frame)
+{
+    struct peers *peers = inbound->node->peers;
+    struct buf taken = {0};
+    const bool is_taken = frame_reader_take(&inbound->in, frame, &taken);
+    const struct record record = {inbound->from, taken.data, (uint32_t)frame->payload.size,
+                                  frame->type};
+    buf_append(&peers->inbox, &record, sizeof record);
+    if (is_taken) {
+        peers->inbox_taken_size += taken.capacity;
+    } else {
+        buf_append_slice(&peers->inbox, frame->payload);
+    }
+}
+
+static struct record next_record(struct reader *reader, struct frame *ret_frame)
+{
+    struct record record;
+    CHECK(reader->left >= sizeof record);
+    memcpy(&record, reader_bytes(reader, sizeof record).data, sizeof record);
+    ret_frame->type = record.type;
+    ret_frame->payload = record.frame != NULL
+                             ? slice_of(record.frame + FRAME_HEADER_SIZE, record.size)
+                             : reader_bytes(reader, record.size);
+    return record;
+}
+
+void inbox_clear(struct peers *peers, size_t capacity_max)
+{
+    struct reader reader = reader_of(buf_slice(&peers->inbox));
+    struct frame frame;
+    while (peers->inbox_taken_size > 0 && reader.left > 0) {
+        free(next_record(&reader, &frame).frame);
+    }
+    peers->inbox_taken_size = 0;
+    buf_clear(&peers->inbox);
+    buf_shrink(&peers->inbox, capacity_max);
+}
 
 static int take_offer(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
@@ -115,11 +164,11 @@ void inbox_drop_waits(struct kvapp_node *node, uint64_t from)
     struct reader reader = reader_of(buf_slice(&node->peers->inbox));
     while (reader.left > 0) {
         const size_t at = node->peers->inbox.size - reader.left;
-        const bool is_from = reader_u64(&reader) == from;
-        const uint8_t type = reader_u8(&reader);
-        (void)reader_sized(&reader);
-        if (is_from && is_for_waits(type)) {
-            put_u64(node->peers->inbox.data + at, NOBODY);
+        struct frame frame;
+        struct record record = next_record(&reader, &frame);
+        if (record.from == from && is_for_waits(frame.type)) {
+            record.from = NOBODY;
+            memcpy(node->peers->inbox.data + at, &record, sizeof record);
         }
     }
 }
@@ -130,10 +179,8 @@ static size_t take_messages(struct kvapp_node *node, bool vote_requests)
     struct reader reader = reader_of(buf_slice(&node->peers->inbox));
     size_t skipped = 0;
     while (reader.left > 0) {
-        uint64_t from = reader_u64(&reader);
-        struct frame frame = {.type = reader_u8(&reader)};
-        frame.payload = reader_sized(&reader);
-        CHECK(!reader.failed);
+        struct frame frame;
+        const uint64_t from = next_record(&reader, &frame).from;
         if (from == NOBODY) {
             continue;
         }
@@ -157,6 +204,5 @@ void inbox_step(struct kvapp_node *node)
     if (take_messages(node, false) > 0) {
         (void)take_messages(node, true);
     }
-    buf_clear(&node->peers->inbox);
-    buf_shrink(&node->peers->inbox, 1024 * 1024);
+    inbox_clear(node->peers, 1024 * 1024);
 }

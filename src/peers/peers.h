@@ -282,6 +282,10 @@ bool handshake_awaits_first(const struct kvapp_node *node, uint64_t id);
 
 /* Whether a peer may send this type of frame on a connection for messages. */
 bool inbox_accepts(uint8_t type);
+/* Adds the frame that the connection's reader is handling. */
+void inbox_put(struct inbound *inbound, const struct frame *frame);
+/* Drops all messages. Keeps at most `capacity_max` bytes of memory. */
+void inbox_clear(struct peers *peers, size_t capacity_max);
 /* Gives all received messages to their parts of the node. */
 void inbox_step(struct kvapp_node *node);
 void inbox_drop_waits(struct kvapp_node *node, uint64_t from);
@@ -398,7 +402,8 @@ struct peers {
     size_t inbound_count;
     struct refusal refusals[MEMBERS_MAX]; /* the newest ones */
     size_t refusal_next;                  /* the slot for the next one */
-    struct buf inbox;                     /* records: from u64, type u8, size u32, payload */
+    struct buf inbox;                     /* records: see inbox.c */
+    size_t inbox_taken_size;              /* bytes of the buffers that these records own */
     struct snapshot_receive snapshot_receive;
 
     struct outbound join;

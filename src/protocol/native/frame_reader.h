@@ -11,6 +11,7 @@
 /* All zero: a reader for a new connection. */
 struct frame_reader {
     struct buf unread; /* an incomplete frame, or everything after a pause */
+    bool is_trusted;   /* The sender may make the reader allocate a whole frame in advance. */
 };
 
 /*
@@ -33,5 +34,10 @@ void frame_reader_done(struct frame_reader *reader);
  */
 int frame_reader_push(struct frame_reader *reader, struct slice bytes, frame_reader_fn handle,
                       void *context);
+
+/* While a frame is handled: if the reader has collected it in a large buffer of its own, moves that
+ * buffer to *ret_bytes and returns true. The handler must then return 0. */
+bool frame_reader_take(struct frame_reader *reader, const struct frame *frame,
+                       struct buf *ret_bytes);
 
 #endif

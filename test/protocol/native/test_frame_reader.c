@@ -108,6 +108,72 @@ static void a_frame_that_the_handler_puts_off_is_passed_again(void **state)
     buf_done(&bytes);
 }
 
+struct taker {
+    struct frame_reader reader;
+    struct handled handled;
+    size_t taken_count;
+};
+
+static int take(void *context, const struct frame *frame)
+{
+    struct taker *taker = context;
+    struct buf bytes = {0};
+    taker->taken_count += frame_reader_take(&taker->reader, frame, &bytes);
+    const int result = handle(&taker->handled, frame);
+    buf_done(&bytes);
+    return result;
+}
+
+static void large_frames_can_be_taken_from_the_reader(void **state)
+{
+    (void)state;
+    enum { LARGE_FRAMES = 5, LARGE_SIZE = 50000, PART_MAX = 20000 };
+    struct prng prng;
+    prng_init(&prng, 7);
+    struct buf bytes = {0};
+    for (int i = 0; i < LARGE_FRAMES; i++) {
+        put_frames(&prng, 2, &bytes);
+        const size_t position = frame_begin(&bytes, FRAME_CLIENT_REQUEST);
+        memset(buf_extend(&bytes, LARGE_SIZE), i, LARGE_SIZE);
+        frame_end(&bytes, position);
+    }
+    struct taker whole = {0};
+    assert_int_equal(frame_reader_push(&whole.reader, buf_slice(&bytes), take, &whole), 0);
+    assert_int_equal(whole.taken_count, 0); /* These bytes are the caller's. */
+    for (int round = 0; round < 20; round++) {
+        struct taker split = {.reader.is_trusted = round % 2 == 0};
+        for (size_t at = 0; at < bytes.size;) {
+            size_t size = prng_between(&prng, 1, PART_MAX);
+            size = size < bytes.size - at ? size : bytes.size - at;
+            const struct slice part = slice_of(bytes.data + at, size);
+            assert_int_equal(frame_reader_push(&split.reader, part, take, &split), 0);
+            at += size;
+        }
+        assert_int_equal(split.taken_count, LARGE_FRAMES);
+        assert_true(
+            slice_equal(buf_slice(&split.handled.payloads), buf_slice(&whole.handled.payloads)));
+        buf_done(&split.handled.payloads);
+        frame_reader_done(&split.reader);
+    }
+    buf_done(&whole.handled.payloads);
+    buf_done(&bytes);
+}
+
+static void a_header_alone_allocates_little_memory(void **state)
+{
+    (void)state;
+    struct buf bytes = {0};
+    const size_t position = frame_begin(&bytes, FRAME_CLIENT_REQUEST);
+    memset(buf_extend(&bytes, 100000), 0, 100000);
+    frame_end(&bytes, position);
+    struct taker taker = {0};
+    const struct slice header = slice_of(bytes.data, FRAME_HEADER_SIZE);
+    assert_int_equal(frame_reader_push(&taker.reader, header, take, &taker), 0);
+    assert_true(taker.reader.unread.capacity < 1000);
+    frame_reader_done(&taker.reader);
+    buf_done(&bytes);
+}
+
 static void another_protocol_is_an_error(void **state)
 {
     (void)state;
@@ -156,6 +222,8 @@ int main(void)
         cmocka_unit_test(frames_do_not_depend_on_how_the_bytes_are_split),
         cmocka_unit_test(frames_after_a_pause_wait_for_the_next_push),
         cmocka_unit_test(a_frame_that_the_handler_puts_off_is_passed_again),
+        cmocka_unit_test(large_frames_can_be_taken_from_the_reader),
+        cmocka_unit_test(a_header_alone_allocates_little_memory),
         cmocka_unit_test(another_protocol_is_an_error),
         cmocka_unit_test(a_frame_is_the_same_if_its_payload_is_sent_in_parts),
     };
