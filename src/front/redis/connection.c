@@ -30,6 +30,7 @@
 enum {
     RECEIVED_MAX = 1024 * 1024, /* bytes to receive while a batch is executed */
     IDLE_CAPACITY = 16 * 1024,  /* bytes that the receive buffer of an idle connection may keep */
+    RESERVE_FACTOR = 8,         /* see keep_bytes */
     /* Each turn checks the newest waits, and all short ones. The others are checked less often, so
      * that thousands of paused clients do not slow down the rest. */
     NEWEST_WAITS = 64,
@@ -265,6 +266,21 @@ static void drop_decoded(struct redis_connection *redis)
     }
 }
 
+/* Keeps bytes that cannot be executed yet. If they end in a long argument, makes room for its rest,
+ * because growing in steps would copy the request several times. A client gets room only in
+ * proportion to what it has sent. */
+static void keep_bytes(struct client_connection *connection, struct slice bytes)
+{
+    struct redis_connection *redis = redis_of(connection);
+    const struct resp_decoder *decoder = &redis->decoder;
+    const size_t end = decoder->from + decoder->argument_size + strlen("\r\n");
+    if (decoder->in_argument && !decoder->discards && end <= bytes.size * RESERVE_FACTOR &&
+        !connection->front->memory->is_tight) {
+        (void)buf_reserve(&redis->received, end);
+    }
+    buf_append_slice(&redis->received, bytes);
+}
+
 /* Takes bytes from the client, or none, to continue with those received earlier. */
 static void take_bytes(struct client_connection *connection, struct slice bytes)
 {
@@ -283,7 +299,7 @@ static void take_bytes(struct client_connection *connection, struct slice bytes)
     if (redis->received.size == 0) {
         size_t used = execute_bytes(connection, bytes);
         if (used < bytes.size) {
-            buf_append(&redis->received, bytes.data + used, bytes.size - used);
+            keep_bytes(connection, slice_of(bytes.data + used, bytes.size - used));
         }
     } else {
         buf_append_slice(&redis->received, bytes);
