@@ -15,6 +15,13 @@ static inline int compare_bytes(const uint8_t *one, const uint8_t *other, size_t
         const size_t at = get_u64(one) == get_u64(other) ? size - 8 : 0;
         a = get_u64(one + at);
         b = get_u64(other + at);
+    } else if (size > 16 && size <= 32) {
+        const size_t at = get_u64(one) != get_u64(other)                           ? 0
+                          : get_u64(one + 8) != get_u64(other + 8)                 ? 8
+                          : get_u64(one + size - 16) != get_u64(other + size - 16) ? size - 16
+                                                                                   : size - 8;
+        a = get_u64(one + at);
+        b = get_u64(other + at);
     } else if (size >= 4 && size < 8) {
         a = get_u32(one) | (uint64_t)get_u32(one + size - 4) << 32;
         b = get_u32(other) | (uint64_t)get_u32(other + size - 4) << 32;

@@ -1,5 +1,6 @@
 #include "state/tree/item_record.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/tree_memory.h"
@@ -105,14 +106,19 @@ void record_read(const struct element *element, struct item *ret_item)
     }
 }
 
+/* A write does this for every record of its leaf. record_read would load each outside value into
+ * the CPU cache. */
 uint64_t record_expiry(struct slice record)
 {
-    struct item item;
-    if (!record_expires(record)) {
-        return UINT64_MAX;
+    const unsigned marks = record.data[0];
+    const size_t numbers = (marks & RECORD_REWRITTEN) != 0 ? 3 : 1;
+    const uint8_t *at = record.data + 1 + numbers * ((marks & RECORD_WIDE) != 0 ? 8 : 4);
+    uint64_t earliest = UINT64_MAX;
+    if ((marks & RECORD_EXPIRES) != 0) {
+        earliest = get_u64(at);
+        at += 8;
     }
-    record_read(&(const struct element){.value = record}, &item);
-    return item_earliest(&item);
+    return (marks & RECORD_TYPE) == TYPE_OF_FIELDS ? least(earliest, get_u64(at)) : earliest;
 }
 
 void outside_drop(struct outside_value *outside, bool has_trees, struct elements_garbage *garbage)
