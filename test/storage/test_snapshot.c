@@ -49,6 +49,19 @@ static void chunks_of_any_size_come_back(void **state)
     shots_check(&bench->shots, 10);
 }
 
+static void a_large_snapshot_is_written_in_few_operations(void **state)
+{
+    struct bench *bench = *state;
+    enum { CHUNKS = 600 };
+    fill(bench, 9);
+    bench->shots.chunk_size = 4001;
+    bench->shots.chunks = CHUNKS;
+    const uint64_t before = disk_control(bench->disk)->changes;
+    take(bench, 5);
+    assert_true(disk_control(bench->disk)->changes - before < CHUNKS / 2);
+    shots_check(&bench->shots, 5);
+}
+
 static void without_a_snapshot_there_is_nothing_to_read_or_to_send(void **state)
 {
     struct bench *bench = *state;
@@ -393,6 +406,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_snapshot_and_the_log_behind_it_survive_a_restart, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(chunks_of_any_size_come_back, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_large_snapshot_is_written_in_few_operations, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(without_a_snapshot_there_is_nothing_to_read_or_to_send,
                                         set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_newest_two_are_kept, set_up, tear_down),
