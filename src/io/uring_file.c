@@ -5,6 +5,7 @@
  *     READ, WRITE ──► short result ──► the rest ──► ... ──► done
  *     WRITE, durable, more parts than one request takes ──► all parts ──► fdatasync ──► done
  *     WRITE, whole sectors ──► directly (uring_direct.h) ──► done
+ *                                  ├─ durable, and a large copy ──► fdatasync ──► done
  *                                  └─ not supported ──► as above
  *
  * SIZE and LIST are system calls, made at once and completed through the ready queue. SIZE does not
@@ -268,9 +269,12 @@ void uring_file_start(struct io *io, struct io_file_op *op, const struct io_file
         return;
     }
     if (request->kind == IO_FILE_WRITE && own->task.request.part_count <= IOV_MAX) {
-        own->durable_each = (request->flags & IO_WRITE_DURABLE) != 0;
         own->started_us = posix_now_us();
         enter_direct(own);
+        /* A large copy gets its own fdatasync, which does not wait for the kernel thread that
+         * completes direct durable writes while the CPUs are busy (uring_direct.h). */
+        own->durable_each = (request->flags & IO_WRITE_DURABLE) != 0 &&
+                            own->direct_part.iov_len <= URING_DIRECT_SMALL_MAX;
     }
     uring_start(own->uring, &own->request);
 }
