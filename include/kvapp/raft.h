@@ -197,6 +197,7 @@ enum raft_event_type {
     /* Optional, before the first message: the driver knows from before a restart that the log is
      * committed up to an entry. The term in which it learned that must be durable. */
     RAFT_COMMIT_RECALLED,
+    RAFT_HEARTBEAT_ASKED, /* send heartbeats now, so that the followers learn the commit index */
 };
 
 struct raft_compacted {
@@ -400,7 +401,7 @@ void raft_free(struct raft *raft);
 /*
  * Handles an event. Returns 0 and fills in *ret_effects, or changes nothing and returns
  *   KV_ERR_NOT_LEADER  Only a leader accepts proposals, reads, membership changes, transfers and
- *                      requests to step down.
+ *                      requests for heartbeats or to step down.
  *   KV_ERR_BUSY        Too many entries are uncommitted (uncommitted_max), or a transfer is in
  *                      progress. For a membership change also: this term's no-op or the membership
  *                      in force is not committed yet.
@@ -447,6 +448,18 @@ bool raft_is_repairing(const struct raft *raft);
  * commit index without a heartbeat round. The driver must read the clock for now_ms after the read
  * arrived. now_ms must not be lower than in the last event. */
 bool raft_lease_holds(const struct raft *raft, uint64_t now_ms);
+/* Follower: the term to send with a request for the read index. The driver must get it after the
+ * reads arrived. 0: this server is being repaired, so its term must not count. */
+uint64_t raft_read_term(const struct raft *raft);
+/*
+ * Leader: returns the read index for a request of server `from`, in which `term` counts as that
+ * server's reply to a heartbeat round. Returns 0 if no quorum has confirmed the leadership yet.
+ * Then the driver steps RAFT_READ_ASKED, and may call this again until that read is released.
+ * `tag` is the tag of that read, or a lower one that is higher than all tags from before the
+ * request arrived; 0: there is none yet.
+ */
+uint64_t raft_follower_read_index(const struct raft *raft, uint64_t from, uint64_t term,
+                                  uint64_t tag);
 /* The target of the leadership transfer; 0 if there is none. */
 uint64_t raft_transfer_target(const struct raft *raft);
 

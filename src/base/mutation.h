@@ -62,6 +62,7 @@ enum mutation {
     MUTATION_keep_old_login = 48, /* a login without a leader outlasts the change of its password */
     MUTATION_messages_overtake = 49,    /* the leader's messages overtake earlier ones in the log */
     MUTATION_lock_without_waiting = 50, /* etcd's Lock does not wait for earlier holders */
+    MUTATION_read_without_term = 51,    /* a follower confirms its own read, whatever its term */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -1,9 +1,10 @@
 /*
  * Reads on followers (Ongaro's thesis, 6.4). The follower asks its leader for the read index. The
- * leader confirms with its next heartbeat round that it leads, and replies with its commit index.
- * The follower answers the reads once it has applied that entry.
+ * leader replies with its commit index when a quorum has confirmed that it leads. The follower's
+ * term is one such confirmation (raft/read_index.c), so three voters need no heartbeat round. The
+ * follower answers the reads once it has applied that entry.
  *
- *     follower   reads of a turn ──request: tag──►  leader  ──round──► a majority
+ *     follower   reads of a turn ──request: tag, term──►  leader  ──round, if needed──► a majority
  *                applied? ──► answers  ◄──response: tag, index──
  *
  * A question is about all reads up to its tag, which all arrived before the question was sent. So
@@ -11,12 +12,14 @@
  * asking again with the same tag is harmless. For the same reason no tag may be used again, not
  * even after a restart: an old answer would confirm newer reads.
  *
- * The leader stores a question as a record: the follower's id u64, its tag u64.
+ * The leader stores a question as a record: the follower's id u64, its tag u64, its term u64.
  */
 #include "node/node.h"
 
 /* bytes of one turn's questions; followers repeat dropped ones */
-enum { QUESTIONS_SIZE_MAX = 64 * 1024 };
+enum { QUESTIONS_SIZE_MAX = 96 * 1024 };
+
+enum { QUESTION_SIZE = 24, QUESTION_TERM_OFFSET = 16 };
 
 int read_index_take_request(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
@@ -26,8 +29,38 @@ int read_index_take_request(struct kvapp_node *node, uint64_t from, struct slice
     if (err == 0 && questions->size < QUESTIONS_SIZE_MAX) {
         buf_put_u64(questions, from);
         buf_put_u64(questions, request.tag);
+        buf_put_u64(questions, request.term);
     }
     return err;
+}
+
+/* Moves the questions that a quorum has confirmed to `confirmed`. `tag` is that of their batch. */
+static void move_confirmed(const struct raft *raft, struct buf *questions, uint64_t tag,
+                           struct buf *confirmed)
+{
+    size_t kept = 0;
+    for (size_t at = 0; at < questions->size; at += QUESTION_SIZE) {
+        const uint8_t *question = questions->data + at;
+        const uint64_t term = get_u64(question + QUESTION_TERM_OFFSET);
+        if (raft_follower_read_index(raft, get_u64(question), term, tag) != 0) {
+            buf_append(confirmed, question, QUESTION_SIZE);
+        } else {
+            memmove(questions->data + kept, question, QUESTION_SIZE);
+            kept += QUESTION_SIZE;
+        }
+    }
+    questions->size = kept;
+}
+
+void read_index_take_confirmed(struct kvapp_node *node, struct buf *confirmed)
+{
+    for (struct list *at = node->reads.waiting.next; at != &node->reads.waiting; at = at->next) {
+        struct read_batch *batch = CONTAINER_OF(at, struct read_batch, link);
+        if (batch->kind == READ_REMOTE && batch->index == 0) {
+            move_confirmed(node->core.raft, &batch->bytes, batch->tag, confirmed);
+        }
+    }
+    move_confirmed(node->core.raft, &node->reads.asked[READ_REMOTE], 0, confirmed);
 }
 
 /* Gives the read index to all batches up to the tag. */
@@ -74,7 +107,9 @@ void read_index_ask(struct kvapp_node *node, uint64_t tag)
     if (out == NULL) {
         return;
     }
-    const struct read_index_request request = {.tag = tag};
+    const bool has_term = level_is_spoken_by(&node->shared, node->core.leader, LEVEL_READ_TERMS);
+    const struct read_index_request request = {
+        .tag = tag, .term = has_term ? raft_read_term(node->core.raft) : 0};
     read_index_request_encode(&request, send_buffer_begin(out));
     send_buffer_end(out);
     reads->sent_tag = tag;
@@ -88,6 +123,7 @@ void read_index_answer(struct kvapp_node *node, const struct buf *questions, uin
     while (reader.left > 0) {
         uint64_t from = reader_u64(&reader);
         const struct read_index_response response = {.tag = reader_u64(&reader), .index = index};
+        (void)reader_u64(&reader); /* the term */
         CHECK(!reader.failed);
         struct send_buffer *out = shared_send_buffer(&node->shared, from);
         if (out != NULL) {
@@ -102,5 +138,14 @@ void reads_announce_commit(struct kvapp_node *node, uint64_t index)
     if (node->core.role == RAFT_LEADER && index > node->reads.announced_index) {
         node->reads.urgent_index = index;
         node->shared.more_work = true;
+    }
+}
+
+void reads_send_commit(struct kvapp_node *node)
+{
+    if (node->reads.urgent_index > node->reads.announced_index) {
+        node->reads.announced_index = node->core.commit_index;
+        /* step_time ran before in this turn, so the core still leads. */
+        CHECK(step_event(node, (struct raft_event){.type = RAFT_HEARTBEAT_ASKED}) == 0);
     }
 }

@@ -57,6 +57,7 @@ void reads_done(struct reads *reads)
     for (size_t kind = 0; kind < READ_KINDS; kind++) {
         buf_done(&reads->asked[kind]);
     }
+    buf_done(&reads->confirmed);
     buf_done(&reads->answering);
     buf_done(&reads->resumed);
     buf_done(&reads->starved.queue.records);
@@ -145,24 +146,31 @@ static uint64_t newest_write(const struct buf *records)
 
 /* ---- the read index ---- */
 
-/* Makes a batch of the reads of one kind that have gathered. */
-static struct read_batch *begin_batch(struct kvapp_node *node, enum read_kind kind)
+/* Makes a batch of the reads of one kind, and empties their buffer. */
+static struct read_batch *make_batch(struct kvapp_node *node, enum read_kind kind,
+                                     struct buf *bytes)
 {
     struct read_batch *batch = take_spare(&node->reads);
     struct buf empty = batch->bytes;
-    batch->bytes = node->reads.asked[kind];
-    node->reads.asked[kind] = empty;
+    batch->bytes = *bytes;
+    *bytes = empty;
     batch->kind = kind;
     batch->tag = node->reads.next_tag++;
     batch->index = 0;
     batch->time_ms = 0;
     batch->leaderless_failed = false;
     batch->late_failed = false;
+    batch->is_vouched = false;
     batch->asked_ms = shared_now_ms(&node->shared);
     batch->deadline_ms = batch->asked_ms + REQUEST_TIMEOUT_MS;
     batch->busy_ms = node->machine.busy_ms;
     list_push(&node->reads.waiting, &batch->link);
     return batch;
+}
+
+static struct read_batch *begin_batch(struct kvapp_node *node, enum read_kind kind)
+{
+    return make_batch(node, kind, &node->reads.asked[kind]);
 }
 
 /* Returns the newest tag of a batch that has no read index yet; 0: there is none. */
@@ -279,15 +287,29 @@ static void use_lease(struct kvapp_node *node)
     buf_clear(asked);
 }
 
+/* Leader: gives the read index to the questions for which the follower completes the quorum. */
+static void use_follower_terms(struct kvapp_node *node)
+{
+    read_index_take_confirmed(node, &node->reads.confirmed);
+    if (node->reads.confirmed.size > 0) {
+        struct read_batch *batch = make_batch(node, READ_REMOTE, &node->reads.confirmed);
+        batch->is_vouched = true;
+        set_index(node, batch, node->core.commit_index);
+        reads_announce_commit(node, batch->index);
+    }
+}
+
 static void request_round(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
     reads->core_tag = reads->next_tag++;
-    reads->announced_index = node->core.commit_index;
     const struct raft_event event = {.type = RAFT_READ_ASKED, .read_tag = reads->core_tag};
     int err = step_event(node, event);
     /* step_time ran before in this turn, so the core still leads. */
     CHECK(err == 0);
+    if (node->core.effects.message_count > 0) { /* Otherwise it waits for the previous round. */
+        reads->announced_index = node->core.commit_index;
+    }
 }
 
 static void reject_reads(struct kvapp_node *node)
@@ -330,12 +352,11 @@ void reads_request_index(struct kvapp_node *node)
     node->reads.delay.until_us = 0;
     if (raft_role(node->core.raft) == RAFT_LEADER) {
         use_lease(node);
+        use_follower_terms(node);
         if (!is_delayed(node)) {
             begin_round(node);
         }
-        if (node->reads.urgent_index > node->reads.announced_index) {
-            request_round(node);
-        }
+        reads_send_commit(node);
         return;
     }
     reject_reads(node);
@@ -362,6 +383,19 @@ void reads_set_index(struct kvapp_node *node, uint64_t tag, uint64_t index)
 
 /* ---- replies: see also reads_reply.c ---- */
 
+/* The state is not older than the moment at which the batch was requested. */
+static void note_fresh(struct kvapp_node *node, const struct read_batch *batch)
+{
+    struct reads *reads = &node->reads;
+    /* This is the first time that the log is known to be as new as the leader's. */
+    if (reads->fresh_ms == UINT64_MAX) {
+        membership_check_address(node);
+    }
+    if (reads->fresh_ms == UINT64_MAX || reads->fresh_ms < batch->asked_ms) {
+        reads->fresh_ms = batch->asked_ms;
+    }
+}
+
 void reads_reply_ready(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
@@ -376,12 +410,8 @@ void reads_reply_ready(struct kvapp_node *node)
         if (!is_ready(node, batch)) {
             continue;
         }
-        /* This is the first time that the log is known to be as new as the leader's. */
-        if (reads->fresh_ms == UINT64_MAX) {
-            membership_check_address(node);
-        }
-        if (reads->fresh_ms == UINT64_MAX || reads->fresh_ms < batch->asked_ms) {
-            reads->fresh_ms = batch->asked_ms;
+        if (!batch->is_vouched) {
+            note_fresh(node, batch);
         }
         reads->confirmed_us = batch->confirmed_us;
         reads->confirmed_kind = batch->kind;

@@ -37,6 +37,8 @@ struct read_batch {
     uint64_t busy_ms;       /* state_machine.busy_ms at asked_ms */
     bool leaderless_failed; /* Requests with fails_without_leader have ended. */
     bool late_failed;       /* Requests with fails_if_behind have ended. */
+    /* Its questions were confirmed by their senders' terms, which may be older than asked_ms. */
+    bool is_vouched;
     struct buf bytes; /* records (request.h), or questions (follower_reads.c); empty: only asked_ms
                          matters */
 };
@@ -45,6 +47,7 @@ struct reads {
     struct buf asked[READ_KINDS]; /* for each kind, the records of reads that are in no batch yet */
     struct list waiting;          /* batches in the order of their tags */
     struct list spare;
+    struct buf confirmed;  /* scratch space for read_index_take_confirmed */
     struct buf answering;  /* the records that are being answered */
     size_t answered;       /* bytes of the records that have been answered */
     uint64_t confirmed_us; /* of the batch that is being answered, 0: there is none; timeline.h */
@@ -103,11 +106,16 @@ int read_index_take_request(struct kvapp_node *node, uint64_t from, struct slice
 int read_index_take_response(struct kvapp_node *node, uint64_t from, struct slice payload);
 /* Asks the leader for the read index of all reads up to the tag, unless that is under way. */
 void read_index_ask(struct kvapp_node *node, uint64_t tag);
+/* Leader: moves the questions that need not wait for the end of a heartbeat round to `confirmed`.
+ * Their read index is the commit index. */
+void read_index_take_confirmed(struct kvapp_node *node, struct buf *confirmed);
 /* Replies to the followers' questions in a batch's bytes; index 0: this server does not lead. */
 void read_index_answer(struct kvapp_node *node, const struct buf *questions, uint64_t index);
 /* Leader: tells the followers in the next turn that this entry is committed. Otherwise they learn
  * it with the next write or heartbeat. */
 void reads_announce_commit(struct kvapp_node *node, uint64_t index);
+/* Leader: sends the heartbeats that reads_announce_commit has asked for. */
+void reads_send_commit(struct kvapp_node *node);
 
 /* See `late_since_ms` in interface/view.h. */
 uint64_t reads_late_since_ms(const struct kvapp_node *node);

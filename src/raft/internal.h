@@ -377,6 +377,8 @@ uint64_t quorum_value(const uint64_t *values, size_t count);
 bool quorum_voted(const struct raft *raft);
 uint64_t quorum_match(const struct raft *raft);
 uint64_t quorum_round(const struct raft *raft);
+/* As quorum_round, but the server `id` counts as if it had replied to every round. */
+uint64_t quorum_round_with(const struct raft *raft, uint64_t id);
 uint64_t quorum_lease_until(const struct raft *raft);
 uint64_t quorum_last_contact_ms(const struct raft *raft, uint64_t now_ms);
 

@@ -51,7 +51,8 @@ static uint64_t value_of(const struct peer *peer, enum field field)
     UNREACHABLE();
 }
 
-static uint64_t quorum_of(const struct raft *raft, enum field field, uint64_t own)
+/* This server has the value `own`, and so does the server `ally`; 0: there is none. */
+static uint64_t quorum_with(const struct raft *raft, enum field field, uint64_t own, uint64_t ally)
 {
     uint64_t values[RAFT_MEMBERS_MAX] = {0};
     uint64_t values_old[RAFT_MEMBERS_MAX] = {0};
@@ -60,7 +61,7 @@ static uint64_t quorum_of(const struct raft *raft, enum field field, uint64_t ow
     for (size_t i = 0; i < raft->peer_count; i++) {
         const struct peer *peer = &raft->peers[i];
         uint64_t value = own;
-        if (field == FIELD_VOTE || !peer_is_self(raft, peer)) {
+        if (field == FIELD_VOTE || (!peer_is_self(raft, peer) && peer->id != ally)) {
             value = value_of(peer, field);
         }
         if (peer->voter || MUTATION(count_learners)) {
@@ -78,6 +79,11 @@ static uint64_t quorum_of(const struct raft *raft, enum field field, uint64_t ow
     return reached_old < reached ? reached_old : reached;
 }
 
+static uint64_t quorum_of(const struct raft *raft, enum field field, uint64_t own)
+{
+    return quorum_with(raft, field, own, 0);
+}
+
 bool quorum_voted(const struct raft *raft)
 {
     return quorum_of(raft, FIELD_VOTE, 0) == 1;
@@ -91,6 +97,11 @@ uint64_t quorum_match(const struct raft *raft)
 uint64_t quorum_round(const struct raft *raft)
 {
     return quorum_of(raft, FIELD_ROUND, UINT64_MAX);
+}
+
+uint64_t quorum_round_with(const struct raft *raft, uint64_t id)
+{
+    return quorum_with(raft, FIELD_ROUND, UINT64_MAX, id);
 }
 
 uint64_t quorum_lease_until(const struct raft *raft)

@@ -216,6 +216,7 @@ static int event_check(const struct raft *raft, const struct raft_event *event)
     case RAFT_PROPOSED:
         return leader_request_check(raft, event);
     case RAFT_READ_ASKED:
+    case RAFT_HEARTBEAT_ASKED:
     case RAFT_STEP_DOWN_ASKED:
         return check_quorum_leads_at(raft, event->now_ms) ? 0 : KV_ERR_NOT_LEADER;
     case RAFT_COMPACTED:
@@ -282,6 +283,9 @@ static void dispatch(struct raft *raft, const struct raft_event *event)
         break;
     case RAFT_READ_ASKED:
         read_index_request(raft, event->read_tag);
+        break;
+    case RAFT_HEARTBEAT_ASKED:
+        leader_send_heartbeats(raft);
         break;
     case RAFT_STORED:
         stored(raft);

@@ -13,6 +13,12 @@
  *
  * Appends carry the number of the newest round. Heartbeats repeat it, in case a message was lost.
  *
+ * A follower that asks for the read index sends its term. If that is the leader's term, the request
+ * proves what a reply to a round would: the follower was still in this term after the read arrived.
+ * So it counts like one, by the leader's membership: a learner adds nothing, and a joint membership
+ * needs both majorities. With three voters, the leader and the follower are a quorum, and no round
+ * is needed. The proof holds only for the reads of that request, which may have been delayed.
+ *
  * A lease confirms the same by the clock. A voter that replies to a round votes for no other server
  * for a promised time from when it received the round. So when a quorum has replied to a round that
  * the leader *sent* less than that time ago, there is no newer leader yet. With leases, every
@@ -133,4 +139,23 @@ void read_index_drop(struct raft *raft)
 {
     raft->reads.tag_waiting = 0;
     raft->reads.round_tag = 0;
+}
+
+uint64_t raft_read_term(const struct raft *raft)
+{
+    return repair_is_pending(raft) ? 0 : raft->term;
+}
+
+uint64_t raft_follower_read_index(const struct raft *raft, uint64_t from, uint64_t term,
+                                  uint64_t tag)
+{
+    if (raft->role != RAFT_LEADER ||
+        (raft->commit_index < raft->noop_index && !MUTATION(read_before_noop)) ||
+        (term != raft->term && !MUTATION(read_without_term))) {
+        return 0;
+    }
+    /* Replies of other servers count only if their round started after the request arrived. */
+    const bool has_round = tag != 0 && tag <= raft->reads.round_tag;
+    const uint64_t round = has_round ? raft->reads.round_number : UINT64_MAX;
+    return quorum_round_with(raft, from) >= round ? raft->commit_index : 0;
 }

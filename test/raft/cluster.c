@@ -5,6 +5,7 @@
 #include "cluster_check.h"
 #include "raft/membership.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -130,6 +131,35 @@ static void release_reads(struct server *server, uint64_t tag, uint64_t index)
     server->read_count = kept;
 }
 
+/* Answers a follower's request if its term completes the quorum. */
+static bool answer_early(struct server *server, const struct pending_read *read)
+{
+    const uint64_t index =
+        read->from == 0 ? 0
+                        : raft_follower_read_index(server->raft, read->from, read->term, read->tag);
+    if (index == 0) {
+        return false;
+    }
+    CHECK(index >= read->index_min);
+    TRACE(&server->trace, TRACE_DEBUG,
+          "term %" PRIu64 " of server %" PRIu64 " completes the quorum: read index %" PRIu64,
+          read->term, read->from, index);
+    server->cluster->reads_served++;
+    server->cluster->reads_vouched++;
+    return true;
+}
+
+static void answer_questions(struct server *server)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < server->read_count; i++) {
+        if (!answer_early(server, &server->reads[i])) {
+            server->reads[kept++] = server->reads[i];
+        }
+    }
+    server->read_count = kept;
+}
+
 /* `received` has the entries to store. NULL: the step received none. */
 static int step(struct server *server, struct raft_event *event, const struct parcel *received)
 {
@@ -169,6 +199,7 @@ static int step(struct server *server, struct raft_event *event, const struct pa
         CHECK(effects->read_index <= effects->commit_index);
         release_reads(server, effects->read_tag, effects->read_index);
     }
+    answer_questions(server);
     server->wake_ms = cluster_clock_ms(server, effects->wake_ms);
     return 0;
 }
@@ -436,14 +467,13 @@ int server_propose(struct server *server, uint64_t count)
     return step(server, &event, NULL);
 }
 
-int server_read(struct server *server)
+static int start_read(struct server *server, struct pending_read read)
 {
     if (server->read_count == READS_OPEN_MAX) {
         return 0;
     }
     /* Note the read before the step, which may release it at once. */
-    struct pending_read read = {.tag = server->tag + 1,
-                                .index_min = server->cluster->committed.last};
+    read.tag = server->tag + 1;
     server->reads[server->read_count++] = read;
     struct raft_event event = {.type = RAFT_READ_ASKED, .read_tag = read.tag};
     int err = step(server, &event, NULL);
@@ -453,6 +483,32 @@ int server_read(struct server *server)
     }
     server->tag = read.tag;
     return 0;
+}
+
+int server_read(struct server *server)
+{
+    return start_read(server, (struct pending_read){.index_min = server->cluster->committed.last});
+}
+
+void server_ask(struct server *server, bool is_old)
+{
+    server->question = (struct pending_read){
+        .index_min = server->cluster->committed.last,
+        .from = server->id,
+        .term = is_old ? 0 : raft_read_term(server->raft),
+    };
+}
+
+int server_take_question(struct server *server, const struct server *from)
+{
+    CHECK(from != server && from->question.from != 0);
+    return answer_early(server, &from->question) ? 0 : start_read(server, from->question);
+}
+
+int server_announce(struct server *server)
+{
+    struct raft_event event = {.type = RAFT_HEARTBEAT_ASKED};
+    return step(server, &event, NULL);
 }
 
 bool server_lease(struct server *server)

@@ -18,7 +18,7 @@
  *   - Votes, vote requests and acknowledgements are sent only when they are durable on their
  *     sender.
  *   - A read is answered at an index that covers everything that was committed when the read
- *     arrived.
+ *     arrived. So is a follower's request for the read index, however late and wherever it arrives.
  *   - While a leader has a lease, no server leads a later term, and the leader knows all committed
  *     entries.
  */
@@ -45,6 +45,8 @@ struct write {
 struct pending_read {
     uint64_t tag;
     uint64_t index_min; /* the commit index of the cluster when the read arrived */
+    uint64_t from;      /* the follower that asks for the read index; 0: a read of this server */
+    uint64_t term;      /* that the follower sent */
 };
 
 enum { READS_OPEN_MAX = 64 };
@@ -79,6 +81,7 @@ struct server {
     uint64_t tag;
     struct pending_read reads[READS_OPEN_MAX];
     size_t read_count;
+    struct pending_read question; /* its newest request for the read index; outlasts a crash */
 
     uint64_t receiving; /* the last entry in the snapshot that its core wants; 0: none */
 
@@ -117,7 +120,8 @@ struct cluster {
     uint64_t *leaders; /* by term */
     uint64_t leaders_count;
     uint64_t reads_served;
-    uint64_t leases_seen; /* how often server_lease returned true */
+    uint64_t reads_vouched; /* those for which a follower's term completed the quorum */
+    uint64_t leases_seen;   /* how often server_lease returned true */
 
     /* Takes ownership of the parcel. */
     void (*on_send)(void *context, struct parcel *parcel);
@@ -154,6 +158,13 @@ void server_lose_log(struct server *server, bool bounded);
 int server_tick(struct server *server);
 int server_propose(struct server *server, uint64_t count);
 int server_read(struct server *server);
+/* A read arrives at a follower, which sends a request for the read index. `is_old`: without its
+ * term, as before version 9. */
+void server_ask(struct server *server, bool is_old);
+/* The newest request of `from` arrives, perhaps once more. */
+int server_take_question(struct server *server, const struct server *from);
+/* The server sends heartbeats, if it leads. */
+int server_announce(struct server *server);
 /* Whether the server has a lease now. */
 bool server_lease(struct server *server);
 /* The time on the server's clock. */

@@ -267,6 +267,30 @@ static bool command_read(struct stage *stage, const struct words *words)
     return true;
 }
 
+static bool command_ask(struct stage *stage, const struct words *words)
+{
+    server_ask(server_at(stage, words, 1), words->count > 2);
+    return words->count == 2 || strcmp(words->at[2], "old") == 0;
+}
+
+static bool command_question(struct stage *stage, const struct words *words)
+{
+    struct link link;
+    if (!link_at(words, 1, &link)) {
+        return false;
+    }
+    struct server *server = cluster_server(&stage->cluster, link.to);
+    report(stage, server, server_take_question(server, cluster_server(&stage->cluster, link.from)));
+    return true;
+}
+
+static bool command_announce(struct stage *stage, const struct words *words)
+{
+    struct server *server = server_at(stage, words, 1);
+    report(stage, server, server_announce(server));
+    return true;
+}
+
 static bool command_timeouts(struct stage *stage, const struct words *words)
 {
     server_at(stage, words, 1)->timeout_factor = number(words, 2, 1);
@@ -563,6 +587,9 @@ static const struct {
     {"elect", command_elect, 2},
     {"propose", command_propose, 3},
     {"read", command_read, 2},
+    {"ask", command_ask, 2},
+    {"question", command_question, 2},
+    {"announce", command_announce, 2},
     {"lease", command_lease, 2},
     {"timeouts", command_timeouts, 3},
     {"deliver", command_deliver, 2},

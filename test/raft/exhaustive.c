@@ -7,6 +7,7 @@
  *   - An election timer may expire on any server at any time, and a follower may or may not still
  *     refuse candidates because of its leader, whatever the other clocks show.
  *   - A leader may get an entry or a read, or send heartbeats, at any time.
+ *   - Any server may ask any other for the read index at any time, with its term.
  *   - Any server may take a snapshot of everything committed and compact its log. A snapshot that
  *     it receives reaches the disk, the core and the leader's core at separate times.
  *   - A leader may be asked to remove one server, perhaps itself, or to add one.

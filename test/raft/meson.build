@@ -11,6 +11,16 @@ raft_script = executable(
     dependencies: [raft, cmocka],
 )
 
+# The same with the deliberate bugs of the read index, for test/sim/mutations.py.
+raft_mutant = executable(
+    'raft-mutant',
+    'script.c', 'commands.c', 'show.c', '../sim/mutant.c', '../../src/raft/read_index.c',
+    c_args: '-DKVAPP_MUTANT',
+    link_with: raft_cluster,
+    dependencies: [raft, cmocka],
+    build_by_default: false,
+)
+
 # The lessons, in the order of a course.
 test(
     'raft_scripts',

@@ -325,6 +325,24 @@ static void violence(struct world *world)
     }
 }
 
+/* The server gets the newest request for the read index of a random server, which may be old or a
+ * duplicate. Then it sends one itself. A quarter of the requests come from an earlier version. */
+static void exchange_questions(struct world *world, struct server *server)
+{
+    const struct server *from =
+        cluster_server(&world->cluster, draw(world, 1, world->cluster.count));
+    if (from != server && from->question.from != 0) {
+        int err = server_take_question(server, from);
+        if (err == 0 && percent(world, 25)) {
+            err = server_announce(server);
+        }
+        CHECK(err == 0 || err == KV_ERR_NOT_LEADER);
+    }
+    if (percent(world, 50)) {
+        server_ask(server, percent(world, 25));
+    }
+}
+
 /* Sends requests to every running server, so that one that wrongly believes to be leader gets them,
  * too. */
 static void client(struct world *world)
@@ -338,6 +356,7 @@ static void client(struct world *world)
         if (server->raft == NULL || world->paused_until_ms[id] > world->cluster.now_ms) {
             continue;
         }
+        exchange_questions(world, server);
         if (change) {
             churn(&world->prng, server);
             continue;
@@ -579,6 +598,7 @@ struct totals {
     uint64_t losses;
     uint64_t leases;
     uint64_t reads;
+    uint64_t vouched;
     uint64_t terms;
 };
 
@@ -632,6 +652,7 @@ static void run_seed(const struct worlds *worlds, uint64_t seed, struct totals *
     totals->changes += churn_changes(&world->cluster);
     totals->committed += committed;
     totals->reads += world->cluster.reads_served;
+    totals->vouched += world->cluster.reads_vouched;
     totals->terms += terms;
     totals->leases += world->cluster.leases_seen;
     while (heap_top(&world->heap) != NULL) {
@@ -658,6 +679,7 @@ static void random_worlds_are_safe_and_come_to_life(void **state)
     /* Runs without events would prove nothing. */
     assert_true(totals.committed >= worlds->count);
     assert_true(totals.reads >= worlds->count);
+    assert_true(worlds->servers == 1 || totals.vouched >= worlds->count);
     assert_true(totals.terms >= worlds->count);
     assert_true(totals.compactions >= worlds->count);
     assert_true(worlds->servers == 1 || totals.installs >= worlds->count / 4);

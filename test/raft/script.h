@@ -25,6 +25,10 @@
  *   elect S                    all servers wait until they may vote again, and S until its
  *                              election timeout passes; then settle
  *   propose S N, read S        a client sends N writes, or a read, to S
+ *   ask S [old]                a read arrives at S, which sends a request for the read index;
+ *                              `old`: without its term, as before version 9
+ *   question A->B              the newest such request of A arrives at B, perhaps once more
+ *   announce S                 asks S to send heartbeats with its commit index
  *   lease S                    shows whether S has a lease
  *   timeouts S N               before the start of S: its election timeouts are N times as long
  *   change S ID ... [learners ID ...] [kept ID ...]

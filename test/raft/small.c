@@ -240,6 +240,20 @@ static void release_reads(struct small *small, struct small_server *server)
     }
 }
 
+/* If a read arrived at any server now, and its request reached any other one, an immediate answer
+ * would cover everything that is committed. */
+static void check_follower_reads(const struct small *small)
+{
+    for (size_t to = 0; to < SMALL_SERVERS; to++) {
+        for (size_t from = 0; from < SMALL_SERVERS && raft_role(small->cores[to]) == RAFT_LEADER;
+             from++) {
+            const uint64_t term = raft_read_term(small->cores[from]);
+            const uint64_t index = raft_follower_read_index(small->cores[to], from + 1, term, 0);
+            CHECK(index == 0 || index >= small->world.committed.last);
+        }
+    }
+}
+
 /* `received` has the entries to store. NULL: the step received none. */
 static void step(struct small *small, size_t self, struct raft_event *event,
                  const struct small_flight *received)
@@ -277,6 +291,7 @@ static void step(struct small *small, size_t self, struct raft_event *event,
     }
     check_commit(small, self);
     release_reads(small, server);
+    check_follower_reads(small);
 }
 
 /* ---- starting and stopping ---- */

@@ -25,6 +25,7 @@ mutated_sources = run_command(
 ).stdout().strip().split('\n')
 alias_target(
     'mutant',
+    raft_mutant,
     executable(
         'kvapp-mutant',
         'mutant.c', mutated_sources,

@@ -2,7 +2,8 @@
 """
 Do the tests find bugs? Activates each deliberate bug of src/base/mutation.h in kvapp-mutant, a
 release binary without raft_check, and runs the simulator with random seeds until a check fails. For
-some bugs, CAUGHT_BY names an end-to-end case instead. If a bug survives, a check is missing.
+some bugs, CAUGHT_BY names an end-to-end case instead, or CAUGHT_BY_LESSON a script of the Raft
+core. If a bug survives, a check is missing.
 
     mutations.py                     all of them, as a table
     mutations.py NAME...             these
@@ -22,6 +23,7 @@ import time
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 MUTANT = os.path.join(ROOT, "build", "test", "sim", "kvapp-mutant")
+RAFT_MUTANT = os.path.join(ROOT, "build", "test", "raft", "raft-mutant")
 HEADER = os.path.join(ROOT, "src", "base", "mutation.h")
 # The time limit for one bug, in one process.
 SECONDS = 300
@@ -44,6 +46,9 @@ CAUGHT_BY = {
     "lease_ends_early": (
         "front/etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
 }
+# A server asks only the leader of its own term for the read index, so whole servers never need the
+# core's check of that term. A lesson sends the request to a deposed leader.
+CAUGHT_BY_LESSON = {"read_without_term": "reads/71-follower-read-at-a-deposed-leader.txt"}
 
 
 @dataclasses.dataclass
@@ -99,7 +104,17 @@ def run_case(mutation: int, program: str, case: str) -> Catch | None:
     return Catch(program, error[1][:100] if error else case)
 
 
+def run_lesson(mutation: int, lesson: str) -> Catch | None:
+    """Only a violated safety check counts, not a trace that differs from the recorded one."""
+    command = [RAFT_MUTANT, os.path.join(ROOT, "test", "raft", "lessons", lesson)]
+    expect_pass_without_mutation(command)
+    bug = re.search(r"bug: (.*)", run(command, mutation).stderr)
+    return Catch("a Raft lesson", bug[1]) if bug else None
+
+
 def hunt(name: str, number: int, seconds: int) -> Catch | None:
+    if name in CAUGHT_BY_LESSON:
+        return run_lesson(number, CAUGHT_BY_LESSON[name])
     return run_case(number, *CAUGHT_BY[name]) if name in CAUGHT_BY else simulate(number, seconds)
 
 

@@ -18,7 +18,7 @@
  *     StateDigest     index u64 │ digest u64
  *     Clock           wall_ms u64
  *     Memory          kind u64 │ size u64 │ available u64 │ state_max u64
- *     ReadIndexRequest   tag u64
+ *     ReadIndexRequest   tag u64 │ term u64, unless it is 0
  *     ReadIndexResponse  tag u64 │ index u64
  *     VoteRequest     ... │ flags u64 (1: pre, 2: transfer) │ last_index u64 │ last_term u64
  *     TimeoutNow      ... and nothing else
@@ -211,6 +211,9 @@ void read_index_request_encode(const struct read_index_request *request, struct 
 {
     size_t mark = frame_begin(out, FRAME_READ_INDEX_REQUEST);
     buf_put_u64(out, request->tag);
+    if (request->term != 0) {
+        buf_put_u64(out, request->term);
+    }
     frame_end(out, mark);
 }
 
@@ -218,7 +221,9 @@ int read_index_request_decode(struct slice payload, struct read_index_request *r
 {
     struct reader reader = reader_of(payload);
     struct read_index_request request = {.tag = reader_u64(&reader)};
-    if (!reader_finished(&reader) || request.tag == 0) {
+    const bool has_term = reader.left > 0;
+    request.term = has_term ? reader_u64(&reader) : 0;
+    if (!reader_finished(&reader) || request.tag == 0 || (has_term && request.term == 0)) {
         return KV_ERR_MALFORMED;
     }
     *ret_request = request;

@@ -105,7 +105,8 @@ struct snapshot_status {
 /* A follower asks the leader for the read index of its reads. The leader replies on its own
  * connection to the follower. */
 struct read_index_request {
-    uint64_t tag; /* tag of the newest read; never used twice, even after a restart */
+    uint64_t tag;  /* tag of the newest read; never used twice, even after a restart */
+    uint64_t term; /* see raft_read_term; 0: none, as before version 9 */
 };
 
 struct read_index_response {

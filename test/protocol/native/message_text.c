@@ -506,6 +506,14 @@ static void quarantine_text(const struct quarantine_report *report, struct buf *
     }
 }
 
+static void question_text(const struct read_index_request *question, struct buf *out)
+{
+    NUMBER(question, tag);
+    if (question->term != 0) {
+        NUMBER(question, term);
+    }
+}
+
 static void peer_text(const struct message *message, struct buf *out)
 {
     switch (message->kind) {
@@ -570,7 +578,7 @@ static void peer_text(const struct message *message, struct buf *out)
         wait_answer_text(message, out);
         return;
     case MESSAGE_READ_INDEX_REQUEST:
-        NUMBER(&message->question, tag);
+        question_text(&message->question, out);
         return;
     case MESSAGE_READ_INDEX_RESPONSE:
         NUMBER(&message->index, tag);

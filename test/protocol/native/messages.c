@@ -361,6 +361,7 @@ static void any_read(struct prng *prng, struct buf *arena, struct message *messa
     switch (message->kind) {
     case MESSAGE_READ_INDEX_REQUEST:
         message->question.tag = any_id(prng);
+        message->question.term = message->question.tag % 2 * any_id(prng);
         break;
     case MESSAGE_READ_INDEX_RESPONSE:
         message->index.tag = any_id(prng);

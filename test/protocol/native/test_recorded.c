@@ -695,6 +695,8 @@ static void record_read_index(struct buf *out)
 {
     struct message message = {.kind = MESSAGE_READ_INDEX_REQUEST, .question = {.tag = 1007}};
     record(out, "read_index_request", "which index, for all reads up to tag 1007?", &message);
+    message.question.term = 3;
+    record(out, "read_index_term", "the same from a follower that is still in term 3", &message);
     message =
         (struct message){.kind = MESSAGE_READ_INDEX_RESPONSE, .index = {.tag = 1007, .index = 102}};
     record(out, "read_index_response", "entry 102 must be applied", &message);
