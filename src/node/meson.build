@@ -64,6 +64,7 @@ node_lib = static_library(
     'snapshots/retention.c',
     'snapshots/snapshot_create.c',
     'snapshots/snapshot_load.c',
+    'waits/expected_elements.c',
     'waits/held_replies.c',
     'waits/queued_wait.c',
     'waits/served_waits.c',

@@ -250,6 +250,7 @@ static void stage_request(struct kvapp_node *node, struct entry entry, struct sl
 {
     const uint64_t index = entry.index;
     const size_t size = entry.payload.size + messages.size;
+    wait_queue_staged(node, index, entry.payload);
     if (node->level.used < LEVEL_DATABASES && level_of(newest_members(node)) < LEVEL_DATABASES) {
         struct buf scratch = {0};
         entry.payload = command_for_one_database(entry.payload, &scratch);
@@ -290,6 +291,16 @@ static bool may_run_scripts(struct kvapp_node *node)
             eviction_admits_scripts(node, size));
 }
 
+/* When the queue runs empty, waiting clients may add their pops of what was staged. */
+static bool peek_write(struct kvapp_node *node, struct request *ret_request,
+                       struct slice *ret_command)
+{
+    if (request_queue_size(&node->proposer.writes) == 0) {
+        waits_offer_expected(node);
+    }
+    return request_queue_peek(&node->proposer.writes, ret_request, ret_command);
+}
+
 /* Stages as many queued writes as there is room for; returns their number. */
 static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
@@ -305,7 +316,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
     struct request request;
     struct slice command;
     struct buf scratch = {0};
-    while (request_queue_peek(&node->proposer.writes, &request, &command) &&
+    while (peek_write(node, &request, &command) &&
            (!node->eviction.is_active || request.is_read || eviction_admits_write(node, command))) {
         const uint64_t kept_max = request.is_read ? 0 : kv_kept_size(NULL, command);
         const uint64_t growth = request.is_read ? 0 : kept_max + unbudgeted_growth(node, command);

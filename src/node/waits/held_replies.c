@@ -102,24 +102,6 @@ void held_replies_release_scripts(struct wait_queue *queue)
 
 /* ---- pipelines ---- */
 
-/* Whether a client waits for a key that the command may write. */
-static bool is_waited_for(const struct wait_queue *queue, const struct command *command)
-{
-    struct command_keys keys;
-    struct slice key;
-    if (!operation_is_write(command->operation)) {
-        return false;
-    }
-    bool has_keys = false;
-    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
-        has_keys = true;
-        if (wait_queue_has_key(queue, keys.database, key)) {
-            return true;
-        }
-    }
-    return !has_keys; /* FLUSHALL and SWAPDB change all keys. */
-}
-
 /* Whether a request can end between the two commands. One request may become several commands of
  * the same kind, such as DEL with several keys, and must not be cut in two. */
 static bool may_end_between(const struct command *one, enum operation next)
@@ -139,7 +121,7 @@ struct slice held_replies_cut(const struct wait_queue *queue, struct slice bytes
     struct command command;
     bool is_waited = false;
     while (command_next(&commands, &command) && commands.left > 0) {
-        is_waited = is_waited || is_waited_for(queue, &command);
+        is_waited = is_waited || wait_queue_is_written_by(queue, &command);
         const enum operation next = (enum operation)commands.at[sizeof(uint32_t)];
         if (is_waited && may_end_between(&command, next)) {
             batch.commands = slice_of(batch.commands.data, batch.commands.size - commands.left);

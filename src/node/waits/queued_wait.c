@@ -87,6 +87,7 @@ static void free_key(struct wait_queue *queue, struct waited_key *key)
     hash_table_remove(&queue->keys, &key->node);
     list_remove(&key->sibling);
     list_remove(&key->ready);
+    buf_done(&key->expected);
     free(key);
 }
 

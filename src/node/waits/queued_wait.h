@@ -27,6 +27,8 @@ struct waited_key {
     size_t count;   /* of `waits` */
     size_t older;   /* waits of servers that take no offers */
     size_t parked;  /* waits whose commands are parked */
+    struct buf expected;     /* writes that will add elements: expected_elements.c */
+    uint64_t expected_count; /* of their elements */
     uint8_t database;
     uint8_t type; /* of the value that has elements (enum value_type) */
     uint32_t size;
@@ -71,7 +73,10 @@ struct waited_key *waited_key_find(const struct wait_queue *queue, uint8_t datab
 
 /* The key may have elements for waiting clients, perhaps since the entry `cause`. */
 void waited_key_mark(struct wait_queue *queue, struct waited_key *key, uint64_t cause);
-/* The same for all keys of a wait. */
+/* Returns how many elements the logged writes that are not applied yet will add to the key. If
+ * there are any, the oldest of these writes becomes a cause of the key. */
+uint64_t waited_key_expect(const struct kvapp_node *node, struct waited_key *key);
+/* Marks all keys of a wait. */
 void queued_wait_mark(struct wait_queue *queue, struct queued_wait *wait, uint64_t cause);
 
 struct queued_wait *queued_wait_find(const struct wait_queue *queue, uint64_t id);

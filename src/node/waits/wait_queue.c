@@ -163,6 +163,7 @@ static void open_queue(struct kvapp_node *node, bool is_local)
     node->waits.queue.term = raft_term(node->core.raft);
     node->waits.queue.is_local = is_local;
     node->waits.queue.has_begun = false;
+    node->waits.queue.opaque_index = 0;
     node->waits.queue.first_index = is_local ? 0 : raft_last_index(node->core.raft);
 }
 

@@ -8,6 +8,7 @@
  *
  * When a key has n elements, its first n waits are offered one each. A wait whose server does not
  * answer an offer in time keeps its place, but the next one is offered the element, too.
+ * Elements count as soon as the write that adds them is in the leader's log (expected_elements.c).
  *
  * Servers of earlier versions take no offers. For their waits the leader logs the command itself,
  * and they learn of it from the log. So such a wait ends without an element only when the leader
@@ -42,6 +43,9 @@ struct wait_queue {
     bool has_begun;       /* The entries up to first_index are applied. */
     const struct kv *kv;  /* the state machine at the last turn */
     bool notes_written;   /* see kv_note_written */
+    /* No further elements are expected until this entry is applied: expected_elements.c. */
+    uint64_t opaque_index;
+    bool has_expected; /* Elements became expected since wait_queue_serve. */
     struct served_waits served;
     struct held_replies held;
 };
@@ -63,6 +67,9 @@ void wait_queue_give_up(struct kvapp_node *node, uint64_t from,
 bool wait_queue_answers(struct kvapp_node *node, const struct request *request,
                         struct slice command);
 
+/* Leader: `command` was staged as the entry `index`. Notes the elements that it will add. */
+void wait_queue_staged(struct kvapp_node *node, uint64_t index, struct slice command);
+
 /* The entry `index` was applied. Returns the entry whose elements waiting clients may still get:
  * `index`; or, if `index` has served a wait, the earlier entry that stored the element. 0: no
  * client waits for them. */
@@ -78,6 +85,8 @@ uint64_t wait_queue_oldest_cause(const struct wait_queue *queue);
 
 /* Whether a client waits for the key. */
 bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct slice key);
+/* Whether a client waits for a key that the command may write. */
+bool wait_queue_is_written_by(const struct wait_queue *queue, const struct command *command);
 
 /* A connection with the server is lost, and with it perhaps messages. */
 void wait_queue_lost(struct kvapp_node *node, uint64_t from);

@@ -126,6 +126,7 @@ static void serve_key(struct kvapp_node *node, struct waited_key *key)
     bool is_next = true; /* All longer waits have sent their commands. */
     uint64_t left = wait_element_count(kv_store(node->machine.kv), key->database,
                                        slice_of(key->bytes, key->size), key->type, &is_other);
+    left += is_other ? 0 : waited_key_expect(node, key);
     for (struct list *at = key->waits.next;
          at != &key->waits && (left > 0 || (is_other && key->older > 0) || key->parked > 0);
          at = at->next) {
@@ -198,9 +199,12 @@ static void serve_stream(struct kvapp_node *node, struct waited_key *key)
         return;
     }
     uint64_t pause_ms;
-    const enum group_state state =
+    enum group_state state =
         wait_group_state(kv_store(node->machine.kv), &first->reader,
                          slice_of(key->bytes, key->size), cluster_clock_now_ms(node), &pause_ms);
+    if (state == GROUP_HAS_NOTHING && waited_key_expect(node, key) > 0) {
+        state = GROUP_HAS_ENTRIES;
+    }
     if (pause_ms != 0) {
         plan_claim(node, pause_ms);
     }
@@ -268,6 +272,9 @@ static bool finds_something(struct kvapp_node *node, const struct command *comma
     const struct command_row *row = call_row(command->number);
     struct command_keys keys;
     struct slice key;
+    if (wait != NULL && wait->served_key != NULL && waited_key_expect(node, wait->served_key) > 0) {
+        return true;
+    }
     if (row->waits_for == TYPE_STREAM) {
         return wait_can_read_group(kv_store(node->machine.kv), bytes, cluster_clock_now_ms(node));
     }
@@ -452,6 +459,23 @@ bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct
            waited_key_find(queue, database, TYPE_STREAM, key) != NULL;
 }
 
+bool wait_queue_is_written_by(const struct wait_queue *queue, const struct command *command)
+{
+    struct command_keys keys;
+    struct slice key;
+    if (!operation_is_write(command->operation)) {
+        return false;
+    }
+    bool has_keys = false;
+    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+        has_keys = true;
+        if (wait_queue_has_key(queue, keys.database, key)) {
+            return true;
+        }
+    }
+    return !has_keys; /* FLUSHALL and SWAPDB change all keys. */
+}
+
 void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
                         const struct reply *reply)
 {
@@ -477,6 +501,7 @@ void wait_queue_serve(struct kvapp_node *node)
     struct wait_queue *queue = &node->waits.queue;
     /* Until it has begun, an entry of an earlier leader may still serve a wait. */
     const bool is_used = queue->has_begun && !list_empty(&queue->order);
+    queue->has_expected = false;
     if (is_used != queue->notes_written) {
         queue->notes_written = is_used;
         kv_note_written(node->machine.kv, WAITS_FOR_ELEMENTS, is_used);

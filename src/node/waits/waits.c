@@ -346,6 +346,14 @@ void waits_step(struct kvapp_node *node)
     }
 }
 
+void waits_offer_expected(struct kvapp_node *node)
+{
+    if (node->waits.queue.has_expected && !kv_is_suspended(node->machine.kv)) {
+        wait_queue_serve(node);
+        waits_send_unsent(node);
+    }
+}
+
 uint64_t waits_next_us(struct kvapp_node *node)
 {
     const struct waits *waits = &node->waits;

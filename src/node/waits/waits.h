@@ -4,7 +4,7 @@
  *     client ─► its server: sends the command as any write ── finds an element ─► client
  *                  │ finds nothing
  *                  └── Wait ──► leader: queue, the longest wait first
- *                                  │ an element is there
+ *                                  │ an element is there, or its push is logged
  *                  ┌── WaitOffer ──┘
  *                  └─► sends the command again, for the key that has the element
  *
@@ -68,6 +68,9 @@ void waits_offered(struct kvapp_node *node, const struct wait_offer *offer);
 
 /* Sends commands, tells the leader of new waits, and ends those whose time is up. */
 void waits_step(struct kvapp_node *node);
+/* Leader: offers the elements that the staged writes will add. The commands of this server's own
+ * clients are queued immediately, so that they share the batch with those writes. */
+void waits_offer_expected(struct kvapp_node *node);
 /* Returns when the next wait needs a turn; UINT64_MAX: never. */
 uint64_t waits_next_us(struct kvapp_node *node);
 /* Whether no client's command is on its way. Otherwise a server that stops gives it a moment. */

@@ -102,6 +102,20 @@ uint64_t wait_element_count(struct store *store, uint8_t database, struct slice 
     return elements_count(&collection.elements);
 }
 
+uint64_t wait_added_elements(const struct command *command, unsigned *ret_type)
+{
+    const char *name = command_is_call(command->operation) ? command_name(command) : "";
+    if (strcmp(name, "lpush") == 0 || strcmp(name, "rpush") == 0) {
+        *ret_type = TYPE_LIST;
+        return reader_count_sized(reader_of(command->arguments)) - 1;
+    }
+    if (strcmp(name, "zadd") == 0 || strcmp(name, "xadd") == 0) {
+        *ret_type = name[0] == 'z' ? TYPE_SORTED_SET : TYPE_STREAM;
+        return 1;
+    }
+    return 0;
+}
+
 bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type)
 {
     map_select(&store->map, database);

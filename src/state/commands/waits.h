@@ -7,12 +7,17 @@
 
 #include "base/bytes.h"
 
+struct command;
 struct store;
 
 /* Returns how many elements the key has. Returns 0 if its value has another type than `type` (enum
  * value_type), and sets *ret_is_other then. */
 uint64_t wait_element_count(struct store *store, uint8_t database, struct slice key, unsigned type,
                             bool *ret_is_other);
+
+/* Returns how many elements a write will add to its key, judging only by its name and arguments,
+ * and sets *ret_type then. The write may still fail. 0: it is no plain push, ZADD or XADD. */
+uint64_t wait_added_elements(const struct command *command, unsigned *ret_type);
 
 bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type);
 

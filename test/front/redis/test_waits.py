@@ -284,6 +284,52 @@ def a_client_that_loses_its_rights_gets_no_element(env):
 
 
 @case(timeout=60)
+def a_push_without_effect_leaves_clients_waiting_in_their_order(env):
+    """The leader offers an element before it knows the outcome of the push."""
+    cluster = env.cluster()
+    leader, follower = cluster.wait_leader().client_address, cluster.followers()[0].client_address
+    for first, second in ((leader, follower), (follower, leader)):
+        waiters = [Waiter(address, "BLPOP", "queue", 0).begin() for address in (first, second)]
+        with resp.Connection(leader) as connection:
+            replies = connection.pipeline([("WATCH", "guard"), ("INCR", "guard"), ("MULTI",),
+                                           ("RPUSH", "queue", "x", "y"), ("EXEC",)])
+            expect_equal(replies[-1], None, "the transaction is aborted")
+            for waiter, job in zip(waiters, (b"a", b"b")):
+                expect_equal(connection.ask("RPUSH", "queue", job), 1, "the push")
+                expect_equal(waiter.end(), [b"queue", job], "the job")
+
+
+@case(timeout=60)
+def a_long_pipeline_continues_in_order_after_it_has_served_clients(env):
+    cluster = env.cluster()
+    address = cluster.followers()[0].client_address
+    waiters = [Waiter(address, "BLPOP", "queue", 0).begin() for _ in range(2)]
+    with resp.Connection(address, timeout=WAIT_S) as connection:
+        replies = connection.pipeline([("RPUSH", "queue", number) for number in range(4000)])
+        expect_equal(replies, [1, 1, *range(1, 3999)], "the lengths")
+        expect_equal([waiter.end()[1] for waiter in waiters], [b"0", b"1"], "the first jobs")
+        expect_equal(connection.ask("LRANGE", "queue", 0, -1),
+                     [b"%d" % number for number in range(2, 4000)], "the other jobs")
+
+
+@case(timeout=60)
+def a_transaction_that_pushes_and_revokes_gives_no_element(env):
+    cluster = env.cluster()
+    for server in (cluster.wait_leader(), cluster.followers()[0]):
+        with resp.Connection(cluster.wait_leader().client_address) as admin:
+            name = "guest%d" % server.id
+            admin.ask("ACL", "SETUSER", name, "on", ">word", "~*", "+@all")
+            waiter = Waiter(server.client_address, "BLPOP", name, 0)
+            expect_equal(waiter.connection.ask("AUTH", name, "word"), b"OK", "login")
+            waiter.begin()
+            replies = admin.pipeline([("MULTI",), ("RPUSH", name, "secret"),
+                                      ("ACL", "SETUSER", name, "resetkeys"), ("EXEC",)])
+            expect_equal(replies[-1], [1, b"OK"], "the transaction")
+            expect(waiter.end().startswith(b"NOPERM"), "the client is refused", waiter.answer)
+            expect_equal(admin.ask("LLEN", name), 1, "the element stays")
+
+
+@case(timeout=60)
 def info_and_client_list_show_who_waits(env):
     cluster = env.cluster()
     for server in cluster.servers:

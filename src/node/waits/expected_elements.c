@@ -1,0 +1,136 @@
+/*
+ * Lets the leader offer an element as soon as the write that adds it is in the log. The offer then
+ * travels with the append, so the waiting client saves a round trip:
+ *
+ *     LPUSH is staged ─► append ─────────────────► committed, applied
+ *            └─► offer ─► BRPOP is staged ─► append ─► committed, applied ─► reply
+ *
+ * An expected element is only a guess, and safety does not depend on it. The client's server still
+ * sends an ordinary write, which follows the push in the log. If the push fails or is truncated,
+ * that write finds nothing, and the client keeps waiting.
+ *
+ * An entry is *opaque* if it may change a waited key in any other way, or change a user. Until it
+ * is applied, later writes are not expected, so their elements are offered when they are applied.
+ * Thus no client is sent to a key that is about to be deleted, or for which it is about to lose
+ * permission.
+ */
+#include "base/amounts.h"
+#include "node/node.h"
+#include "node/waits/queued_wait.h"
+#include "state/commands/call.h"
+
+/* A record in waited_key.expected. They are in the order of the log. */
+struct expected_write {
+    uint64_t index;
+    uint64_t count; /* of elements */
+};
+
+/* Drops the writes that are applied. Returns the index of the oldest other one; 0: there is none.
+ */
+static uint64_t drop_applied(const struct kvapp_node *node, struct waited_key *key)
+{
+    const struct expected_write *writes = (const void *)key->expected.data;
+    const size_t count = key->expected.size / sizeof *writes;
+    size_t dropped = 0;
+    while (dropped < count && writes[dropped].index <= kv_applied_index(node->machine.kv)) {
+        key->expected_count -= writes[dropped++].count;
+    }
+    const uint64_t oldest = dropped < count ? writes[dropped].index : 0;
+    if (dropped > 0) {
+        buf_consume(&key->expected, dropped * sizeof *writes);
+    }
+    return oldest;
+}
+
+uint64_t waited_key_expect(const struct kvapp_node *node, struct waited_key *key)
+{
+    struct waited_key *owner = key->parent != NULL ? key->parent : key;
+    const uint64_t oldest = drop_applied(node, owner);
+    if (oldest != 0) {
+        key->cause = least(key->cause, oldest);
+    }
+    return owner->expected_count;
+}
+
+/* ---- staged writes ---- */
+
+static bool is_opaque(const struct wait_queue *queue, const struct command *command)
+{
+    unsigned type;
+    if (!operation_is_write(command->operation) || operation_is_guard(command->operation) ||
+        operation_is_purge(command->operation)) {
+        return false;
+    }
+    if (command_has(command, ROW_CHANGES_USERS) || operation_has(command->operation, RUNS_UPLOAD)) {
+        return true;
+    }
+    /* The pops of waiting clients are accounted for in the queue. */
+    return wait_queue_is_written_by(queue, command) && !command_has(command, ROW_BLOCKING) &&
+           wait_added_elements(command, &type) == 0;
+}
+
+static void expect(struct kvapp_node *node, uint64_t index, const struct command *command)
+{
+    struct wait_queue *queue = &node->waits.queue;
+    struct command_keys keys;
+    struct slice bytes;
+    unsigned type;
+    const struct expected_write write = {.index = index,
+                                         .count = wait_added_elements(command, &type)};
+    if (write.count == 0) {
+        return;
+    }
+    command_keys_begin(&keys, command);
+    CHECK(command_keys_next(&keys, &bytes));
+    struct waited_key *key = waited_key_find(queue, keys.database, type, bytes);
+    if (key == NULL) {
+        return;
+    }
+    (void)drop_applied(node, key);
+    buf_append(&key->expected, &write, sizeof write);
+    key->expected_count += write.count;
+    queue->has_expected = true;
+    if (list_empty(&key->children)) {
+        waited_key_mark(queue, key, index);
+    }
+    for (struct list *at = key->children.next; at != &key->children; at = at->next) {
+        waited_key_mark(queue, CONTAINER_OF(at, struct waited_key, sibling), index);
+    }
+}
+
+static bool has_opaque(const struct wait_queue *queue, const struct command *entry)
+{
+    struct command command;
+    if (!operation_is_batch(entry->operation)) {
+        return is_opaque(queue, entry);
+    }
+    for (struct reader commands = reader_of(entry->commands); command_next(&commands, &command);) {
+        if (is_opaque(queue, &command)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void wait_queue_staged(struct kvapp_node *node, uint64_t index, struct slice command)
+{
+    struct wait_queue *queue = &node->waits.queue;
+    struct command entry;
+    struct command one;
+    /* While no client waits, writes are not even decoded. */
+    if (!queue->notes_written || command_decode(command, &entry) != 0 ||
+        has_opaque(queue, &entry)) {
+        queue->opaque_index = index;
+        return;
+    }
+    if (queue->opaque_index > kv_applied_index(node->machine.kv)) {
+        return;
+    }
+    if (!operation_is_batch(entry.operation)) {
+        expect(node, index, &entry);
+        return;
+    }
+    for (struct reader commands = reader_of(entry.commands); command_next(&commands, &one);) {
+        expect(node, index, &one);
+    }
+}
