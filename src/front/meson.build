@@ -63,6 +63,7 @@ front_redis_lib = static_library(
     'redis/connection_requests.c',
     'redis/execute.c',
     'redis/features.c',
+    'redis/gather.c',
     'redis/info_lines.c',
     'redis/login_redis.c',
     'redis/members.c',

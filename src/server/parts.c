@@ -133,7 +133,10 @@ static const struct part parts[] = {
     {.is_drained = waits_is_drained, .stop = waits_stop}, /* Their commands have ended by now. */
     /* resume */
     {.step = client_buffers_step, .wake_us = client_buffers_next_us},
-    {.step = redis_resume, .is_drained = redis_is_drained, .stop = redis_stop},
+    {.step = redis_resume,
+     .wake_us = redis_next_us,
+     .is_drained = redis_is_drained,
+     .stop = redis_stop},
     {.step = etcd_front_step,
      .wake_us = etcd_front_next_us,
      .is_drained = etcd_front_is_drained,

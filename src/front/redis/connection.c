@@ -11,8 +11,9 @@
  * other read. If a batch has a write, its reads are in the log entry, too. If it has scripts, or
  * transactions beside other requests, the leader runs it and logs what it has changed.
  *
- * connection_requests.c fills the batch, submit.c sends it, and replies.c answers it. All that is
- * about one subject only, such as logins or subscriptions, is a feature (feature.h).
+ * connection_requests.c fills the batch, gather.c waits for the rest of a long pipeline, submit.c
+ * sends the batch, and replies.c answers it. All that is about one subject only, such as logins or
+ * subscriptions, is a feature (feature.h).
  */
 #include "front/redis/connection.h"
 
@@ -125,6 +126,7 @@ void redis_answer_late(struct client_connection *connection)
         return; /* The request is still being taken, so the reply is in time. */
     }
     pipeline_batch_answer(batch, 0, buf_slice(text));
+    pipeline_batch_tidy(batch);
     redis_clear_buffer(text);
     redis_reply_without_store(connection, 0);
     redis_mark_ready(connection);
@@ -324,6 +326,7 @@ void redis_resume(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
     FEATURES_CALL(step, front)
+    front->redis->gather_ms = 0;
     end_waits(front->redis, front_now_ms(front));
     struct list resumed;
     list_init(&resumed);
@@ -348,7 +351,8 @@ void redis_update_size(struct redis_connection *redis)
         batch->commands.size > COMMAND_SIZE_MAX || batch->bytes.size > RESP_REQUEST_SIZE_MAX;
     const bool counts = redis->wait != NULL && !redis->wait->is_uploading &&
                         !redis->wait->is_blocked && !caller->is_parked;
-    const size_t batch_size = is_large ? 0 : batch->commands.size + batch->bytes.size;
+    const size_t batch_size =
+        is_large ? 0 : batch->requests.size + batch->commands.size + batch->bytes.size;
     caller_count(caller, counts ? redis->received.size + batch_size : 0);
 }
 

@@ -105,6 +105,7 @@ struct redis_connection {
     struct list waiting;           /* in redis_server.waiting, if the wait has `is_over` */
     uint64_t waiting_since_ms;
     uint64_t deadline_ms; /* of the wait, if it has one */
+    size_t gather_size;   /* undecoded bytes when it began to wait for more: gather.c */
 
     /* The newest request, and while it is taken its bytes. Then the batch gets a copy. */
     struct redis_request request;
@@ -178,6 +179,7 @@ struct redis_server {
     struct hash_table addresses; /* the same by the text of the client's address */
     struct list waiting;         /* struct redis_connection, the longest wait first */
     uint64_t check_all_ms;       /* when to check the long waits again */
+    uint64_t gather_ms;          /* the first deadline in gather.c; 0: there is none */
     struct list ready;           /* struct redis_connection, with received bytes to process */
     struct list clogged;         /* the same, but their clients must first read replies */
     struct redis_index index;
@@ -250,6 +252,9 @@ void redis_count_commands(const struct front *front, struct command_counts *coun
 /* Does what is due, once a turn: ends waits, and continues with received bytes. */
 void redis_resume(struct kvapp_node *node);
 
+/* Returns when a connection needs a turn; UINT64_MAX: never. */
+uint64_t redis_next_us(struct kvapp_node *node);
+
 /* The node stops: answers the connections that wait. */
 void redis_stop(struct kvapp_node *node);
 
@@ -314,6 +319,12 @@ void redis_untranslate(struct redis_connection *redis, struct pipeline_batch *ba
 
 /* Whether the newest request can share the batch, whose commands then have so many bytes. */
 bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size);
+
+/* ---- gather.c ---- */
+
+/* The batch has taken all complete requests and has room for more. If it is long, the connection
+ * waits briefly for the rest of the pipeline. `partial_size`: bytes of the next request so far. */
+void redis_gather(struct client_connection *connection, size_t partial_size);
 
 /* ---- submit.c ---- */
 

@@ -153,7 +153,8 @@ static inline bool has_room(const struct redis_connection *redis, size_t command
             commands_size <= PIPELINE_BATCH_BYTES_MAX && (record->traits & TRAIT_OVERTAKES) == 0 &&
             ((batch->traits | record->traits) & TRAIT_UPLOADS) == 0 &&
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
-             (leader_runs(redis->connection->front, batch->traits, record->traits) &&
+             (batch->command_count + record->form.count <= PIPELINE_BATCH_FORK_COMMANDS_MAX &&
+              leader_runs(redis->connection->front, batch->traits, record->traits) &&
               !large_replies_expected(redis))));
 }
 
@@ -453,6 +454,7 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
         large_room_waits(connection, bytes)) {
         return 0;
     }
+    int err = 0;
     while (used < bytes.size) {
         const struct slice rest = slice_of(bytes.data + used, bytes.size - used);
         if (is_batch_complete(redis, rest)) {
@@ -461,7 +463,7 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
         struct resp_request request;
         size_t size = 0;
         redis->decoder.is_stranger = connection->must_log_in;
-        const int err = resp_decode(&redis->decoder, rest, &request, &size);
+        err = resp_decode(&redis->decoder, rest, &request, &size);
         if (err == 0 && request.count > 0 &&
             !take_request(connection, &request, slice_of(rest.data, size), &watchers)) {
             break;
@@ -482,6 +484,10 @@ size_t redis_fill_batch(struct client_connection *connection, struct slice bytes
         } else if (err != 0) {
             refuse_request(connection, &request, err);
         }
+    }
+    if (used > 0 && (used == bytes.size || err == KV_ERR_INCOMPLETE) &&
+        !is_batch_complete(redis, slice_of(bytes.data + used, bytes.size - used))) {
+        redis_gather(connection, bytes.size - used);
     }
     return used;
 }

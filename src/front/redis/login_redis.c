@@ -193,6 +193,7 @@ static size_t reject_forbidden(struct client_connection *connection)
         buf_done(&error);
         buf_done(&aborted);
     }
+    pipeline_batch_tidy(batch);
     return count;
 }
 

@@ -5,6 +5,10 @@
 enum {
     IDLE_CAPACITY = 16 * 1024, /* bytes that an empty buffer may keep */
     SIZE_BYTES = 4,            /* of the size before each command of a batch */
+    /* A batch that the store has ended early may be ended again, at worst after each request. So
+     * its rest is sent in smaller parts. `nest` takes all requests, so this must be no less than
+     * the limit for a fork. */
+    REST_COMMANDS_MAX = PIPELINE_BATCH_FORK_COMMANDS_MAX,
 };
 
 STATIC_CHECK((int)PIPELINE_BATCH_COMMANDS_MAX <= (int)BATCH_COUNT_MAX,
@@ -108,12 +112,6 @@ static size_t commands_before(const struct pipeline_batch *batch, size_t index)
 void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct slice reply)
 {
     struct redis_request *request = &pipeline_batch_requests(batch)[index];
-    if (request->commands_size > 0) {
-        const size_t at = BATCH_HEADER_MAX + commands_before(batch, index);
-        batch->commands.size -= request->commands_size;
-        memmove(batch->commands.data + at, batch->commands.data + at + request->commands_size,
-                batch->commands.size - at);
-    }
     for (size_t i = 1; i <= request->queued_count; i++) {
         request[i].is_uncounted = true;
     }
@@ -125,8 +123,25 @@ void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct sl
     request->reply_size = (uint32_t)reply.size;
     request->kind = REPLY_READY;
     request->form.count = 0;
-    request->commands_size = 0;
     request->traits = 0;
+}
+
+void pipeline_batch_tidy(struct pipeline_batch *batch)
+{
+    size_t from = BATCH_HEADER_MAX + batch->answered_size;
+    size_t to = from;
+    for (size_t i = batch->answered; i < pipeline_batch_count(batch); i = next_of(batch, i)) {
+        struct redis_request *request = &pipeline_batch_requests(batch)[i];
+        const size_t size = request->commands_size;
+        if (request->form.count == 0) {
+            request->commands_size = 0;
+        } else {
+            memmove(batch->commands.data + to, batch->commands.data + from, size);
+            to += size;
+        }
+        from += size;
+    }
+    batch->commands.size -= from - to;
     count_all(batch);
 }
 
@@ -161,6 +176,31 @@ static struct slice nest(struct pipeline_batch *batch, const uint8_t *commands)
     return buf_slice(&batch->nested);
 }
 
+/* Describes the first requests with at most `count_max` commands, but at least one request that has
+ * commands. Returns the bytes of their commands. */
+static size_t take_prefix(const struct pipeline_batch *batch, uint32_t count_max,
+                          struct batch_command *ret_command)
+{
+    struct batch_command command = {0};
+    size_t size = 0;
+    for (size_t i = batch->answered; i < pipeline_batch_count(batch); i = next_of(batch, i)) {
+        const struct redis_request *request = &pipeline_batch_requests(batch)[i];
+        if (request->form.count == 0) {
+            continue;
+        }
+        if (command.count > 0 && command.count + request->form.count > count_max) {
+            break;
+        }
+        command.is_shared = command.count > 0;
+        command.end = next_of(batch, i);
+        command.count += request->form.count;
+        command.traits |= request->traits;
+        size += request->commands_size;
+    }
+    *ret_command = command;
+    return size;
+}
+
 struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
                                             bool may_lend)
 {
@@ -173,14 +213,9 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
         .is_shared = batch->store_count > 1,
     };
     if (is_first_alone && command.is_shared) {
-        size_t index = batch->answered;
-        while (pipeline_batch_requests(batch)[index].form.count == 0) {
-            index = next_of(batch, index);
-        }
-        const struct redis_request *first = &pipeline_batch_requests(batch)[index];
-        command = (struct batch_command){
-            .end = next_of(batch, index), .count = first->form.count, .traits = first->traits};
-        size = first->commands_size;
+        size = take_prefix(batch, 0, &command);
+    } else if (batch->answered > 0 && command.count > REST_COMMANDS_MAX) {
+        size = take_prefix(batch, REST_COMMANDS_MAX, &command);
     }
     /* A guard works only within a command batch. */
     command.is_list = command.count > 1 || operation_is_guard(at[SIZE_BYTES]);

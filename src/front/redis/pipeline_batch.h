@@ -16,7 +16,9 @@
 
 enum {
     /* A batch takes no more requests beyond these limits. A single request may be larger. */
-    PIPELINE_BATCH_COMMANDS_MAX = LIMIT(1024, 24),
+    PIPELINE_BATCH_COMMANDS_MAX = LIMIT(8192, 24),
+    /* if the leader runs it like a script, since other writes wait meanwhile */
+    PIPELINE_BATCH_FORK_COMMANDS_MAX = LIMIT(1024, 24),
     /* of commands, and of requests with their replies */
     PIPELINE_BATCH_BYTES_MAX = LIMIT(256 * 1024, 2048),
 };
@@ -149,8 +151,10 @@ void pipeline_batch_take_commands(struct pipeline_batch *batch, struct buf *comm
  */
 void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *queued);
 
-/* Gives a request that has no reply yet this one, and removes its commands. */
+/* Gives a request that has no reply yet this one. Call pipeline_batch_tidy after the last one. */
 void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct slice reply);
+/* Removes the commands of the requests that pipeline_batch_answer has answered. */
+void pipeline_batch_tidy(struct pipeline_batch *batch);
 
 /* Makes the command. There must be a request that has commands. `may_lend`: the feature level
  * allows OPTION_LARGE. */
