@@ -3,6 +3,10 @@
 fuzz_targets = []
 # The libraries that a whole server needs would take long to build for these few files.
 decoders = {
+    'fuzz_archive': files(
+        '../../src/history/archive_object.c', '../../src/node/quarantine/decisions.c',
+        '../../src/storage/entry.c', '../../src/storage/snapshot_format.c',
+    ),
     'fuzz_gateway': files(
         '../../src/front/etcd/gateway/from_json.c', '../../src/front/etcd/gateway/schema.c',
         '../../src/front/etcd/gateway/to_json.c',
@@ -10,6 +14,7 @@ decoders = {
     'fuzz_resp_reply': files('../../src/tools/connection/redis_result.c'),
 }
 foreach name : [
+    'fuzz_archive',
     'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',
     'fuzz_migrate', 'fuzz_resp_reply', 'fuzz_s3', 'fuzz_streams', 'fuzz_time',
 ]
@@ -20,7 +25,7 @@ foreach name : [
         include_directories: include_directories('../protocol/native'),
         link_with: name == 'fuzz_resp' ? [] : [wire_messages, tools_lib, config_lib],
         link_args: get_option('fuzz') ? ['-fsanitize=fuzzer'] : [],
-        dependencies: [protocol, redis, kv, lz4, nghttp2, zlib] + (name == 'fuzz_resp' ? [front_redis] : []),
+        dependencies: [protocol, redis, kv, lz4, nghttp2, zlib, zstd] + (name == 'fuzz_resp' ? [front_redis] : []),
     )
 endforeach
 

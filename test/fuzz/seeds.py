@@ -107,6 +107,14 @@ def gateway():
     yield b"\1" + b"2;x\r\n{}\r\n0\r\nName: value\r\n\r\n"
 
 
+def archive() -> Iterator[bytes]:
+    """Entries as a kind, a size and a payload. The first three bytes choose the damage."""
+    void = b"".join(number.to_bytes(size, "little")
+                    for number, size in ((1, 4), (1, 4), (11, 8), (12, 8)))
+    for damage in (b"\0\0\0", b"\x28\0\1", b"\x18\2\1", b"\x30\2\1"):
+        yield damage + b"\1\3abc" b"\0\0" b"\5\x18" + void + b"\1\x20" + b"ab" * 16
+
+
 def bucket() -> Iterator[bytes]:
     """Responses of a bucket, credentials, and values of HTTPS_PROXY and NO_PROXY."""
     yield (b"HTTP/1.1 503 Slow\r\nRetry-After: Thu, 01 Jan 1970 00:01:00 GMT\r\n"
@@ -164,7 +172,7 @@ def write(target, folder):
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
              "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply,
-             "fuzz_migrate": migrate, "fuzz_time": times}
+             "fuzz_migrate": migrate, "fuzz_time": times, "fuzz_archive": archive}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)
