@@ -3,6 +3,7 @@
 #include "server/process/server.h"
 #include "sim/command/sim.h"
 #include "static_program.h"
+#include "tools/archive/archive.h"
 #include "tools/cert/cert.h"
 #include "tools/common/cli.h"
 #include "tools/common/storage_blocking.h"
@@ -21,7 +22,6 @@
 #include "base/memory.h"
 #include "base/secret.h"
 #include "io/io.h"
-#include "protocol/peer/membership.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -36,31 +36,10 @@ static const char *environment(void *context, const char *name)
     return getenv(name);
 }
 
-static bool read_backup_facts(struct slice bytes, struct backup_facts *ret_facts)
-{
-    STATIC_CHECK(BACKUP_START_SIZE >= SNAPSHOT_SIZE_MIN + sizeof(struct raft_membership),
-                 "the largest membership fits");
-    struct snapshot_header header;
-    struct raft_membership membership;
-    struct buf encoded = {0};
-    const bool is_valid = snapshot_decode_start(bytes, &encoded, &header) &&
-                          membership_decode(buf_slice(&encoded), &membership) == 0;
-    buf_done(&encoded);
-    if (!is_valid) {
-        return false;
-    }
-    *ret_facts =
-        (struct backup_facts){.origin.cluster_id = header.cluster_id, .index = header.index};
-    for (size_t i = 0; i < membership.count; i++) {
-        const struct raft_member *member = &membership.members[i];
-        ret_facts->origin.members[i] = (struct backup_member){member->id, member->incarnation};
-    }
-    return true;
-}
-
 static const struct backup_functions backup_functions = {
     .verify = backup_verify,
-    .read = read_backup_facts,
+    .read = backup_read_facts,
+    .archive = archive_run,
 };
 
 static const char *const version_note = KVAPP_TINY ? " with tiny limits, for tests only" : "";

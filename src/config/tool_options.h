@@ -93,6 +93,16 @@ OPTION(KEEP, "keep", OPTION_U64, "N", OWNER_BACKUP,
     .help = "Write the backup to the directory or bucket, and keep only the newest N backups "
             "there. Other files are not deleted.")
 
+OPTION(LOG_EVERY, "log-every", OPTION_MS, "TIME", OWNER_BACKUP,
+    RANGE(0, 3600 * 1000),
+    .help = "With --every, also archive the log at this interval, such as 10s, so that `kvapp "
+            "rewind` can restore any moment. 0 turns archiving off.")
+
+OPTION(EVERY_BYTES, "every-bytes", OPTION_BYTES, "BYTES", OWNER_BACKUP,
+    RANGE(MIB, INT64_MAX), .initial = "1G",
+    .help = "With --log-every, take an extra backup when the log archived since the last one is "
+            "larger than this and than that backup. This limits how long a rewind takes.")
+
 OPTION(ONCE, "once", OPTION_FLAG, NULL, OWNER_TOP,
     .help = "Print one report after a second, then exit.")
 

@@ -1,5 +1,11 @@
 tools_lib = static_library(
     'tools',
+    'archive/archive.c',
+    'archive/archive_history.c',
+    'archive/archiver.c',
+    'archive/catalog.c',
+    'archive/chain_writer.c',
+    'archive/objects.c',
     'backup/backup_file.c',
     'backup/commands_backup.c',
     'backup/job.c',

@@ -7,29 +7,34 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+enum { LOG_EVERY_MS_MIN = 100 };
+
 static bool is_in_shell(const struct cli *cli)
 {
     return cli->output.out == cli->output.complaints;
 }
 
 /* A folder or a bucket. What is wrong with it at the start ends the command, also with --every. */
-static enum exit_status run_in_place(struct cli *cli, const char *word, uint64_t every_ms,
-                                     uint64_t keep)
+static enum exit_status run_in_place(struct cli *cli, const struct backup_plan *plan)
 {
     struct backup_place place;
-    if (!backup_place_init(&place, word)) {
+    if (!backup_place_init(&place, plan->place)) {
         return output_usage(&cli->output, "Error: %s", place.error);
     }
-    if (every_ms != 0) {
+    if (plan->every_ms != 0) {
         backup_place_done(&place);
         if (!is_in_shell(cli)) {
             /* The first process of a container would not even die of SIGTERM. */
             interrupt_hold_all();
         }
-        backup_schedule_run(cli, word, every_ms, keep);
+        if (plan->log_every_ms != 0) {
+            return (enum exit_status)cli->backups->archive(cli, plan);
+        }
+        backup_schedule_run(cli, plan, NULL);
         return EXIT_DONE;
     }
-    struct backup_job job = {.cli = cli, .place = &place, .keep = keep, .may_make_room = true};
+    struct backup_job job = {
+        .cli = cli, .place = &place, .keep = plan->keep, .may_make_room = true};
     place.s3.interrupted = cli->interrupted;
     const enum exit_status exit_status = backup_job_run(&job);
     backup_place_done(&place);
@@ -64,13 +69,30 @@ static enum exit_status run_to_file(struct cli *cli, const char *name, bool forc
 
 enum exit_status commands_backup_run(struct cli *cli, const struct cli_call *call)
 {
-    const uint64_t every_ms = options_number(call->options, OPTION_EVERY);
-    const uint64_t keep = options_number(call->options, OPTION_KEEP);
+    const uint64_t log_every_ms = options_number(call->options, OPTION_LOG_EVERY);
+    if (log_every_ms != 0 && options_number(call->options, OPTION_EVERY) == 0) {
+        return output_usage(&cli->output, "Error: --log-every needs scheduled backups to apply "
+                                          "the log to; add --every 1h");
+    }
+    if (log_every_ms != 0 && log_every_ms < LOG_EVERY_MS_MIN) {
+        return output_usage(&cli->output, "Error: --log-every must be at least 100ms; a number "
+                                          "without a unit is in milliseconds, so write 10s");
+    }
+    if (log_every_ms == 0 && options_given(call->options, OPTION_EVERY_BYTES)) {
+        return output_usage(&cli->output, "Error: --every-bytes needs --log-every");
+    }
     /* The shell of `kvapp client` passes on a ~ as the user has typed it. */
     char *name = option_path((const char *)call->arguments[0].data);
+    const struct backup_plan plan = {
+        .place = name,
+        .every_ms = options_number(call->options, OPTION_EVERY),
+        .keep = options_number(call->options, OPTION_KEEP),
+        .log_every_ms = log_every_ms,
+        .every_bytes = options_number(call->options, OPTION_EVERY_BYTES),
+    };
     const enum exit_status exit_status =
-        every_ms != 0 || keep != 0 || s3_is_url(name)
-            ? run_in_place(cli, name, every_ms, keep)
+        plan.every_ms != 0 || plan.keep != 0 || s3_is_url(name)
+            ? run_in_place(cli, &plan)
             : run_to_file(cli, name, options_number(call->options, OPTION_FORCE) != 0);
     free(name);
     return exit_status;

@@ -17,10 +17,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-enum {
-    WRITERS_MAX = 64, /* programs that write into one folder at the same time */
-    NAMES_MAX = 64,   /* names to try for one backup */
-};
+enum { NAMES_MAX = 64 /* names to try for one backup */ };
 
 /* One attempt to store the backup. */
 struct attempt {
@@ -107,17 +104,6 @@ static int fetch(struct attempt *attempt, int file, const char *path)
 
 /* ---- storing ---- */
 
-static void explain_closed_folder(struct attempt *attempt, int number)
-{
-    (void)snprintf(attempt->sentence, sizeof attempt->sentence,
-                   "%.200s cannot be written to: %s; %s", attempt->job->place->name,
-                   strerror(number),
-                   number == EROFS ? "a service of systemd needs the folder in ReadWritePaths=, "
-                                     "and a container needs a volume there"
-                                   : "give the folder to the user who takes the backups, or mount "
-                                     "its disk if that is missing");
-}
-
 /* Gives the complete file its name. In a folder it never replaces another backup. */
 static bool finish_file(struct attempt *attempt, struct unfinished_file *unfinished)
 {
@@ -156,33 +142,19 @@ static int save(struct attempt *attempt, const struct destination *destination)
     return fill_file(attempt, &unfinished);
 }
 
-/* Until it is complete, a backup in a folder is kvapp.unfinished, or kvapp-2.unfinished if another
- * program or user has that file, and so on. So nothing piles up if this process is killed. */
 static int save_in_folder(struct attempt *attempt)
 {
-    int number = EBUSY;
-    for (unsigned i = 1; i <= WRITERS_MAX && (number == EBUSY || number == EACCES); i++) {
-        char name[BACKUP_NAME_SIZE] = "kvapp";
-        if (i > 1) {
-            (void)snprintf(name, sizeof name, "kvapp-%u", i);
-        }
-        const struct destination destination = {
-            .stream = -1, .path = backup_place_path(attempt->job->place, name)};
-        struct unfinished_file unfinished;
-        if (unfinished_file_create(&unfinished, &destination, attempt->sentence,
-                                   sizeof attempt->sentence)) {
-            const int err = fill_file(attempt, &unfinished);
-            free(destination.path);
-            return err;
-        }
-        number = errno;
+    struct backup_place *place = attempt->job->place;
+    struct destination destination;
+    struct unfinished_file unfinished;
+    if (!backup_place_create(place, "", &destination, &unfinished)) {
         attempt->is_full = errno_means_full();
-        free(destination.path);
+        memcpy(attempt->sentence, place->error, sizeof place->error);
+        return KV_ERR_IO;
     }
-    if (number == EACCES || number == EPERM || number == EROFS) {
-        explain_closed_folder(attempt, number);
-    }
-    return KV_ERR_IO;
+    const int err = fill_file(attempt, &unfinished);
+    destination_done(&destination);
+    return err;
 }
 
 static bool send_to_stream(struct attempt *attempt, int file)
@@ -321,7 +293,11 @@ static int trim(struct attempt *attempt)
 {
     const struct backup_job *job = attempt->job;
     const struct backup_rotation rotation = rotation_of(attempt);
-    if (job->keep == 0 || backup_rotation_trim(&rotation, attempt->name, job->keep) >= 0) {
+    const struct backup_facts stored = {attempt->origin, attempt->backup.index};
+    const uint64_t keep = job->companion == NULL
+                              ? job->keep
+                              : job->companion->count_to_keep(job->companion, job->place, &stored);
+    if (keep == 0 || backup_rotation_trim(&rotation, attempt->name, keep) >= 0) {
         return 0;
     }
     memcpy(attempt->sentence, job->place->error, sizeof job->place->error);

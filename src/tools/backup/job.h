@@ -3,6 +3,7 @@
 #define TOOLS_BACKUP_JOB_H
 
 #include "tools/backup/place.h"
+#include "tools/backup/schedule.h"
 #include "tools/common/destination.h"
 #include "tools/shell/commands.h"
 
@@ -16,6 +17,7 @@ struct backup_job {
     uint64_t keep;      /* 0: all */
     uint64_t every_ms;  /* 0: this is a single backup */
     bool may_make_room; /* If the place is full, fewer than `keep` backups may stay. */
+    struct backup_companion *companion; /* may be NULL */
 
     /* What has happened: */
     bool is_stored; /* even if old backups could not be deleted then */

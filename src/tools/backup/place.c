@@ -15,6 +15,7 @@
 
 #define NAME_START "kvapp-"
 
+enum { WRITERS_MAX = 64 };         /* programs that write into one folder at the same time */
 enum { UPLOAD_S_MAX = 24 * 3600 }; /* An older upload that is not complete was given up. */
 
 /* ---- names ---- */
@@ -54,8 +55,7 @@ char *backup_place_path(const struct backup_place *place, const char *name)
 
 /* ---- life ---- */
 
-/* Stores the message of the bucket, or for errno, and returns false. */
-static bool fail(struct backup_place *place, const char *name, const char *what)
+bool backup_place_fail(struct backup_place *place, const char *name, const char *what)
 {
     return EXPLAINED(false, place->error, sizeof place->error, "%.200s%s%s %s: %s", place->name,
                      name[0] == '\0' ? "" : "/", name, what,
@@ -127,7 +127,7 @@ static void add_to_list(void *context, const char *name, uint64_t size)
     }
 }
 
-static bool list_folder(const char *path, struct placed_backups *list)
+static bool list_folder(const char *path, const char *start, backup_file_fn each, void *context)
 {
     DIR *folder = opendir(path);
     if (folder == NULL) {
@@ -135,26 +135,39 @@ static bool list_folder(const char *path, struct placed_backups *list)
     }
     for (const struct dirent *entry = readdir(folder); entry != NULL; entry = readdir(folder)) {
         struct stat found;
-        if (strncmp(entry->d_name, NAME_START, strlen(NAME_START)) == 0 &&
+        if (strncmp(entry->d_name, start, strlen(start)) == 0 &&
             fstatat(dirfd(folder), entry->d_name, &found, AT_SYMLINK_NOFOLLOW) == 0 &&
             S_ISREG(found.st_mode)) {
-            add_to_list(list, entry->d_name, (uint64_t)found.st_size);
+            each(context, entry->d_name, (uint64_t)found.st_size);
         }
     }
     (void)closedir(folder);
     return true;
 }
 
+bool backup_place_each(struct backup_place *place, const char *directory, const char *start,
+                       backup_file_fn each, void *context)
+{
+    char prefix[BACKUP_NAME_SIZE];
+    (void)snprintf(prefix, sizeof prefix, "%s%s", directory, start);
+    char *path = backup_place_path(place, directory);
+    const bool is_listed = (place->is_bucket ? s3_list(&place->s3, prefix, each, context)
+                                             : list_folder(path, start, each, context) ||
+                                                   (errno == ENOENT && directory[0] != '\0')) ||
+                           backup_place_fail(place, directory, "cannot be listed");
+    free(path);
+    return is_listed;
+}
+
 bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list)
 {
     struct placed_backups list = {0};
-    if (place->is_bucket ? s3_list(&place->s3, NAME_START, add_to_list, &list)
-                         : list_folder(place->name, &list)) {
-        *ret_list = list;
-        return true;
+    if (!backup_place_each(place, "", NAME_START, add_to_list, &list)) {
+        free(list.at);
+        return false;
     }
-    free(list.at);
-    return fail(place, "", "cannot be listed");
+    *ret_list = list;
+    return true;
 }
 
 const struct placed_backup *placed_backups_newest(const struct placed_backups *list, time_t until)
@@ -197,7 +210,7 @@ bool backup_place_read(struct backup_place *place, const char *name, size_t size
         /* An object that is gone, archived or unreadable is no reason to keep all others. */
         const enum s3_failure failure = place->s3.failure;
         place->archived_count += failure == S3_ARCHIVED;
-        (void)fail(place, name, "cannot be read");
+        (void)backup_place_fail(place, name, "cannot be read");
         if (failure == S3_REFUSED) {
             memcpy(place->unreadable, place->error, sizeof place->unreadable);
         }
@@ -221,7 +234,7 @@ bool backup_place_delete(struct backup_place *place, const char *name)
                              ? s3_delete(&place->s3, name) || place->s3.failure == S3_MISSING
                              : unlink(path) == 0 || errno == ENOENT;
     if (!is_gone) {
-        (void)fail(place, name, "is an old backup that cannot be deleted");
+        (void)backup_place_fail(place, name, "is an old backup that cannot be deleted");
     }
     free(path);
     return is_gone;
@@ -235,6 +248,38 @@ uint64_t backup_place_room(const struct backup_place *place)
                : UINT64_MAX;
 }
 
+/* ---- directories ---- */
+
+bool backup_place_create(struct backup_place *place, const char *directory,
+                         struct destination *destination, struct unfinished_file *unfinished)
+{
+    int number = EBUSY;
+    for (unsigned i = 1; i <= WRITERS_MAX && (number == EBUSY || number == EACCES); i++) {
+        char name[BACKUP_NAME_SIZE];
+        (void)snprintf(name, sizeof name, "%skvapp", directory);
+        if (i > 1) {
+            (void)snprintf(name, sizeof name, "%skvapp-%u", directory, i);
+        }
+        *destination = (struct destination){.stream = -1, .path = backup_place_path(place, name)};
+        if (unfinished_file_create(unfinished, destination, place->error, sizeof place->error)) {
+            return true;
+        }
+        number = errno;
+        destination_done(destination);
+    }
+    if (number == EACCES || number == EPERM || number == EROFS) {
+        (void)snprintf(place->error, sizeof place->error, "%.200s cannot be written to: %s; %s",
+                       place->name, strerror(number),
+                       number == EROFS
+                           ? "a service of systemd needs the folder in ReadWritePaths=, and a "
+                             "container needs a volume there"
+                           : "give the folder to the user who takes the backups, or mount its "
+                             "disk if that is missing");
+    }
+    errno = number;
+    return false;
+}
+
 /* ---- buckets ---- */
 
 static bool is_given_up(const char *name)
@@ -246,7 +291,7 @@ static bool is_given_up(const char *name)
 bool backup_place_upload(struct backup_place *place, const char *name, int file, uint64_t size)
 {
     if (!s3_put(&place->s3, name, file, size)) {
-        return fail(place, name, "cannot be written");
+        return backup_place_fail(place, name, "cannot be written");
     }
     if (size > S3_PART_SIZE) {
         s3_delete_parts(&place->s3, NAME_START, is_given_up);
@@ -259,7 +304,7 @@ static char *download_newest(struct backup_place *place, int file)
     char *url = backup_place_find_newest(place);
     const char *name = url == NULL ? NULL : strrchr(url, '/') + 1;
     if (url != NULL && !s3_get(&place->s3, name, file)) {
-        (void)fail(place, name, "cannot be read");
+        (void)backup_place_fail(place, name, "cannot be read");
         free(url);
         return NULL;
     }
@@ -284,7 +329,7 @@ char *backup_place_download(struct backup_place *place, int file)
     if (is_read) {
         return memory_copy_string(place->name);
     }
-    (void)fail(place, "", "cannot be read");
+    (void)backup_place_fail(place, "", "cannot be read");
     return NULL;
 }
 

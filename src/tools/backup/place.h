@@ -15,6 +15,7 @@
 #define TOOLS_BACKUP_PLACE_H
 
 #include "tools/backup/s3/s3.h"
+#include "tools/common/destination.h"
 
 #include <time.h>
 
@@ -58,6 +59,16 @@ bool backup_place_read_name(const char *name, struct placed_backup *ret_backup);
 /* Returns the path or URL of a file there; the caller frees it. */
 char *backup_place_path(const struct backup_place *place, const char *name);
 
+/* Stores "PLACE/NAME WHAT: CAUSE", with the cause from the bucket or errno. Returns false. */
+bool backup_place_fail(struct backup_place *place, const char *name, const char *what);
+
+typedef void (*backup_file_fn)(void *context, const char *name, uint64_t size);
+
+/* Calls `each` for the regular files or objects whose names begin with `start`. `directory` is "",
+ * or a subdirectory with its slash, which need not exist and is not part of the names. */
+bool backup_place_each(struct backup_place *place, const char *directory, const char *start,
+                       backup_file_fn each, void *context);
+
 /* Lists the regular files or objects that have the name of a backup, in any order. */
 bool backup_place_list(struct backup_place *place, struct placed_backups *ret_list);
 
@@ -74,6 +85,14 @@ bool backup_place_delete(struct backup_place *place, const char *name);
 
 /* Returns the free bytes; UINT64_MAX: not known. */
 uint64_t backup_place_room(const struct backup_place *place);
+
+/* ---- directories ---- */
+
+/* Creates kvapp.unfinished, or kvapp-2.unfinished if another program or user has that file, and so
+ * on. So nothing piles up if this process is killed. `directory` is as above. After a failure,
+ * errno is set and there is nothing to release. */
+bool backup_place_create(struct backup_place *place, const char *directory,
+                         struct destination *destination, struct unfinished_file *unfinished);
 
 /* ---- buckets ---- */
 

@@ -23,12 +23,7 @@ static bool has_incarnations(const struct backup_origin *origin)
     return false;
 }
 
-/*
- * Whether most of the members that both have in common have the same incarnation. One match is not
- * enough, since a majority with empty disks may record a survivor of the old cluster. Nor is one
- * mismatch, since a new member may have the id of a removed one.
- */
-static bool are_related(const struct backup_origin *left, const struct backup_origin *right)
+int backup_origins_compare(const struct backup_origin *left, const struct backup_origin *right)
 {
     int balance = 0;
     for (size_t i = 0; i < MEMBERS_MAX; i++) {
@@ -40,7 +35,7 @@ static bool are_related(const struct backup_origin *left, const struct backup_or
             }
         }
     }
-    return balance > 0;
+    return balance;
 }
 
 /* Leaves the backups of the cluster in the list, the newest first, without the one named
@@ -67,7 +62,7 @@ static bool choose_own(const struct backup_rotation *rotation, const char *excep
             facts.origin.cluster_id != rotation->origin.cluster_id) {
             continue;
         }
-        if (are_related(&newer, &facts.origin)) {
+        if (backup_origins_compare(&newer, &facts.origin) > 0) {
             newer = facts.origin;
             list->at[count++] = backup;
         } else if (has_incarnations(&facts.origin)) {

@@ -19,6 +19,14 @@ struct backup_rotation {
     struct backup_origin origin;
 };
 
+/*
+ * Returns a positive number if most of the members that both have in common have the same
+ * incarnation, a negative one if most have another, and 0 if that cannot be told. One match is not
+ * enough, since a majority with empty disks may record a survivor of the old cluster. Nor is one
+ * mismatch, since a new member may have the id of a removed one.
+ */
+int backup_origins_compare(const struct backup_origin *left, const struct backup_origin *right);
+
 /* Deletes the oldest backups until `keep` (at least 1) are left. `newest` is the name of the one
  * that was just verified, and always stays. So does the cluster's newest backup, if that is another
  * one. Returns how many it has deleted, or -1 with a message in the place. */

@@ -17,12 +17,19 @@
 
 #include <stdlib.h>
 
-enum { NS_PER_MS = 1000000, RETRY_MS_MAX = 60 * 1000, SPOKEN_WAIT_MS_MIN = 10 * 1000 };
+enum {
+    NS_PER_MS = 1000000,
+    NAP_MS = 100,
+    RETRY_MS_MAX = 60 * 1000,
+    SPOKEN_WAIT_MS_MIN = 10 * 1000
+};
 
 struct schedule {
     struct cli *cli;
     uint64_t every_ms;
     uint64_t keep;
+    struct backup_companion *companion;
+    bool is_extra; /* The companion has asked for this round. */
     /* If deleting has not helped, as on a file system with snapshots, each retry would delete more.
      * So after that, room is not made again before this time. */
     uint64_t make_room_ns;
@@ -71,7 +78,7 @@ static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *plac
 /* Takes a backup if it is time. Returns when the next round begins. */
 static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
 {
-    const uint64_t wait_ms = wait_ms_for(schedule, place);
+    const uint64_t wait_ms = schedule->is_extra ? 0 : wait_ms_for(schedule, place);
     const uint64_t began_ns = clock_now_ns();
     if (wait_ms > 0 || cli_is_interrupted(schedule->cli)) {
         return began_ns + wait_ms * NS_PER_MS;
@@ -82,6 +89,7 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
         .keep = schedule->keep,
         .every_ms = schedule->every_ms,
         .may_make_room = began_ns >= schedule->make_room_ns,
+        .companion = schedule->companion,
     };
     if (backup_job_run(&job) == EXIT_NO_ANSWER && !schedule->has_explained) {
         schedule->has_explained = true;
@@ -98,14 +106,32 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
     return clock_now_ns() + pause_ms * NS_PER_MS;
 }
 
-void backup_schedule_run(struct cli *cli, const char *word, uint64_t every_ms, uint64_t keep)
+/* Waits for the next round. Returns false after Ctrl-C. */
+static bool await_round(struct schedule *schedule, uint64_t next_ns)
 {
-    struct schedule schedule = {.cli = cli, .every_ms = every_ms, .keep = keep};
+    struct backup_companion *companion = schedule->companion;
+    schedule->is_extra = false;
+    while (companion != NULL && clock_now_ns() < next_ns && !cli_is_interrupted(schedule->cli)) {
+        if (companion->wants_backup(companion)) {
+            schedule->is_extra = true;
+            return true;
+        }
+        const uint64_t nap_ns = (uint64_t)NAP_MS * NS_PER_MS;
+        (void)cli_wait_until(schedule->cli, least(next_ns, clock_now_ns() + nap_ns));
+    }
+    return cli_wait_until(schedule->cli, next_ns);
+}
+
+void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
+                         struct backup_companion *companion)
+{
+    struct schedule schedule = {
+        .cli = cli, .every_ms = plan->every_ms, .keep = plan->keep, .companion = companion};
     uint64_t next_ns = 0;
-    while (cli_wait_until(cli, next_ns)) {
+    while (await_round(&schedule, next_ns)) {
         struct backup_place place;
         cli_read_login_again(cli);
-        if (backup_place_init(&place, word)) {
+        if (backup_place_init(&place, plan->place)) {
             place.s3.interrupted = cli->interrupted;
             next_ns = run_round(&schedule, &place);
             backup_place_done(&place);
@@ -113,6 +139,9 @@ void backup_schedule_run(struct cli *cli, const char *word, uint64_t every_ms, u
             (void)output_usage(&cli->output, "Error: %s", place.error);
             (void)fflush(cli->output.out);
             next_ns = clock_now_ns() + retry_ms(&schedule) * NS_PER_MS;
+        }
+        if (companion != NULL) {
+            companion->on_round(companion);
         }
     }
 }

@@ -4,8 +4,29 @@
 
 #include "tools/shell/commands.h"
 
-/* Takes backups for the place that the user's word names, until SIGINT or SIGTERM. No failure ends
- * it. `keep` is 0 if all backups stay. */
-void backup_schedule_run(struct cli *cli, const char *word, uint64_t every_ms, uint64_t keep);
+struct backup_place;
+
+struct backup_plan {
+    const char *place; /* as the user has written it */
+    uint64_t every_ms;
+    uint64_t keep;         /* 0: all backups stay */
+    uint64_t log_every_ms; /* 0: the log is not archived */
+    uint64_t every_bytes;  /* of archived log between two backups */
+};
+
+/* Lets the log archive (tools/archive) take part in the schedule. */
+struct backup_companion {
+    /* Is asked several times a second whether an extra backup is needed now. */
+    bool (*wants_backup)(struct backup_companion *companion);
+    /* A backup was stored. Returns the number to use in place of --keep; 0: all. */
+    uint64_t (*count_to_keep)(struct backup_companion *companion, struct backup_place *place,
+                              const struct backup_facts *stored);
+    /* A backup was attempted, or left to another program. */
+    void (*on_round)(struct backup_companion *companion);
+};
+
+/* Takes backups until SIGINT or SIGTERM. No failure ends it. `companion` may be NULL. */
+void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
+                         struct backup_companion *companion);
 
 #endif

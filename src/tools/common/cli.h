@@ -6,6 +6,9 @@
 #include "kvapp/client.h"
 #include "tools/common/password.h"
 
+struct backup_plan;
+struct cli;
+
 enum { BACKUP_START_SIZE = 4096 }; /* covers the header and the membership */
 
 /* The cluster that a backup was taken from. */
@@ -30,6 +33,8 @@ struct backup_functions {
     int (*verify)(const char *path, char *error, size_t error_size);
     /* Parses the first BACKUP_START_SIZE bytes of a backup. Returns false if they are invalid. */
     bool (*read)(struct slice bytes, struct backup_facts *ret_facts);
+    /* Takes scheduled backups and archives the log. Returns an exit status. */
+    int (*archive)(struct cli *cli, const struct backup_plan *plan);
 };
 
 int cli_client_main(const struct options *options, const struct backup_functions *backups);

@@ -5,9 +5,11 @@
 #include "base/memory.h"
 #include "kvapp/err.h"
 #include "kvapp/node.h"
+#include "protocol/peer/membership.h"
 #include "state/machine/kv.h"
 #include "storage/data_dir.h"
 #include "storage/storage.h"
+#include "tools/common/cli.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -134,6 +136,28 @@ static int verify_with(struct io *io, const char *path, char *error, size_t erro
     }
     snapshot_walk_done(&reading.walk);
     return err;
+}
+
+bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts)
+{
+    STATIC_CHECK(BACKUP_START_SIZE >= SNAPSHOT_SIZE_MIN + sizeof(struct raft_membership),
+                 "the largest membership fits");
+    struct snapshot_header header;
+    struct raft_membership membership;
+    struct buf encoded = {0};
+    const bool is_valid = snapshot_decode_start(bytes, &encoded, &header) &&
+                          membership_decode(buf_slice(&encoded), &membership) == 0;
+    buf_done(&encoded);
+    if (!is_valid) {
+        return false;
+    }
+    *ret_facts =
+        (struct backup_facts){.origin.cluster_id = header.cluster_id, .index = header.index};
+    for (size_t i = 0; i < membership.count; i++) {
+        const struct raft_member *member = &membership.members[i];
+        ret_facts->origin.members[i] = (struct backup_member){member->id, member->incarnation};
+    }
+    return true;
 }
 
 int backup_verify(const char *path, char *error, size_t error_size)

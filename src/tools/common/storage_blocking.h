@@ -10,6 +10,7 @@
 #include "storage/snapshot_walk.h"
 #include "tools/transfer/progress.h"
 
+struct backup_facts;
 struct kv;
 
 /* ---- snapshot files ---- */
@@ -34,6 +35,9 @@ void blocking_snapshot_init_in(struct blocking_snapshot *reading, struct io *io,
  * or KV_ERR_VERSION, with a sentence that begins with the path. */
 int backup_header(const char *path, struct snapshot_header *ret_header, char *error,
                   size_t error_size);
+
+/* Parses the first BACKUP_START_SIZE bytes of a backup. Returns false if they are invalid. */
+bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts);
 
 /* Returns the next part of the file, never SNAPSHOT_WAIT. */
 enum snapshot_step blocking_snapshot_next(struct blocking_snapshot *reading);

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
+#include "tools/archive/archive_history.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
 #include "tools/inspect/inspect.h"
@@ -15,7 +16,7 @@ struct history *history_open(const char *word, char *error, size_t error_size)
 {
     struct inspection inspection;
     if (inspection_open(&inspection, word, error, error_size) != 0) {
-        return NULL;
+        return archive_history_is_at(word) ? archive_history_open(word, error, error_size) : NULL;
     }
     struct history *history = directory_history_read(&inspection, DIRECTORY_COMMITTED);
     if (history->range_count == 0) {

@@ -356,6 +356,42 @@ void cli_read_login_again(struct cli *cli)
     use_client(cli, client);
 }
 
+void cli_copy_init(struct cli *copy, struct cli_connection *connection, const struct cli *cli)
+{
+    *connection = *cli->connection;
+    struct kvapp_client_options *options = &connection->options;
+    if (options->cluster == cli->connection->address) {
+        options->cluster = connection->address;
+    }
+    options->password = options->password == NULL ? NULL : connection->password;
+    options->reason = connection->reason;
+    options->no_session = true;
+    *copy = (struct cli){
+        .connection = connection,
+        .output = cli->output,
+        .remarks = cli->remarks,
+        .interrupted = cli->interrupted,
+    };
+    copy->output.scratch = (struct buf){0};
+}
+
+int cli_copy_connect(struct cli *copy)
+{
+    struct kvapp_client *client;
+    const int err = kvapp_client_new(&copy->connection->options, &client);
+    if (err == 0) {
+        use_client(copy, client);
+    }
+    return err;
+}
+
+void cli_copy_done(struct cli *copy)
+{
+    kvapp_client_free(copy->client);
+    buf_done(&copy->steps);
+    output_done(&copy->output);
+}
+
 /* A session takes entries in the log, for which a full disk may have no room. */
 static bool needs_no_session(const struct options *options)
 {

@@ -301,7 +301,10 @@ static const struct cli_command own_commands[] = {
             "apply.\n"
             "\n"
             "With --every, the command may run on several machines: one takes the backups, and "
-            "another takes over if it stops. `health` reports the age of the newest backup.",
+            "another takes over if it stops. `health` reports the age of the newest backup.\n"
+            "\n"
+            "With --log-every, it also archives the log, from which `kvapp rewind` restores any "
+            "moment.",
         .needs_no_session = true,
         .options = OWNER_BACKUP,
         .arguments_min = 1,

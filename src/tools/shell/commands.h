@@ -41,6 +41,12 @@ static inline bool cli_is_interrupted(const struct cli *cli)
  * has changed. While the new files are not usable, it says so and keeps the old client. */
 void cli_read_login_again(struct cli *cli);
 
+/* Prepares a cli with the same servers, login and output, for another thread. That thread calls
+ * cli_copy_connect, which returns 0 or an error with connection->reason, and cli_copy_done. */
+void cli_copy_init(struct cli *copy, struct cli_connection *connection, const struct cli *cli);
+int cli_copy_connect(struct cli *copy);
+void cli_copy_done(struct cli *copy);
+
 /* After a failure, says what the user may not know about the servers or the password. */
 void cli_explain_failure(const struct cli *cli);
 

@@ -19,6 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 # pylint: disable=wrong-import-position
 import log_tool
 import resp
+from archives import Archive, Writes
 from certificates import Authority
 from cluster import Cluster, Environment, Server, check_all_there
 from container import make_group
@@ -359,6 +360,29 @@ def a_fetch_of_the_log_reports_that_an_archived_entry_was_voided(env: Environmen
         result = log_tool.fetch(env, cluster, archived["after"])
         expect_equal((result["status"], result["voided"]), ("OK", archived["mark"]), "the fetch")
         expect_equal(log_tool.fetch(env, cluster, result["after"])["voided"], 0, "the next one")
+
+
+@case(timeout=120)
+def voiding_an_archived_entry_starts_a_new_range_without_it(env: Environment) -> None:
+    cluster, archive = env.cluster(1), Archive(env)
+    server, writes = cluster.servers[0], Writes(cluster)
+    with archive.archiver(cluster) as archiver:
+        archive.wait_for()
+        expect_equal(attempt(server, poison("check")), [1], "the write is acknowledged")
+        archive.wait_for(writes.add())
+        server.kill()
+        server.binary = planted(env)
+        server.start()
+        with supervised(cluster):
+            wait_until(lambda: is_held(server), RESUME_S, "the server is held")
+            done = env.client(cluster, "quarantine", "void", "--even-if-applied", timeout=60)
+            expect_equal(done.returncode, 0, "exit status of %r" % (done,))
+            archiver.wait_for_text("have been voided")
+            archive.wait_for(count=2)
+            ranges = archive.wait_for(writes.add(), count=2)
+    backups = (archive.rewind("--to-revision", str(span.last)) for span in ranges)
+    expect_equal([b"victim" in archive.run("export", "--backup", path, "-").stdout
+                  for path in backups], [True, False], "which ranges have the write")
 
 
 @case(timeout=60)

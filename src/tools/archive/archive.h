@@ -1,0 +1,10 @@
+/* `kvapp client backup --every --log-every`: scheduled backups, and the log between them. */
+#ifndef TOOLS_ARCHIVE_ARCHIVE_H
+#define TOOLS_ARCHIVE_ARCHIVE_H
+
+#include "tools/backup/schedule.h"
+
+/* Runs until SIGINT or SIGTERM, like backup_schedule_run. Returns an exit status. */
+int archive_run(struct cli *cli, const struct backup_plan *plan);
+
+#endif
