@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: f1d063a42f5749f51c43efbc13d8d84714be28da546762cf3c07e41ac07cd92a
+# Checksum of the chart: 9c6c76318595831b92621fd1523b965c2164ddddd9cf16fdc870719a165c8ff2
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -17,6 +17,7 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
+
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -68,6 +69,7 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
+
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1

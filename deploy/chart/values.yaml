@@ -49,6 +49,7 @@ users:
 backup:
   enabled: false
   every: 1h
+  logEvery: "" # such as 10s, to archive the log for point-in-time recovery
   schedule: "" # a cron schedule, such as "0 3 * * *", to run backups as jobs instead
   keep: 24
   annotations: {} # for the backup pods

@@ -122,6 +122,9 @@ def wrong_values_are_refused_by_their_names(_env):
                         ("options.http-port=80", "http-port"), ("ingress.enabled=true", "host"),
                         ("backup.enabled=true,backup.bucket=s3://a", "backup.secret"),
                         ("backup.enabled=true,backup.secret=a", "backup.bucket"),
+                        ("backup.logEvery=often", "logEvery"),
+                        ("backup.enabled=true,backup.logEvery=10s,backup.schedule=@daily",
+                         "backup.logEvery"),
                         ("preStopSeconds=25", "terminationGracePeriodSeconds")):
         done = chart.try_helm("template", "--kube-version", "1.31.0", "--set", wrong, CHART)
         expect(done.returncode != 0 and name in done.stderr, wrong, done.stderr)
@@ -151,6 +154,17 @@ def numbers_and_truth_values_stay_as_they_were_written(_env):
     expect_equal(server["metadata"]["annotations"], {"port": "10080", "inject": "false"})
     expect_equal(server["spec"]["nodeSelector"], {"ssd": "true"})
     expect("1000000" in found["backup"]["spec"]["containers"][0]["args"], "--keep")
+
+
+@case()
+def only_the_backup_pod_archives_the_log_and_only_on_request(_env: object) -> None:
+    def arguments(component: str, **backup: str) -> str:
+        pod = pods({"backup": {"enabled": True, **backup}})[component]
+        return " ".join(pod["spec"]["containers"][0]["args"])
+
+    expect("--log-every 10s --every 1h" in arguments("backup", logEvery="10s"), "the pod")
+    expect("--log-every" not in arguments("backup-job", logEvery="10s"), "the job")
+    expect("--log-every" not in arguments("backup"), "the default")
 
 
 @case()

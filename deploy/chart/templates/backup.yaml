@@ -72,10 +72,14 @@ env:
 {{- $once := list "backup" "--keep" (include "kvapp.text" ($backup.keep | default 24))
       ($backup.bucket | default "/backups") }}
 {{- $jobSpec := dict "restartPolicy" "Never" }}
+{{- if and $backup.schedule $backup.logEvery }}
+{{- fail "backup.logEvery needs a pod that keeps running: use backup.every, not backup.schedule" }}
+{{- end }}
 
 {{- if not $backup.schedule }}
 {{- $every := $backup.every | default "1h" }}
-{{- $regular := concat (initial $once) (list "--every" $every (last $once)) }}
+{{- $log := empty $backup.logEvery | ternary list (list "--log-every" $backup.logEvery) }}
+{{- $regular := concat (initial $once) $log (list "--every" $every (last $once)) }}
 {{- if not $backup.bucket }}
 {{- /* A job can mount the volume only on the node of this pod. */}}
 {{- $beside := dict "topologyKey" "kubernetes.io/hostname"
