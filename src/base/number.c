@@ -17,8 +17,8 @@ enum {
     FLOAT_SIZE_MAX = FLOAT_TEXT_SIZE_MAX + 1, /* with a NUL */
 };
 
-/* Below this, every integer is a double whose text has no exponent. */
-static const double INTEGER_DOUBLE_MAX = 1e15;
+/* Below this, "%.17g" prints all digits of an integer and no exponent. */
+static const double INTEGER_DOUBLE_MAX = 1e17;
 
 bool number_parse(struct slice text, int64_t *ret_value)
 {
@@ -329,7 +329,8 @@ static size_t print_double(double value, const char *format, int precision, char
 
 size_t number_format_double(double value, char text[DOUBLE_TEXT_SIZE_MAX])
 {
-    if (fabs(value) < INTEGER_DOUBLE_MAX && value == (double)(int64_t)value && !signbit(value)) {
+    if (fabs(value) < INTEGER_DOUBLE_MAX && value == (double)(int64_t)value &&
+        (value != 0 || !signbit(value))) {
         char digits[INTEGER_TEXT_SIZE_MAX];
         const char *from = number_write_before(digits + sizeof digits, (int64_t)value);
         const size_t size = (size_t)(digits + sizeof digits - from);

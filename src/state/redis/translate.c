@@ -5,10 +5,8 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
+#include "base/number.h"
 #include "base/pause.h"
-
-#include <inttypes.h>
-#include <stdio.h>
 
 bool redis_translate(const struct command_row *row, const struct resp_request *request,
                      const struct translation_context *context, const struct resp_writer *writer,
@@ -352,10 +350,11 @@ void redis_render_ping(const struct resp_request *request, const struct resp_wri
 
 void redis_render_time(uint64_t now_ms, const struct resp_writer *writer)
 {
-    char text[24];
+    const uint64_t parts[] = {now_ms / 1000, now_ms % 1000 * 1000};
     resp_array(writer, 2);
-    (void)snprintf(text, sizeof text, "%" PRIu64, now_ms / 1000);
-    resp_bulk_string(writer, text);
-    (void)snprintf(text, sizeof text, "%" PRIu64, now_ms % 1000 * 1000);
-    resp_bulk_string(writer, text);
+    for (size_t i = 0; i < 2; i++) {
+        char text[INTEGER_TEXT_SIZE_MAX];
+        const char *from = number_write_before(text + sizeof text, (int64_t)parts[i]);
+        resp_bulk(writer, slice_of(from, (size_t)(text + sizeof text - from)));
+    }
 }

@@ -3,6 +3,7 @@
  * of cjson. The linker redirects the calls that these loops make (--wrap, as in lua_strings.c).
  * The hooks never raise an error, because cjson would leak its buffers.
  */
+#include "base/number.h"
 #include "base/pause.h"
 #include "state/scripts/lua_layout.h"
 
@@ -85,10 +86,17 @@ int hook_compare(const char *left, const char *right)
     return real_compare(left, right);
 }
 
-/* Arithmetic converts a string of any length to a number. */
+/* Arithmetic converts a string of any length to a number. Most are integers, for which strtod is
+ * slow. */
 int hook_parse(const char *text, lua_Number *ret_number)
 {
-    pause_point(strlen(text));
+    const struct slice digits = slice_of_string(text);
+    uint64_t integer;
+    pause_point(digits.size);
+    if (number_parse_digits(digits, &integer)) {
+        *ret_number = (lua_Number)integer;
+        return 1;
+    }
     return real_parse(text, ret_number);
 }
 

@@ -4,10 +4,10 @@
  */
 #include "state/scripts/lua_internal.h"
 
+#include "base/number.h"
 #include "state/scripts/script_cache.h"
 
 #include <lauxlib.h>
-#include <stdio.h>
 
 enum {
     BYTES_PER_STEP = 16, /* bytes that redis.sha1hex() hashes for one step */
@@ -26,7 +26,6 @@ enum {
 /* Reads a request's arguments from Lua's stack. If they are wrong, the error becomes the reply. */
 static bool take_request(lua_State *lua, struct run *run, struct resp_request *ret_request)
 {
-    buf_clear(&run->interpreter->arguments);
     buf_clear(&run->interpreter->reply);
     const struct resp_writer writer = {.out = &run->interpreter->reply, .version = 2};
     int count = lua_gettop(lua);
@@ -34,21 +33,23 @@ static bool take_request(lua_State *lua, struct run *run, struct resp_request *r
         return WITH_ERROR(false, &writer,
                           "ERR Please specify at least one argument for this redis lib call");
     }
-    for (int i = 1; i <= count; i++) {
-        int type = lua_type(lua, i);
-        if (type == LUA_TNUMBER) {
-            char text[32];
-            int size = snprintf(text, sizeof text, "%.17g", lua_tonumber(lua, i));
-            lua_pushlstring(lua, text, (size_t)size);
-            lua_replace(lua, i);
-        } else if (type != LUA_TSTRING) {
+    /* The texts of numbers follow the slices. */
+    struct slice *arguments = (void *)buf_reserve(
+        &run->interpreter->arguments, (size_t)count * (sizeof *arguments + DOUBLE_TEXT_SIZE_MAX));
+    char *text = (char *)(arguments + count);
+    for (int i = 0; i < count; i++) {
+        const int type = lua_type(lua, i + 1);
+        if (type == LUA_TSTRING) {
+            arguments[i] = text_at(lua, i + 1);
+        } else if (type == LUA_TNUMBER) {
+            arguments[i] = slice_of(text, number_format_double(lua_tonumber(lua, i + 1), text));
+            text += arguments[i].size;
+        } else {
             return WITH_ERROR(false, &writer,
                               "ERR Lua redis lib command arguments must be strings or integers");
         }
-        const struct slice argument = text_at(lua, i);
-        buf_append(&run->interpreter->arguments, &argument, sizeof argument);
     }
-    ret_request->arguments = (const struct slice *)run->interpreter->arguments.data;
+    ret_request->arguments = arguments;
     ret_request->count = (size_t)count;
     return true;
 }
