@@ -13,12 +13,26 @@ struct lru_entry {
     uint8_t bytes[]; /* the key, then the value */
 };
 
+static bool has_key(const struct lru_entry *entry, struct slice key)
+{
+    return slice_equal(slice_of(entry->bytes, entry->key_size), key);
+}
+
+/* Hashing a long key takes longer than comparing it, so the newest entries are tried first. */
 static struct lru_entry *find(const struct lru_cache *cache, struct slice key)
 {
+    enum { TRIED_MAX = 4 };
+    struct list *link = cache->by_use.prev;
+    for (size_t i = 0; i < TRIED_MAX && i < cache->table.count; i++, link = link->prev) {
+        struct lru_entry *entry = CONTAINER_OF(link, struct lru_entry, link);
+        if (has_key(entry, key)) {
+            return entry;
+        }
+    }
     for (struct hash_node *node = hash_table_find(&cache->table, hash_bytes(key.data, key.size));
          node != NULL; node = hash_node_next(node)) {
         struct lru_entry *entry = CONTAINER_OF(node, struct lru_entry, node);
-        if (slice_equal(slice_of(entry->bytes, entry->key_size), key)) {
+        if (has_key(entry, key)) {
             return entry;
         }
     }

@@ -5,6 +5,7 @@
 #define STATE_SCRIPTS_LUA_INTERNAL_H
 
 #include "state/scripts/lua_interpreter.h"
+#include "state/scripts/lua_layout.h"
 #include "state/scripts/lua_memory.h"
 
 #include <lua.h>
@@ -36,7 +37,13 @@ struct run {
     bool ended;            /* The run has reached a limit, so every further instruction fails. */
 };
 
-/* ---- lua_interpreter.c ---- */
+/* Returns the run of a Lua state, which is the context of its allocator. */
+static inline struct run *run_of(lua_State *lua)
+{
+    return ((struct thread *)lua)->global->context;
+}
+
+/* ---- lua_image.c, lua_interpreter.c ---- */
 
 /* Returns a Lua state with the environment of scripts, and with the script or library if it is to
  * be run. run_done must follow. */
@@ -44,9 +51,6 @@ lua_State *run_begin(struct run *run, bool is_run);
 void run_done(struct run *run);
 
 /* ---- lua_run.c ---- */
-
-/* Returns the run of a Lua state. */
-struct run *run_of(lua_State *lua);
 
 /* Begins to count instructions, before the script is called. */
 void run_count_steps(lua_State *lua);
@@ -132,8 +136,11 @@ int raise_text(lua_State *lua, const char *text);
 /* redis.register_function() */
 int register_function(lua_State *lua);
 
-/* Runs the text of a library, which is that of the script. For lua_cpcall: the error is a text. */
-int load_library(lua_State *lua);
+/* As script_compile, for the text of a library. */
+int library_compile(lua_State *lua, struct slice text);
+
+/* Runs the compiled library on top of the stack. An error that it raises is a text. */
+void library_register(lua_State *lua);
 
 /* Pushes a function that the library has registered. Returns false if there is none. */
 bool push_function(lua_State *lua, struct slice name);

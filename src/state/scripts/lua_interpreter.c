@@ -3,18 +3,12 @@
  */
 #include "state/scripts/lua_internal.h"
 
-#include "base/amounts.h"
-#include "base/assert.h"
 #include "state/scripts/script_cache.h"
 
 #include <lauxlib.h>
 #include <stdlib.h>
 
 enum {
-    /* The images of scripts may take a part of the free memory, within these bounds. */
-    IMAGES_PARTS = 16,
-    IMAGES_SIZE_MIN = 8 * 1024 * 1024,
-    IMAGES_SIZE_MAX = 256 * 1024 * 1024,
     MEMORY_KEPT = 2 * 1024 * 1024, /* of the buffers, for the next run */
     ANSWER_BYTES_PER_STEP = 32,
 };
@@ -127,95 +121,6 @@ static int run_protected(lua_State *lua)
         return luaL_error(lua, "too large");
     }
     return 0;
-}
-
-/*
- * To open the libraries and to compile a script take longer than most runs. So the interpreter
- * keeps images of its memory, and each run begins with a copy: the first image has the libraries,
- * and each of the others also a compiled script. All pointers in them are right, as long as the
- * memory has its address. An image is: the bytes that Lua uses (u64) │ the used part of the arena.
- */
-static size_t image_size(const struct run *run)
-{
-    return sizeof(uint64_t) + run->memory.top;
-}
-
-static void save_image(const struct run *run, uint8_t *image)
-{
-    put_u64(image, run->memory.used);
-    memcpy(image + sizeof(uint64_t), run->interpreter->arena, run->memory.top);
-}
-
-static void restore_image(struct run *run, struct slice image)
-{
-    const size_t top = image.size - sizeof(uint64_t);
-    memcpy(run->interpreter->arena, image.data + sizeof(uint64_t), top);
-    lua_memory_begin(&run->memory, run->interpreter->arena, top, get_u64(image.data));
-}
-
-/* Some applications generate a new script for each call. So in a large cache, a script only gets an
- * empty entry at its first run. */
-static void cache_image(const struct run *run, bool has_run_before)
-{
-    struct lru_cache *images = &run->interpreter->images;
-    if (has_run_before || images->size < IMAGES_SIZE_MIN / 2) {
-        save_image(run, lru_cache_put(images, run->script->text, image_size(run)));
-    } else {
-        (void)lru_cache_put(images, run->script->text, 0);
-    }
-}
-
-/* Leaves the script's function in the registry, or those of a library. If it does not compile,
- * there is none. */
-static int prepare_protected(lua_State *lua)
-{
-    struct run *run = run_of(lua);
-    if (run->script->function.size > 0) {
-        buf_clear(&run->interpreter->functions);
-        run->functions = &run->interpreter->functions;
-        return load_library(lua);
-    }
-    if (script_compile(lua, run_of(lua)->script->text) == 0) {
-        lua_getglobal(lua, "_G");
-        lua_setfenv(lua, -2);
-        lua_setfield(lua, LUA_REGISTRYINDEX, "script");
-    }
-    return 0;
-}
-
-lua_State *run_begin(struct run *run, bool is_run)
-{
-    struct lua_interpreter *interpreter = run->interpreter;
-    if (interpreter->image.size == 0) {
-        interpreter->arena = lua_arena_new();
-        lua_memory_begin(&run->memory, interpreter->arena, 0, 0);
-        interpreter->lua = lua_newstate(run_allocate, run);
-        CHECK(interpreter->lua != NULL);
-        run_open_collector(interpreter->lua);
-        CHECK(lua_cpcall(interpreter->lua, open_environment, NULL) == 0);
-        save_image(run, buf_extend(&interpreter->image, image_size(run)));
-    }
-    const size_t share = least(run_memory_max(interpreter) / IMAGES_PARTS, IMAGES_SIZE_MAX);
-    lru_cache_trim(&interpreter->images, share > IMAGES_SIZE_MIN ? share : IMAGES_SIZE_MIN);
-    struct slice image = {0};
-    const bool has_run = is_run && lru_cache_find(&interpreter->images, run->script->text, &image);
-    if (image.size > ARENA_STEP && !lua_arena_open(interpreter->arena, image.size)) {
-        image.size = 0;
-    }
-    restore_image(run, image.size > 0 ? image : buf_slice(&interpreter->image));
-    lua_setallocf(interpreter->lua, run_allocate, run);
-    run->memory.stays_inside = true;
-    if (is_run && image.size == 0 && lua_cpcall(interpreter->lua, prepare_protected, NULL) == 0 &&
-        !run->ended) {
-        cache_image(run, has_run);
-    }
-    run->steps = 0;
-    run->looked_steps = 0;
-    if (is_run) {
-        run->memory.stays_inside = false;
-        run->functions = NULL;
-    }
-    return interpreter->lua;
 }
 
 void run_done(struct run *run)

@@ -1,7 +1,7 @@
 /*
  * Libraries of functions. Their text runs once, with a table `redis` that can do little but
  * register functions. Afterwards the functions see the environment of scripts. Lua keeps them in
- * its registry, and the interpreter keeps an image of that: see lua_interpreter.c. So whatever a
+ * its registry, and the interpreter keeps an image of that: see lua_image.c. So whatever a
  * function changes in its library is gone before the next call.
  *
  * Errors have the texts of redis-server.
@@ -197,17 +197,17 @@ static int fail_load(lua_State *lua)
     return lua_error(lua);
 }
 
-int load_library(lua_State *lua)
+int library_compile(lua_State *lua, struct slice text)
 {
-    struct run *run = run_of(lua);
-    const struct slice text = run->script->text;
     const uint8_t *line_end = memchr(text.data, '\n', text.size);
     const size_t header_size = line_end == NULL ? text.size : (size_t)(line_end - text.data);
-    if (compile_text(lua, slice_of(text.data + header_size, text.size - header_size),
-                     "@user_function") != 0) {
-        lua_pushfstring(lua, "Error compiling function: %s", lua_tostring(lua, -1));
-        return lua_error(lua);
-    }
+    return compile_text(lua, slice_of(text.data + header_size, text.size - header_size),
+                        "@user_function");
+}
+
+void library_register(lua_State *lua)
+{
+    struct run *run = run_of(lua);
     lua_newtable(lua);
     lua_setfield(lua, LUA_REGISTRYINDEX, callbacks);
     push_environment(lua);
@@ -219,13 +219,22 @@ int load_library(lua_State *lua)
     (void)lua_sethook(lua, NULL, 0, 0);
     if (err != 0) {
         run->exceeds_size = err == LUA_ERRMEM;
-        return fail_load(lua);
+        (void)fail_load(lua);
     }
     (void)run_holds_more(lua, LOAD_MEMORY_MAX); /* The garbage does not count. */
     /* From now on the functions see the environment of scripts. */
     CHECK(lua_getmetatable(lua, -1) != 0);
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
     lua_setfield(lua, -2, "__index");
+}
+
+static int load_library(lua_State *lua)
+{
+    if (library_compile(lua, run_of(lua)->script->text) != 0) {
+        lua_pushfstring(lua, "Error compiling function: %s", lua_tostring(lua, -1));
+        return lua_error(lua);
+    }
+    library_register(lua);
     return 0;
 }
 

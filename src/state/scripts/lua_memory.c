@@ -10,8 +10,7 @@
 #include <sys/mman.h>
 
 enum {
-    ALIGNMENT = 16,
-    SMALL_CLASSES = 8,  /* 16, 32, ... 128 bytes. From there on, each doubling has four sizes. */
+    QUICK_SIZE = 128 * 1024,
     WORK_PER_FREE = 50, /* A million blocks take too long to free without a pause. */
     FREED_BYTES = 16,   /* that one unit of work returns to the system */
     GARBAGE_MIN = 1024 * 1024,
@@ -21,7 +20,7 @@ enum {
 };
 
 STATIC_CHECK(sizeof(struct list) % sizeof(double) == 0, "a block behind its link is aligned");
-STATIC_CHECK(ARENA_SIZE <= (ALIGNMENT * SMALL_CLASSES) << (SIZE_CLASSES - SMALL_CLASSES) / 4,
+STATIC_CHECK(ARENA_SIZE <= (BLOCK_ALIGNMENT * SMALL_CLASSES) << (SIZE_CLASSES - SMALL_CLASSES) / 4,
              "each block of the arena has a class");
 
 /* ---- the arena ---- */
@@ -68,13 +67,13 @@ struct size_class {
 
 static struct size_class class_of(size_t size)
 {
-    size_t units = (size - 1) / ALIGNMENT;
+    size_t units = (size - 1) / BLOCK_ALIGNMENT;
     size_t shift = 0;
     for (; units >= SMALL_CLASSES; units /= 2) {
         shift++;
     }
     return (struct size_class){.number = 4 * shift + units,
-                               .size = (units + 1) * ALIGNMENT << shift};
+                               .size = (units + 1) * BLOCK_ALIGNMENT << shift};
 }
 
 static bool is_inside(const struct lua_memory *memory, const void *block)
@@ -196,10 +195,19 @@ bool lua_memory_take_due(struct lua_memory *memory)
 
 void lua_memory_begin(struct lua_memory *memory, uint8_t *arena, size_t top, size_t used)
 {
-    *memory = (struct lua_memory){
-        .top = top, .open_size = ARENA_STEP, .used = used, .due = next_due(used)};
+    *memory = (struct lua_memory){.top = top,
+                                  .open_size = ARENA_STEP,
+                                  .stays_inside = true,
+                                  .used = used,
+                                  .due = next_due(used)};
     memory->arena = arena;
     list_init(&memory->outside);
+}
+
+void lua_memory_begin_run(struct lua_memory *memory)
+{
+    memory->stays_inside = false;
+    memory->quick_end = least(memory->top + QUICK_SIZE, memory->open_size);
 }
 
 void lua_memory_done(struct lua_memory *memory)

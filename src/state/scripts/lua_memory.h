@@ -21,12 +21,15 @@ enum {
     ARENA_SIZE = 16 * 1024 * 1024,
     ARENA_STEP = 1024 * 1024, /* by which its writable part grows; a multiple of any page size */
     SIZE_CLASSES = 80,
+    BLOCK_ALIGNMENT = 16,
+    SMALL_CLASSES = 8, /* 16, 32, ... 128 bytes. From there on, each doubling has four sizes. */
 };
 
 struct lua_memory {
     uint8_t *arena;
     size_t top;                      /* bytes of the arena that have been handed out */
     size_t open_size;                /* bytes of the arena that are known to be writable */
+    size_t quick_end;                /* Below this `top`, small blocks are taken without checks. */
     void *free_blocks[SIZE_CLASSES]; /* of the arena; each begins with the address of the next */
     struct list outside;             /* the blocks from malloc */
     bool stays_inside;               /* It is to become an image, which has only the arena. */
@@ -42,7 +45,8 @@ void lua_arena_free(uint8_t *arena);
 /* Makes the first `size` bytes writable. Returns false if there is no memory. */
 bool lua_arena_open(uint8_t *arena, size_t size);
 
-/* Begins with an image in the arena, which ends at `top` and in which Lua uses `used` bytes. */
+/* Begins with an image in the arena, which ends at `top` and in which Lua uses `used` bytes.
+ * The memory `stays_inside` until lua_memory_begin_run. */
 void lua_memory_begin(struct lua_memory *memory, uint8_t *arena, size_t top, size_t used);
 
 /* Frees the blocks outside of the arena, and its pages after the first two steps. The Lua
@@ -51,6 +55,24 @@ void lua_memory_done(struct lua_memory *memory);
 
 /* Allocates, resizes or frees a block, as lua_Alloc does. Returns NULL if there is no memory. */
 void *lua_memory_resize(struct lua_memory *memory, void *block, size_t old_size, size_t size);
+
+/* Ends `stays_inside`, and lets the run take its first small blocks quickly. Together they are too
+ * small to matter for the memory limit or for the collector. */
+void lua_memory_begin_run(struct lua_memory *memory);
+
+/* Whether lua_memory_take_quick may allocate a block of this size, which is not 0. */
+static inline bool lua_memory_is_quick(const struct lua_memory *memory, size_t size)
+{
+    return size <= SMALL_CLASSES * BLOCK_ALIGNMENT && memory->top + size <= memory->quick_end;
+}
+
+static inline void *lua_memory_take_quick(struct lua_memory *memory, size_t size)
+{
+    void *block = memory->arena + memory->top;
+    memory->top += (size + BLOCK_ALIGNMENT - 1) / BLOCK_ALIGNMENT * BLOCK_ALIGNMENT;
+    memory->used += size;
+    return block;
+}
 
 /* Whether it is time to collect. Says so once. */
 bool lua_memory_take_due(struct lua_memory *memory);

@@ -31,13 +31,6 @@ enum {
     COLLECTED_PER_STEP = 128, /* bytes in use that make a collection one step longer */
 };
 
-struct run *run_of(lua_State *lua)
-{
-    void *run = NULL;
-    (void)lua_getallocf(lua, &run);
-    return run;
-}
-
 /* ---- steps ---- */
 
 static void count_steps(lua_State *lua, lua_Debug *unused);
@@ -167,9 +160,9 @@ static void ask_for_collection(struct run *run)
     }
 }
 
-void *run_allocate(void *context, void *block, size_t old_size, size_t size)
+static __attribute__((noinline)) void *resize_within_limit(struct run *run, void *block,
+                                                           size_t old_size, size_t size)
 {
-    struct run *run = context;
     if (size <= old_size) {
         return lua_memory_resize(&run->memory, block, old_size, size);
     }
@@ -182,6 +175,19 @@ void *run_allocate(void *context, void *block, size_t old_size, size_t size)
         ask_for_collection(run);
     }
     return resized;
+}
+
+void *run_allocate(void *context, void *block, size_t old_size, size_t size)
+{
+    struct run *run = context;
+    if (block == NULL && size == 0) { /* an empty array of a new table */
+        return NULL;
+    }
+    if (block == NULL && lua_memory_is_quick(&run->memory, size)) {
+        run->steps++;
+        return lua_memory_take_quick(&run->memory, size);
+    }
+    return resize_within_limit(run, block, old_size, size);
 }
 
 void run_open_collector(lua_State *lua)

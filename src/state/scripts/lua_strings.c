@@ -8,13 +8,16 @@
  */
 #include "base/hash.h"
 #include "base/pause.h"
-#include "state/scripts/lua_layout.h"
+#include "state/scripts/lua_internal.h"
 
 #include <limits.h>
 
 enum {
     WHITES = 3, /* the two bits that mark what the collector has not reached, in turns */
     SHORT_SIZE_MAX = 64,
+    /* Strings that a run may add to a full table. Otherwise each run would rehash the table of an
+     * image that happens to be almost full. */
+    EXTRA_STRINGS = 512,
 };
 
 /* Raises a Lua error if there is no memory. */
@@ -48,6 +51,14 @@ static void link_string(struct global_state *global, struct string *string)
     struct string **chain = chain_of(global, string->hash);
     string->next = *chain;
     *chain = string;
+}
+
+static bool must_grow(const struct global_state *global)
+{
+    const struct run *run = global->allocate == run_allocate ? global->context : NULL;
+    const uint32_t extra = run != NULL && !run->memory.stays_inside ? EXTRA_STRINGS : 0;
+    return global->string_count > (uint32_t)global->chain_count + extra &&
+           global->chain_count <= INT_MAX / 2;
 }
 
 /* Doubles the number of chains. Unlike Lua's own function, it can pause. */
@@ -86,8 +97,7 @@ static struct string *add_string(struct thread *lua, struct slice text, uint32_t
     bytes[text.size] = 0;
     link_string(global, string);
     global->string_count++;
-    if (global->string_count > (uint32_t)global->chain_count &&
-        global->chain_count <= INT_MAX / 2) {
+    if (must_grow(global)) {
         grow_table(lua);
     }
     return string;

@@ -29,14 +29,11 @@ static int end(void **state)
     return 0;
 }
 
-/* Returns the reply to a script that returns this expression. */
-static const char *evaluate(struct world *world, const char *expression)
+static const char *run(struct world *world, struct slice program)
 {
-    char program[1024];
     struct script_state state;
     const struct resp_writer writer = {.out = &world->answer, .version = 2};
-    (void)snprintf(program, sizeof program, "return %s", expression);
-    const struct lua_script script = {.text = text(program)};
+    const struct lua_script script = {.text = program};
     buf_clear(&world->answer);
     script_state_begin(&state, all_rows(), world->kv, 1000);
     script_state_next(&state, 1);
@@ -45,6 +42,14 @@ static const char *evaluate(struct world *world, const char *expression)
     script_state_done(&state);
     buf_put_u8(&world->answer, 0);
     return (const char *)world->answer.data;
+}
+
+/* Returns the reply to a script that returns this expression. */
+static const char *evaluate(struct world *world, const char *expression)
+{
+    char program[1024];
+    (void)snprintf(program, sizeof program, "return %s", expression);
+    return run(world, text(program));
 }
 
 /* An error is given up to the digest of the script. */
@@ -283,6 +288,79 @@ static void a_script_leaves_no_setting_behind(void **state)
     assert_string_equal(evaluate(*state, "cjson.encode_keep_buffer()"), ":1\r\n");
 }
 
+/* Each run reports the state that it finds, and then changes all that a script can reach. The
+ * larger ones also rehash Lua's table of strings and collect garbage. */
+static void a_run_leaves_nothing_for_the_next_one(void **state)
+{
+    static const char format[] =
+        "(function() local function name() return 'constant' end"
+        " local found = table.concat({name(), ('a'):upper(), #redis, #KEYS,"
+        "   cjson.encode_max_depth()}, ' ')"
+        " local kept = {} for i = 1, %d do kept[i %% 1000] = 'text ' .. i end"
+        " getmetatable('').__index.upper = nil getmetatable('').__index = nil"
+        " table.insert(redis, 1) KEYS[1] = 'key' cjson.encode_max_depth(1)"
+        " return found end)()";
+    static const int counts[] = {0, 0, 600, 600, 5000, 0, 5000, 50000, 50000, 600, 0};
+    for (size_t i = 0; i < sizeof counts / sizeof counts[0]; i++) {
+        char expression[sizeof format + 16];
+        (void)snprintf(expression, sizeof expression, format, counts[i]);
+        assert_string_equal(evaluate(*state, expression), "$19\r\nconstant A 0 0 1000\r\n");
+    }
+}
+
+static void errors_of_cached_scripts_name_the_variable_and_the_line(void **state)
+{
+    for (int i = 0; i < 2; i++) {
+        const char *answer = evaluate(
+            *state, "(function() local job\nreturn (function()\nreturn job.id end)() end)()");
+        assert_non_null(strstr(answer, "user_script:3: attempt to index upvalue 'job'"));
+    }
+}
+
+/* The bytecode has the name once for each of the nested functions. */
+static void a_script_with_huge_bytecode_runs(void **state)
+{
+    enum { NAME_SIZE = 100 * 1000, DEPTH = 40 };
+    struct buf program = {0};
+    buf_print(&program, "local v%0*d = 7 ", NAME_SIZE, 0);
+    for (int i = 0; i < DEPTH; i++) {
+        buf_print(&program, "return (function() ");
+    }
+    buf_print(&program, "return v%0*d", NAME_SIZE, 0);
+    for (int i = 0; i < DEPTH; i++) {
+        buf_print(&program, " end)()");
+    }
+    assert_string_equal(run(*state, buf_slice(&program)), ":7\r\n");
+    assert_string_equal(run(*state, buf_slice(&program)), ":7\r\n");
+    buf_done(&program);
+}
+
+static void numbers_convert_as_in_the_c_library(void **state)
+{
+    static const char *const cases[][2] = {
+        {"redis.call('echo', 1798575833805509)", "1798575833805509"},
+        {"redis.call('echo', -2^53)", "-9007199254740992"},
+        {"redis.call('echo', 1e17)", "1e+17"},
+        {"redis.call('echo', -1 * tonumber('0'))", "-0"},
+        {"redis.call('echo', 0.1)", "0.10000000000000001"},
+        {"redis.call('echo', -1/0)", "-inf"},
+        {"redis.call('echo', '010' + 0)", "10"},
+        {"redis.call('echo', '0x10' + ' 1 ')", "17"},
+        {"redis.call('echo', '9007199254740993' + 0)", "9007199254740992"},
+        {"redis.call('echo', '9007199254740995' + 0)", "9007199254740996"},
+        {"redis.call('echo', '18446744073709551615' + 0)", "1.8446744073709552e+19"},
+        {"redis.call('echo', '184467440737095516150' + 0)", "1.8446744073709552e+20"},
+        {"tostring(tonumber(''))", "nil"},
+        {"redis.call('mset', 1, -2.5e-300, 'a', 30) and table.concat(redis.call('mget', 1, 'a'))",
+         "-2.5e-30030"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char answer[64];
+        (void)snprintf(answer, sizeof answer, "$%zu\r\n%s\r\n", strlen(cases[i][1]), cases[i][1]);
+        assert_string_equal(evaluate(*state, cases[i][0]), answer);
+    }
+}
+
 static void library_tables_are_read_only(void **state)
 {
     static const char *const changes[] = {
@@ -309,6 +387,10 @@ int main(void)
         TEST(numbers_get_their_shortest_form),
         TEST(large_values_end_the_script),
         TEST(a_script_leaves_no_setting_behind),
+        TEST(a_run_leaves_nothing_for_the_next_one),
+        TEST(errors_of_cached_scripts_name_the_variable_and_the_line),
+        TEST(a_script_with_huge_bytecode_runs),
+        TEST(numbers_convert_as_in_the_c_library),
         TEST(library_tables_are_read_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,177 @@
+/*
+ * Opening the libraries and compiling a script take longer than most runs. So the interpreter keeps
+ * images of its memory, and each run begins with a copy of one. The base image has the libraries,
+ * and each of the others also a compiled script or a loaded library. Their pointers stay valid
+ * because the arena keeps its address. An image is
+ *
+ *     bytes that Lua uses u64 │ the used part of the arena
+ */
+#include "state/scripts/lua_internal.h"
+
+#include "base/amounts.h"
+#include "base/assert.h"
+#include "base/pause.h"
+
+enum {
+    /* The images of scripts may take a part of the free memory, within these bounds. */
+    IMAGES_PARTS = 16,
+    IMAGES_SIZE_MIN = 8 * 1024 * 1024,
+    IMAGES_SIZE_MAX = 256 * 1024 * 1024,
+    /* Bytecode repeats the name of an upvalue in each function, so it can be huge. */
+    BYTECODE_SIZE_MAX = 2 * 1024 * 1024,
+    LOADED_CHUNK_SIZE = 4096, /* bytes of bytecode between two pause points */
+};
+
+static size_t image_size(const struct run *run)
+{
+    return sizeof(uint64_t) + run->memory.top;
+}
+
+static void save_image(const struct run *run, uint8_t *image)
+{
+    put_u64(image, run->memory.used);
+    memcpy(image + sizeof(uint64_t), run->interpreter->arena, run->memory.top);
+}
+
+static void restore_image(struct run *run, struct slice image)
+{
+    const size_t top = image.size - sizeof(uint64_t);
+    memcpy(run->interpreter->arena, image.data + sizeof(uint64_t), top);
+    lua_memory_begin(&run->memory, run->interpreter->arena, top, get_u64(image.data));
+    lua_setallocf(run->interpreter->lua, run_allocate, run);
+}
+
+static void create_base_image(struct run *run)
+{
+    struct lua_interpreter *interpreter = run->interpreter;
+    interpreter->arena = lua_arena_new();
+    lua_memory_begin(&run->memory, interpreter->arena, 0, 0);
+    interpreter->lua = lua_newstate(run_allocate, run);
+    CHECK(interpreter->lua != NULL);
+    run_open_collector(interpreter->lua);
+    CHECK(lua_cpcall(interpreter->lua, open_environment, NULL) == 0);
+    save_image(run, buf_extend(&interpreter->image, image_size(run)));
+}
+
+/* ---- the image of a script ---- */
+
+static int compile(lua_State *lua)
+{
+    const struct lua_script *script = run_of(lua)->script;
+    return script->function.size > 0 ? library_compile(lua, script->text)
+                                     : script_compile(lua, script->text);
+}
+
+static int write_bytecode(lua_State *lua, const void *bytes, size_t size, void *context)
+{
+    struct buf *bytecode = context;
+    (void)lua;
+    if (bytecode->size + size > BYTECODE_SIZE_MAX) {
+        buf_done(bytecode);
+        return 1;
+    }
+    pause_point(PAUSE_COMPARE + size / PAUSE_COPIED_BYTES);
+    buf_append(bytecode, bytes, size);
+    return 0;
+}
+
+static const char *read_bytecode(lua_State *lua, void *context, size_t *ret_size)
+{
+    struct reader *bytecode = context;
+    (void)lua;
+    *ret_size = least(bytecode->left, LOADED_CHUNK_SIZE);
+    pause_point(*ret_size);
+    return (const char *)reader_bytes(bytecode, *ret_size).data;
+}
+
+/* Appends the script's bytecode to a buffer, or nothing if it does not compile or is too large. */
+static int dump_protected(lua_State *lua)
+{
+    struct buf *bytecode = lua_touserdata(lua, 1);
+    if (compile(lua) == 0) {
+        (void)lua_dump(lua, write_bytecode, bytecode);
+    }
+    return 0;
+}
+
+/* Leaves the script's function in the registry, or those of a library. Compiles the
+ * text if there is no bytecode. */
+static int load_protected(lua_State *lua)
+{
+    struct run *run = run_of(lua);
+    struct reader bytecode = reader_of(buf_slice(lua_touserdata(lua, 1)));
+    const bool is_loaded = bytecode.left > 0 && lua_load(lua, read_bytecode, &bytecode, "") == 0;
+    if (!is_loaded && compile(lua) != 0) {
+        return lua_error(lua);
+    }
+    if (run->script->function.size > 0) {
+        buf_clear(&run->interpreter->functions);
+        run->functions = &run->interpreter->functions;
+        library_register(lua);
+        return 0;
+    }
+    lua_getglobal(lua, "_G");
+    lua_setfenv(lua, -2);
+    lua_setfield(lua, LUA_REGISTRYINDEX, "script");
+    /* Each run only replaces the values. */
+    lua_pushboolean(lua, false);
+    lua_setglobal(lua, "ARGV");
+    lua_pushboolean(lua, false);
+    lua_setglobal(lua, "KEYS");
+    return 0;
+}
+
+/* Adds the script to the base image. Returns false if that has failed. The compiler leaves several
+ * times more garbage than code, which each run would copy. So its output is loaded into a second,
+ * clean state. */
+static bool prepare(struct run *run)
+{
+    struct lua_interpreter *interpreter = run->interpreter;
+    struct buf bytecode = {0};
+    restore_image(run, buf_slice(&interpreter->image));
+    (void)lua_cpcall(interpreter->lua, dump_protected, &bytecode);
+    lua_memory_done(&run->memory);
+    run->steps = 0;
+    run->looked_steps = 0;
+    restore_image(run, buf_slice(&interpreter->image));
+    const bool is_loaded = lua_cpcall(interpreter->lua, load_protected, &bytecode) == 0;
+    buf_done(&bytecode);
+    run->functions = NULL;
+    return is_loaded && !run->ended;
+}
+
+/* Some applications generate a new script for each call. So in a large cache, a script only gets an
+ * empty entry at its first run. */
+static void cache_image(const struct run *run, bool has_run_before)
+{
+    struct lru_cache *images = &run->interpreter->images;
+    if (has_run_before || images->size < IMAGES_SIZE_MIN / 2) {
+        save_image(run, lru_cache_put(images, run->script->text, image_size(run)));
+    } else {
+        (void)lru_cache_put(images, run->script->text, 0);
+    }
+}
+
+lua_State *run_begin(struct run *run, bool is_run)
+{
+    struct lua_interpreter *interpreter = run->interpreter;
+    if (interpreter->image.size == 0) {
+        create_base_image(run);
+    }
+    const size_t share = least(run_memory_max(interpreter) / IMAGES_PARTS, IMAGES_SIZE_MAX);
+    lru_cache_trim(&interpreter->images, share > IMAGES_SIZE_MIN ? share : IMAGES_SIZE_MIN);
+    struct slice image = is_run ? slice_of(NULL, 0) : buf_slice(&interpreter->image);
+    const bool has_run = is_run && lru_cache_find(&interpreter->images, run->script->text, &image);
+    if (image.size > 0 &&
+        (image.size <= ARENA_STEP || lua_arena_open(interpreter->arena, image.size))) {
+        restore_image(run, image);
+    } else if (prepare(run)) {
+        cache_image(run, has_run);
+    }
+    run->steps = 0;
+    run->looked_steps = 0;
+    if (is_run) {
+        lua_memory_begin_run(&run->memory);
+    }
+    return interpreter->lua;
+}
