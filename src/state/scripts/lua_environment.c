@@ -167,36 +167,32 @@ static int get_metatable(lua_State *lua)
 
 /* ---- the whole environment ---- */
 
+/* `open` returns the library's table. */
 static void open_library(lua_State *lua, lua_CFunction open, const char *name)
 {
     lua_pushcfunction(lua, open);
     lua_pushstring(lua, name);
     lua_call(lua, 1, 1);
-    if (lua_istable(lua, -1) && name[0] != '\0') {
-        lua_setglobal(lua, name);
-    } else {
-        lua_pop(lua, 1);
-    }
+    lua_setglobal(lua, name);
+    bound_library(lua, name);
 }
 
-static void open_libraries(lua_State *lua)
+static void protect_global(lua_State *lua, const char *name)
+{
+    lua_getglobal(lua, name);
+    protect_table(lua);
+    lua_setglobal(lua, name);
+}
+
+int open_environment(lua_State *lua)
 {
     /* Scripts cannot use these functions, which read files, print, load precompiled code, or run
      * without the step limit. */
     static const char *const removed[] = {"print",   "dofile",  "loadfile", "load",
                                           "getfenv", "setfenv", "newproxy", "coroutine"};
-    static const luaL_Reg os[] = {{"clock", processor_time}, {NULL, NULL}};
-    open_library(lua, luaopen_base, "");
+    open_library(lua, luaopen_base, "_G");
     open_library(lua, luaopen_string, LUA_STRLIBNAME);
-    open_library(lua, luaopen_table, LUA_TABLIBNAME);
-    open_library(lua, luaopen_math, LUA_MATHLIBNAME);
-    open_library(lua, luaopen_cjson, "cjson");
-    open_library(lua, luaopen_bit, "bit");
-    luaL_register(lua, LUA_OSLIBNAME, os);
-    lua_pop(lua, 1);
     open_patterns(lua);
-    open_msgpack(lua);
-    open_struct(lua);
     open_redis(lua);
     for (size_t i = 0; i < sizeof removed / sizeof removed[0]; i++) {
         lua_pushnil(lua);
@@ -204,32 +200,47 @@ static void open_libraries(lua_State *lua)
     }
     lua_register(lua, "loadstring", load_string);
     lua_register(lua, "pcall", protected_call);
-    bound_json(lua);
-    bound_libraries(lua);
     replace_function(lua, "_G", "rawset", change_table);
     replace_function(lua, "_G", "setmetatable", change_table);
     replace_function(lua, "_G", "getmetatable", get_metatable);
-}
-
-int open_environment(lua_State *lua)
-{
-    static const char *const tables[] = {
-        LUA_STRLIBNAME, LUA_TABLIBNAME, LUA_MATHLIBNAME, "cjson",       "bit",
-        "cmsgpack",     "struct",       "redis",         LUA_OSLIBNAME,
-    };
-    open_libraries(lua);
-    for (size_t i = 0; i < sizeof tables / sizeof tables[0]; i++) {
-        lua_getglobal(lua, tables[i]);
-        protect_table(lua);
-        lua_setglobal(lua, tables[i]);
-    }
+    protect_global(lua, LUA_STRLIBNAME);
+    protect_global(lua, "redis");
+    protect_global(lua, "_G");
     lua_getglobal(lua, "redis");
     lua_setglobal(lua, "server");
-    lua_pushvalue(lua, LUA_GLOBALSINDEX);
-    protect_table(lua);
-    lua_setglobal(lua, "_G");
     /* Reading a global that does not exist, such as a misspelt name, is an error. */
     lua_pushvalue(lua, LUA_GLOBALSINDEX);
     refuse_missing(lua);
     return 0;
+}
+
+static int open_os(lua_State *lua)
+{
+    static const luaL_Reg functions[] = {{"clock", processor_time}, {NULL, NULL}};
+    luaL_register(lua, LUA_OSLIBNAME, functions);
+    return 1;
+}
+
+static bool mentions(struct slice text, const char *name)
+{
+    pause_point(text.size / PAUSE_COPIED_BYTES);
+    return text.size > 0 && memmem(text.data, text.size, name, strlen(name)) != NULL;
+}
+
+/* A script can reach a global only by its name, through _G, or in code that it compiles. */
+void open_optional_libraries(lua_State *lua, struct slice text)
+{
+    static const luaL_Reg libraries[] = {
+        {LUA_TABLIBNAME, luaopen_table}, {LUA_MATHLIBNAME, luaopen_math},
+        {LUA_OSLIBNAME, open_os},        {"bit", luaopen_bit},
+        {"cjson", luaopen_cjson},        {"struct", open_struct},
+        {"cmsgpack", open_msgpack},
+    };
+    const bool needs_all = mentions(text, "_G") || mentions(text, "loadstring");
+    for (size_t i = 0; i < sizeof libraries / sizeof libraries[0]; i++) {
+        if (needs_all || mentions(text, libraries[i].name)) {
+            open_library(lua, libraries[i].func, libraries[i].name);
+            protect_global(lua, libraries[i].name);
+        }
+    }
 }

@@ -1,10 +1,11 @@
 /*
  * Opening the libraries and compiling a script take longer than most runs. So the interpreter keeps
- * images of its memory, and each run begins with a copy of one. The base image has the libraries,
- * and each of the others also a compiled script or a loaded library. Their pointers stay valid
+ * images of its memory, and each run begins with a copy of one. The base image has the
+ * environment that all scripts share. Each of the others adds a compiled script or a loaded library
+ * of functions, and the optional libraries that it uses. Their pointers stay valid
  * because the arena keeps its address. An image is
  *
- *     bytes that Lua uses u64 │ the used part of the arena
+ *     bytes that Lua uses u64 │ padding │ the used part of the arena │ padding
  */
 #include "state/scripts/lua_internal.h"
 
@@ -17,6 +18,8 @@ enum {
     IMAGES_PARTS = 16,
     IMAGES_SIZE_MIN = 8 * 1024 * 1024,
     IMAGES_SIZE_MAX = 256 * 1024 * 1024,
+    CACHE_LINE_SIZE = 64,
+    IMAGE_OVERHEAD = sizeof(uint64_t) + CACHE_LINE_SIZE,
     /* Bytecode repeats the name of an upvalue in each function, so it can be huge. */
     BYTECODE_SIZE_MAX = 2 * 1024 * 1024,
     LOADED_CHUNK_SIZE = 4096, /* bytes of bytecode between two pause points */
@@ -24,19 +27,26 @@ enum {
 
 static size_t image_size(const struct run *run)
 {
-    return sizeof(uint64_t) + run->memory.top;
+    return IMAGE_OVERHEAD + run->memory.top;
+}
+
+/* Returns the offset of the arena's bytes in an image. They are aligned like the arena, because
+ * memcpy is 20 times slower on some AMD processors if the two are a few bytes out of step. */
+static size_t content_offset(const uint8_t *image)
+{
+    return IMAGE_OVERHEAD - ((uintptr_t)image + IMAGE_OVERHEAD) % CACHE_LINE_SIZE;
 }
 
 static void save_image(const struct run *run, uint8_t *image)
 {
     put_u64(image, run->memory.used);
-    memcpy(image + sizeof(uint64_t), run->interpreter->arena, run->memory.top);
+    memcpy(image + content_offset(image), run->interpreter->arena, run->memory.top);
 }
 
 static void restore_image(struct run *run, struct slice image)
 {
-    const size_t top = image.size - sizeof(uint64_t);
-    memcpy(run->interpreter->arena, image.data + sizeof(uint64_t), top);
+    const size_t top = image.size - IMAGE_OVERHEAD;
+    memcpy(run->interpreter->arena, image.data + content_offset(image.data), top);
     lua_memory_begin(&run->memory, run->interpreter->arena, top, get_u64(image.data));
     lua_setallocf(run->interpreter->lua, run_allocate, run);
 }
@@ -100,6 +110,7 @@ static int load_protected(lua_State *lua)
 {
     struct run *run = run_of(lua);
     struct reader bytecode = reader_of(buf_slice(lua_touserdata(lua, 1)));
+    open_optional_libraries(lua, run->script->text);
     const bool is_loaded = bytecode.left > 0 && lua_load(lua, read_bytecode, &bytecode, "") == 0;
     if (!is_loaded && compile(lua) != 0) {
         return lua_error(lua);

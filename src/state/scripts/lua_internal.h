@@ -104,8 +104,11 @@ void scratch_push(lua_State *lua);
 
 /* ---- lua_environment.c ---- */
 
-/* Opens all libraries. To be called once in a new state, by lua_cpcall. */
+/* Opens the libraries that every script gets. To be called once in a new state, by lua_cpcall. */
 int open_environment(lua_State *lua);
+
+/* Opens those other libraries that a script with this text can reach. Each run copies them. */
+void open_optional_libraries(lua_State *lua, struct slice text);
 
 /* Compiles a script, or code that a script has made. Returns 0 and pushes a function, or returns
  * an error of Lua and pushes its text. */
@@ -145,9 +148,9 @@ void library_register(lua_State *lua);
 /* Pushes a function that the library has registered. Returns false if there is none. */
 bool push_function(lua_State *lua, struct slice name);
 
-/* Creates the global tables `cmsgpack` and `struct`: lua_msgpack.c, lua_struct.c. */
-void open_msgpack(lua_State *lua);
-void open_struct(lua_State *lua);
+/* These push the tables `cmsgpack` and `struct`: lua_msgpack.c, lua_struct.c. */
+int open_msgpack(lua_State *lua);
+int open_struct(lua_State *lua);
 
 /* ---- lua_reply.c ---- */
 
@@ -183,8 +186,8 @@ void count_error_once(lua_State *lua, const char *error);
 /* Replaces the functions of the library `string` that search. */
 void open_patterns(lua_State *lua);
 
-/* Limits the functions of libraries that could run too long, or take too much memory. */
-void bound_libraries(lua_State *lua);
+/* Limits the functions of a library that could run too long, or take too much memory. */
+void bound_library(lua_State *lua, const char *name);
 void bound_json(lua_State *lua);
 
 /* Replaces a function of a library by another one, which can call it by call_original. */

@@ -1,7 +1,7 @@
 /*
  * Lua 5.1 with the environment of Redis's scripts: KEYS, ARGV and the table `redis`, and Lua's
- * libraries base, string, table and math. Every run has a new Lua state (10 µs), so scripts cannot
- * leave anything behind for the next one.
+ * libraries base, string, table and math. Every run has a new copy of a Lua state (lua_image.c), so
+ * scripts cannot leave anything behind for the next one.
  */
 #ifndef STATE_SCRIPTS_LUA_INTERPRETER_H
 #define STATE_SCRIPTS_LUA_INTERPRETER_H

@@ -232,7 +232,7 @@ static int to_hex(lua_State *lua)
     return call_original(lua);
 }
 
-void bound_libraries(lua_State *lua)
+void bound_library(lua_State *lua, const char *name)
 {
     static const struct {
         const char *library;
@@ -255,6 +255,11 @@ void bound_libraries(lua_State *lua)
         {"bit", "tohex", to_hex},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        replace_function(lua, rows[i].library, rows[i].name, rows[i].function);
+        if (strcmp(rows[i].library, name) == 0) {
+            replace_function(lua, name, rows[i].name, rows[i].function);
+        }
+    }
+    if (strcmp(name, "cjson") == 0) {
+        bound_json(lua);
     }
 }

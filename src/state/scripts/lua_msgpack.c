@@ -321,7 +321,7 @@ static int unpack_limit(lua_State *lua)
     return unpack_from(lua, luaL_checkinteger(lua, 2), luaL_optinteger(lua, 3, 0));
 }
 
-void open_msgpack(lua_State *lua)
+int open_msgpack(lua_State *lua)
 {
     static const luaL_Reg functions[] = {
         {"pack", pack},
@@ -335,5 +335,5 @@ void open_msgpack(lua_State *lua)
     lua_setfield(lua, -2, "_NAME");
     lua_pushstring(lua, "lua-cmsgpack 0.4.0"); /* the version whose functions these are */
     lua_setfield(lua, -2, "_VERSION");
-    lua_pop(lua, 1);
+    return 1;
 }

@@ -316,7 +316,7 @@ static int size_of(lua_State *lua)
     return 1;
 }
 
-void open_struct(lua_State *lua)
+int open_struct(lua_State *lua)
 {
     static const luaL_Reg functions[] = {
         {"pack", pack},
@@ -325,5 +325,5 @@ void open_struct(lua_State *lua)
         {NULL, NULL},
     };
     luaL_register(lua, "struct", functions);
-    lua_pop(lua, 1);
+    return 1;
 }

@@ -100,6 +100,15 @@ static void each_call_begins_with_the_library_as_it_was_loaded(void **state)
     assert_string_equal(call(*state, "f"), ":1\r\n");
 }
 
+static void a_function_can_use_the_libraries_of_scripts(void **state)
+{
+    assert_string_equal(load(*state, "redis.register_function('f', function()\n"
+                                     "return cjson.encode({math.floor(7.5)}) end)"),
+                        "");
+    assert_string_equal(call(*state, "f"), "$3\r\n[7]\r\n");
+    assert_string_equal(call(*state, "f"), "$3\r\n[7]\r\n");
+}
+
 static void errors_name_the_function(void **state)
 {
     assert_string_equal(load(*state, "redis.register_function('f', function() return x end)"), "");
@@ -137,6 +146,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_function_gets_its_keys_and_arguments, begin, end),
         cmocka_unit_test_setup_teardown(each_call_begins_with_the_library_as_it_was_loaded, begin,
                                         end),
+        cmocka_unit_test_setup_teardown(a_function_can_use_the_libraries_of_scripts, begin, end),
         cmocka_unit_test_setup_teardown(errors_name_the_function, begin, end),
         cmocka_unit_test_setup_teardown(a_library_cannot_do_much_while_it_is_loaded, begin, end),
     };

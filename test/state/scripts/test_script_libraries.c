@@ -361,6 +361,20 @@ static void numbers_convert_as_in_the_c_library(void **state)
     }
 }
 
+static void libraries_can_be_reached_by_computed_names(void **state)
+{
+    static const char *const reads[] = {
+        "_G['ma' .. 'th'].floor(7.5)",
+        "loadstring('return cj' .. 'son.decode(7)')()",
+        "_G['\\98it'].bor(3, 4)",
+        "(function() local n = 0 for _, name in ipairs{'elbat', 'htam', 'so', 'tib', 'nosjc',"
+        " 'tcurts', 'kcapgsmc'} do n = n + (_G[name:reverse()] and 1) end return n end)()",
+    };
+    for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
+        assert_string_equal(evaluate(*state, reads[i]), ":7\r\n");
+    }
+}
+
 static void library_tables_are_read_only(void **state)
 {
     static const char *const changes[] = {
@@ -391,6 +405,7 @@ int main(void)
         TEST(errors_of_cached_scripts_name_the_variable_and_the_line),
         TEST(a_script_with_huge_bytecode_runs),
         TEST(numbers_convert_as_in_the_c_library),
+        TEST(libraries_can_be_reached_by_computed_names),
         TEST(library_tables_are_read_only),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
