@@ -111,17 +111,25 @@ static bool rejects_suspects(struct kvapp_node *node, const struct request *requ
                              struct slice bytes)
 {
     struct script_parts parts = script_parts_of(bytes);
+    struct script_expansion expansion = {.enclosing = bytes};
     struct slice part;
-    while (quarantine_has_suspects(&node->quarantine) && script_parts_next(&parts, &part)) {
-        const struct raw_request words = script_words(&part);
-        if (script_is_request(part) ? quarantine_refuses_words(&node->quarantine, &words)
-                                    : quarantine_refuses(&node->quarantine, part)) {
-            request_queue_take(&node->proposer.scripts);
-            quarantine_fail(request);
-            return true;
+    bool is_suspect = false;
+    while (!is_suspect && quarantine_has_suspects(&node->quarantine) &&
+           script_parts_next(&parts, &part)) {
+        if (script_is_request(part)) {
+            const struct slice script = script_expand(&expansion, part);
+            const struct raw_request words = script_words(&script);
+            is_suspect = quarantine_refuses_words(&node->quarantine, &words);
+        } else {
+            is_suspect = quarantine_refuses(&node->quarantine, part);
         }
     }
-    return false;
+    buf_done(&expansion.bytes);
+    if (is_suspect) {
+        request_queue_take(&node->proposer.scripts);
+        quarantine_fail(request);
+    }
+    return is_suspect;
 }
 
 /* Stages the entries of a script. Its request ends with the last one. */

@@ -31,8 +31,7 @@ struct slice script_source_of(const struct command_row *row, const struct resp_r
 bool script_source_is_cached(const struct front *front, struct slice text)
 {
     char digest[SCRIPT_DIGEST_SIZE + 1];
-    script_digest(text, digest);
-    return script_cache_find(&front->redis->script_cache, slice_of_string(digest), &text);
+    return script_cache_has(&front->redis->script_cache, text, digest);
 }
 
 /* Checks that the script compiles. If not, appends an error and returns false. */
@@ -55,9 +54,7 @@ static bool cache_script(struct client_connection *connection, struct slice text
 {
     struct front *front = connection->front;
     struct script_cache *cache = &front->redis->script_cache;
-    struct slice cached;
-    script_digest(text, ret_digest);
-    if (!script_cache_find(cache, slice_of_string(ret_digest), &cached)) {
+    if (!script_cache_has(cache, text, ret_digest)) {
         /* Within EXEC, the script was already compiled when SCRIPT LOAD was queued. */
         if (!redis_of(connection)->is_executing_local &&
             !compiles(redis_of(connection), text, writer)) {
@@ -71,27 +68,33 @@ static bool cache_script(struct client_connection *connection, struct slice text
 
 /* ---- EVAL, EVALSHA, FCALL ---- */
 
-/* Finds the text of the script, or appends an error. Of a function, it is the name. */
-static bool find_text(struct client_connection *connection, const struct command_row *row,
-                      const struct resp_writer *writer, struct slice *text)
+struct source {
+    struct slice text;                   /* of a function: its name */
+    char digest[SCRIPT_DIGEST_SIZE + 1]; /* empty if the text is not cached */
+};
+
+/* Finds the script that the first argument stands for, or appends an error. */
+static bool find_source(struct client_connection *connection, struct slice argument,
+                        const struct resp_writer *writer, struct source *ret_source)
 {
-    char digest[SCRIPT_DIGEST_SIZE + 1];
+    const struct command_row *row = redis_of(connection)->request.form.row;
+    *ret_source = (struct source){.text = argument};
     if (is_fcall(row)) {
         return true;
     }
     if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
-        return cache_script(connection, *text, digest, writer);
+        return cache_script(connection, argument, ret_source->digest, writer);
     }
-    const bool is_cached = script_cache_find(&connection->front->redis->script_cache, *text, text);
-    if (!is_cached) {
-        resp_error(writer, "NOSCRIPT No matching script. Please use EVAL.");
+    if (!script_cache_find(&connection->front->redis->script_cache, argument, &ret_source->text)) {
+        return WITH_ERROR(false, writer, "NOSCRIPT No matching script. Please use EVAL.");
     }
-    return is_cached;
+    memcpy(ret_source->digest, argument.data, SCRIPT_DIGEST_SIZE);
+    return true;
 }
 
-static void add_request(struct redis_request *record, struct slice request, struct buf *commands)
+/* Fills in the record of a script request that has been appended to the commands. */
+static void note_request(struct redis_request *record, struct slice request)
 {
-    buf_put_sized(commands, request);
     record->kind = REPLY_SCRIPT;
     record->traits = TRAIT_SCRIPT;
     record->form.count = 1;
@@ -114,18 +117,20 @@ static bool may_publish(const struct front *front, struct slice request, struct 
 {
     const struct map *map = kv_map(view_keys(front->node));
     struct stored_function function;
-    return mentions_publish(request) ||
+    return mentions_publish(request) || mentions_publish(text) ||
            (script_is_function(request) && (map == NULL || !functions_find(map, text, &function) ||
                                             mentions_publish(function.text)));
 }
 
 /* Adds a script, or a function if the request is an FCALL. `arguments` begin with the number of
  * keys. */
-static bool add_script(struct client_connection *connection, struct slice text,
+static bool add_script(struct client_connection *connection, const struct source *source,
                        const struct slice *arguments, size_t count,
                        const struct resp_writer *writer, struct buf *commands)
 {
     struct redis_request *record = &redis_of(connection)->request;
+    struct pipeline_batch *batch = &redis_of(connection)->batch;
+    const struct slice text = source->text;
     const struct command_row *row = record->form.row;
     /* The leader may know of limits that this server has not heard of. */
     const bool has_user = (!connection->account->is_unlimited ||
@@ -137,25 +142,34 @@ static bool add_script(struct client_connection *connection, struct slice text,
         .database = record->database,
         .user = slice_of_string(has_user ? connection->account->name : ""),
     };
-    struct buf script = {0};
-    const bool is_valid = script_translate(text, arguments, count, &caller, writer, &script);
-    if (is_valid) {
-        add_request(record, buf_slice(&script), commands);
-        if ((redis_of(connection)->batch.traits & TRAIT_MESSAGE) != 0 &&
-            may_publish(connection->front, buf_slice(&script), text)) {
-            record->traits |= TRAIT_OVERTAKES;
-        }
+    const bool may_share = commands == &batch->commands && source->digest[0] != '\0' &&
+                           view_level(connection->front->node) >= LEVEL_SHARED_TEXTS;
+    const uint8_t text_number =
+        may_share ? pipeline_batch_share_text(batch, slice_of_string(source->digest), text) : 0;
+    const size_t at = commands->size;
+    buf_put_u32(commands, 0);
+    if (!script_translate(text_number == 0 ? text : slice_of(NULL, 0), arguments, count, &caller,
+                          writer, commands)) {
+        commands->size = at;
+        return false;
     }
-    buf_done(&script);
-    return is_valid;
+    const size_t begin = at + sizeof(uint32_t);
+    const struct slice script = slice_of(commands->data + begin, commands->size - begin);
+    put_u32(commands->data + at, (uint32_t)script.size);
+    note_request(record, script);
+    record->text_number = text_number;
+    if ((batch->traits & TRAIT_MESSAGE) != 0 && may_publish(connection->front, script, text)) {
+        record->traits |= TRAIT_OVERTAKES;
+    }
+    return true;
 }
 
 bool eval_translate(struct client_connection *connection, const struct resp_request *request,
                     const struct resp_writer *writer, struct buf *commands)
 {
-    struct slice text = request->arguments[1];
-    return find_text(connection, redis_of(connection)->request.form.row, writer, &text) &&
-           add_script(connection, text, request->arguments + 2, request->count - 2, writer,
+    struct source source;
+    return find_source(connection, request->arguments[1], writer, &source) &&
+           add_script(connection, &source, request->arguments + 2, request->count - 2, writer,
                       commands);
 }
 
@@ -167,10 +181,7 @@ bool stored_script_is_secret(const struct front *front, const struct resp_reques
     const struct slice name = request->arguments[1];
     const bool has_arguments = request->count > 3; /* They are hidden if the text is unknown. */
     if (argument_is(request, 0, "evalsha") || argument_is(request, 0, "evalsha_ro")) {
-        struct slice text;
-        return script_cache_find(&front->redis->script_cache, name, &text)
-                   ? script_has_password(text)
-                   : has_arguments;
+        return script_cache_has_password(&front->redis->script_cache, name, has_arguments);
     }
     if (argument_is(request, 0, "fcall") || argument_is(request, 0, "fcall_ro")) {
         const struct map *map = view_map(front->node);
@@ -195,10 +206,10 @@ bool large_translate(struct client_connection *connection, const struct resp_req
     for (size_t i = 2; i < request->count; i++) {
         arguments[i + 1] = request->arguments[i];
     }
-    const bool is_added = add_script(connection,
-                                     slice_of_string("return redis.pcall(ARGV[1], KEYS[1], "
-                                                     "unpack(ARGV, 2))"),
-                                     arguments, request->count + 1, writer, commands);
+    const struct source source = {
+        .text = slice_of_string("return redis.pcall(ARGV[1], KEYS[1], unpack(ARGV, 2))")};
+    const bool is_added =
+        add_script(connection, &source, arguments, request->count + 1, writer, commands);
     free(arguments);
     return is_added;
 }
@@ -252,8 +263,8 @@ static enum redis_taken take_kill(struct handler_call *call)
         return REDIS_NEXT_BATCH;
     }
     const uint8_t kill[] = {SCRIPT_KILL, id == REDIS_FUNCTION_KILL};
-    add_request(&call->redis->request, slice_of(kill, sizeof kill),
-                pipeline_batch_out(&call->redis->batch));
+    buf_put_sized(pipeline_batch_out(&call->redis->batch), slice_of(kill, sizeof kill));
+    note_request(&call->redis->request, slice_of(kill, sizeof kill));
     call->redis->batch.is_complete = true;
     return REDIS_TAKEN;
 }

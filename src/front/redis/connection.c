@@ -351,8 +351,9 @@ void redis_update_size(struct redis_connection *redis)
         batch->commands.size > COMMAND_SIZE_MAX || batch->bytes.size > RESP_REQUEST_SIZE_MAX;
     const bool counts = redis->wait != NULL && !redis->wait->is_uploading &&
                         !redis->wait->is_blocked && !caller->is_parked;
-    const size_t batch_size =
-        is_large ? 0 : batch->requests.size + batch->commands.size + batch->bytes.size;
+    const size_t batch_size = is_large ? 0
+                                       : batch->requests.size + batch->commands.size +
+                                             batch->texts.size + batch->bytes.size;
     caller_count(caller, counts ? redis->received.size + batch_size : 0);
 }
 

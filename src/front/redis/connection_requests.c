@@ -150,7 +150,8 @@ static inline bool has_room(const struct redis_connection *redis, size_t command
     const struct redis_request *record = &redis->request;
     return batch->command_count == 0 ||
            (batch->command_count + record->form.count <= PIPELINE_BATCH_COMMANDS_MAX &&
-            commands_size <= PIPELINE_BATCH_BYTES_MAX && (record->traits & TRAIT_OVERTAKES) == 0 &&
+            commands_size + batch->texts.size <= PIPELINE_BATCH_BYTES_MAX &&
+            (record->traits & TRAIT_OVERTAKES) == 0 &&
             ((batch->traits | record->traits) & TRAIT_UPLOADS) == 0 &&
             (((batch->traits | record->traits) & TRAITS_OF_FORK) == 0 ||
              (batch->command_count + record->form.count <= PIPELINE_BATCH_FORK_COMMANDS_MAX &&

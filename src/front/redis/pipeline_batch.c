@@ -9,6 +9,8 @@ enum {
      * its rest is sent in smaller parts. `nest` takes all requests, so this must be no less than
      * the limit for a fork. */
     REST_COMMANDS_MAX = PIPELINE_BATCH_FORK_COMMANDS_MAX,
+    SHARED_TEXTS_MAX = 32,
+    SHARED_TEXT_SIZE_MIN = LIMIT(512, 64), /* A shorter text costs less to copy than to share. */
 };
 
 STATIC_CHECK((int)PIPELINE_BATCH_COMMANDS_MAX <= (int)BATCH_COUNT_MAX,
@@ -26,6 +28,36 @@ struct resp_request pipeline_batch_arguments(const struct pipeline_batch *batch,
     decoder->size_max = SIZE_MAX;
     CHECK(resp_decode(decoder, text, &arguments, &size) == 0);
     return arguments;
+}
+
+uint8_t pipeline_batch_share_text(struct pipeline_batch *batch, struct slice digest,
+                                  struct slice text)
+{
+    if (batch->command_count == 0 || text.size < SHARED_TEXT_SIZE_MIN) {
+        return 0;
+    }
+    uint8_t number = 1;
+    for (struct reader texts = reader_of(buf_slice(&batch->texts)); texts.left > 0; number++) {
+        if (slice_equal(reader_sized(&texts), digest)) {
+            return number;
+        }
+        (void)reader_sized(&texts);
+    }
+    if (number > SHARED_TEXTS_MAX || batch->texts.size + text.size > PIPELINE_BATCH_BYTES_MAX) {
+        return 0;
+    }
+    buf_put_sized(&batch->texts, digest);
+    buf_put_sized(&batch->texts, text);
+    return number;
+}
+
+static struct slice text_of(const struct pipeline_batch *batch, const struct redis_request *request)
+{
+    struct reader texts = reader_of(buf_slice(&batch->texts));
+    for (size_t i = 1; i < 2 * (size_t)request->text_number; i++) {
+        (void)reader_sized(&texts);
+    }
+    return reader_sized(&texts);
 }
 
 void pipeline_batch_take_commands(struct pipeline_batch *batch, struct buf *commands)
@@ -123,6 +155,7 @@ void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct sl
     request->reply_size = (uint32_t)reply.size;
     request->kind = REPLY_READY;
     request->form.count = 0;
+    request->text_number = 0;
     request->traits = 0;
 }
 
@@ -159,9 +192,29 @@ void pipeline_batch_advance(struct pipeline_batch *batch, size_t end)
 
 /* ---- the command ---- */
 
+/* Appends a script whose text is in the batch's texts. `offset` tells where the nested request has
+ * that text; 0: it does not yet. */
+static void nest_script(struct pipeline_batch *batch, const struct redis_request *request,
+                        const uint8_t *commands, size_t *offset)
+{
+    struct buf *out = &batch->nested;
+    const struct slice script =
+        slice_of(commands + SIZE_BYTES, request->commands_size - SIZE_BYTES);
+    const struct slice text = text_of(batch, request);
+    const size_t at = out->size;
+    buf_put_u32(out, 0);
+    if (*offset == 0) {
+        *offset = script_put_with_text(script, text, out);
+    } else {
+        script_put_sharing(script, *offset, text.size, out);
+    }
+    put_u32(out->data + at, (uint32_t)(out->size - at - SIZE_BYTES));
+}
+
 /* Makes a request for the leader to run: the commands of a request stand together in it. */
 static struct slice nest(struct pipeline_batch *batch, const uint8_t *commands)
 {
+    size_t text_offsets[SHARED_TEXTS_MAX] = {0};
     buf_clear(&batch->nested);
     buf_put_u8(&batch->nested, SCRIPT_PIPELINE);
     for (size_t i = batch->answered; i < pipeline_batch_count(batch); i = next_of(batch, i)) {
@@ -170,7 +223,11 @@ static struct slice nest(struct pipeline_batch *batch, const uint8_t *commands)
             buf_put_u32(&batch->nested, 1 + request->commands_size);
             buf_put_u8(&batch->nested, SCRIPT_TRANSACTION);
         }
-        buf_append(&batch->nested, commands, request->commands_size);
+        if (request->text_number != 0) {
+            nest_script(batch, request, commands, &text_offsets[request->text_number - 1]);
+        } else {
+            buf_append(&batch->nested, commands, request->commands_size);
+        }
         commands += request->commands_size;
     }
     return buf_slice(&batch->nested);
@@ -201,6 +258,28 @@ static size_t take_prefix(const struct pipeline_batch *batch, uint32_t count_max
     return size;
 }
 
+/* Returns the first request that has commands and no reply. */
+static size_t first_for_store(const struct pipeline_batch *batch)
+{
+    size_t index = batch->answered;
+    while (pipeline_batch_requests(batch)[index].form.count == 0) {
+        index = next_of(batch, index);
+    }
+    return index;
+}
+
+/* Returns the only command of the first request for the store as it is sent. */
+static struct slice complete_single(struct pipeline_batch *batch, struct slice command)
+{
+    const struct redis_request *request = &pipeline_batch_requests(batch)[first_for_store(batch)];
+    if (request->text_number == 0) {
+        return command;
+    }
+    buf_clear(&batch->nested);
+    (void)script_put_with_text(command, text_of(batch, request), &batch->nested);
+    return buf_slice(&batch->nested);
+}
+
 struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
                                             bool may_lend)
 {
@@ -220,7 +299,7 @@ struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool i
     /* A guard works only within a command batch. */
     command.is_list = command.count > 1 || operation_is_guard(at[SIZE_BYTES]);
     if (!command.is_list) {
-        command.bytes = slice_of(at + SIZE_BYTES, size - SIZE_BYTES);
+        command.bytes = complete_single(batch, slice_of(at + SIZE_BYTES, size - SIZE_BYTES));
     } else if (command.is_shared && (command.traits & TRAITS_OF_FORK) != 0) {
         command.bytes = nest(batch, at);
     } else if ((command.traits & TRAIT_SCRIPT) != 0) {
@@ -243,19 +322,21 @@ void pipeline_batch_clear(struct pipeline_batch *batch)
     redis_clear_buffer(&batch->requests);
     redis_clear_buffer(&batch->bytes);
     redis_clear_buffer(&batch->commands);
-    if (batch->nested.size > 0) {
+    if (batch->nested.size + batch->texts.size > 0) {
+        redis_clear_buffer(&batch->texts);
         redis_clear_buffer(&batch->nested);
     }
     *batch = (struct pipeline_batch){.requests = batch->requests,
                                      .bytes = batch->bytes,
                                      .commands = batch->commands,
+                                     .texts = batch->texts,
                                      .nested = batch->nested};
 }
 
 size_t pipeline_batch_memory(const struct pipeline_batch *batch)
 {
     return batch->requests.capacity + batch->bytes.capacity + batch->commands.capacity +
-           batch->nested.capacity;
+           batch->texts.capacity + batch->nested.capacity;
 }
 
 void pipeline_batch_shrink(struct pipeline_batch *batch)
@@ -263,6 +344,7 @@ void pipeline_batch_shrink(struct pipeline_batch *batch)
     buf_shrink(&batch->requests, 0);
     buf_shrink(&batch->bytes, 0);
     buf_shrink(&batch->commands, 0);
+    buf_shrink(&batch->texts, 0);
     buf_shrink(&batch->nested, 0);
 }
 
@@ -271,6 +353,7 @@ void pipeline_batch_done(struct pipeline_batch *batch)
     buf_done(&batch->requests);
     buf_done(&batch->bytes);
     buf_done(&batch->commands);
+    buf_done(&batch->texts);
     buf_done(&batch->nested);
 }
 

@@ -7,6 +7,9 @@
  *     commands   GET a │ GET b   │             │ PUT c 1     encoded as in a command batch
  *
  * The record of EXEC is followed by those of the requests that were queued for it.
+ *
+ * A long script that follows other commands has an empty text in `commands`. Its text is in `texts`
+ * once, however often it is called, and likewise once in the request for the leader.
  */
 #ifndef FRONT_REDIS_PIPELINE_BATCH_H
 #define FRONT_REDIS_PIPELINE_BATCH_H
@@ -63,6 +66,7 @@ struct redis_request {
     uint8_t traits;         /* enum batch_trait */
     uint8_t version;        /* of the protocol that the connection spoke when the request came */
     uint8_t database;
+    uint8_t text_number;  /* of its script in the batch's texts, from 1; 0: none */
     bool is_silent : 1;   /* CLIENT REPLY OFF or SKIP */
     bool is_rejected : 1; /* The request is not executed, and the reply says why. */
     /* The reply is QUEUED, and another record stands for the request; or its EXEC has failed. */
@@ -86,6 +90,7 @@ struct pipeline_batch {
     /* Use pipeline_batch_out. Before the first command there is room for the header with which all
      * of them become one command. */
     struct buf commands;
+    struct buf texts;       /* of scripts: each digest and text, both sized */
     struct buf nested;      /* the command, if it is not a part of `commands` */
     size_t answered;        /* requests that have their replies, */
     size_t answered_size;   /* and the bytes of their commands */
@@ -143,6 +148,11 @@ static inline struct buf *pipeline_batch_out(struct pipeline_batch *batch)
 /* Adds a request whose commands have been appended. */
 void pipeline_batch_add(struct pipeline_batch *batch, const struct redis_request *request,
                         struct slice text, struct slice reply);
+
+/* Keeps the text of a script that the next request calls, unless the batch has it already. Returns
+ * the request's text_number; 0: the script must have its own text. */
+uint8_t pipeline_batch_share_text(struct pipeline_batch *batch, struct slice digest,
+                                  struct slice text);
 
 /* Appends the commands of another batch's buffer, and empties that. Avoids a large copy. */
 void pipeline_batch_take_commands(struct pipeline_batch *batch, struct buf *commands);

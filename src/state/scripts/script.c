@@ -22,25 +22,35 @@ struct script_request {
     uint8_t version; /* version of RESP for the reply */
     struct script_caller caller;
     uint32_t key_count;
+    bool shares_text; /* `text` is a reference. */
     struct slice text;
     struct slice strings; /* keys, then arguments, each with its size */
 };
 
-/* The caller appends the keys and arguments. */
-static void encode(const struct script_request *request, struct buf *out)
+enum { TEXT_REFERENCE_SIZE = 2 * sizeof(uint32_t) };
+
+/* Appends the fields before the text. */
+static void encode_header(const struct script_request *request, struct buf *out)
 {
     buf_put_u8(out, SCRIPT_REQUEST);
     buf_put_u8(out, request->version);
     const bool has_user = request->caller.user.size > 0;
     buf_put_u8(out, (uint8_t)((request->caller.read_only ? SCRIPT_READ_ONLY : 0) |
                               (has_user ? SCRIPT_HAS_USER : 0) |
+                              (request->shares_text ? SCRIPT_SHARES_TEXT : 0) |
                               (request->caller.calls_function ? SCRIPT_IS_FUNCTION : 0)));
     buf_put_u8(out, request->caller.database);
     buf_put_u32(out, request->key_count);
     if (has_user) {
         buf_put_sized(out, request->caller.user);
     }
+}
+
+static void encode(const struct script_request *request, struct buf *out)
+{
+    encode_header(request, out);
     buf_put_sized(out, request->text);
+    buf_append_slice(out, request->strings);
 }
 
 static int decode(struct slice bytes, struct script_request *ret_request)
@@ -52,6 +62,7 @@ static int decode(struct slice bytes, struct script_request *ret_request)
     request.caller.database = reader_u8(&reader);
     request.caller.read_only = (flags & SCRIPT_READ_ONLY) != 0;
     request.caller.calls_function = (flags & SCRIPT_IS_FUNCTION) != 0;
+    request.shares_text = (flags & SCRIPT_SHARES_TEXT) != 0;
     request.key_count = reader_u32(&reader);
     if ((flags & SCRIPT_HAS_USER) != 0) {
         request.caller.user = reader_sized(&reader);
@@ -60,7 +71,8 @@ static int decode(struct slice bytes, struct script_request *ret_request)
     request.strings = reader_bytes(&reader, reader.left);
     const size_t count = reader_count_sized(reader_of(request.strings));
     if (reader.failed || kind != SCRIPT_REQUEST ||
-        flags > (SCRIPT_READ_ONLY | SCRIPT_HAS_USER | SCRIPT_IS_FUNCTION) ||
+        flags > (SCRIPT_READ_ONLY | SCRIPT_HAS_USER | SCRIPT_IS_FUNCTION | SCRIPT_SHARES_TEXT) ||
+        (request.shares_text && request.text.size != TEXT_REFERENCE_SIZE) ||
         request.caller.database >= DATABASES || (request.version != 2 && request.version != 3) ||
         request.key_count > count || (count == 0 && request.strings.size > 0)) {
         return KV_ERR_MALFORMED;
@@ -69,17 +81,75 @@ static int decode(struct slice bytes, struct script_request *ret_request)
     return 0;
 }
 
+int script_part_check(struct slice script, size_t enclosing_size)
+{
+    struct script_request request;
+    const int err = decode(script, &request);
+    if (err != 0 || !request.shares_text) {
+        return err;
+    }
+    const uint64_t offset = get_u32(request.text.data);
+    const uint64_t size = get_u32(request.text.data + sizeof(uint32_t));
+    return size > 0 && offset + size <= enclosing_size ? 0 : KV_ERR_MALFORMED;
+}
+
 int script_request_check(struct slice request)
 {
-    struct script_request script;
     if (request.data[0] == SCRIPT_UPLOADED) {
         return request.size == 1 + UPLOAD_REFERENCE_SIZE ? 0 : KV_ERR_MALFORMED;
     }
     if (request.data[0] == SCRIPT_KILL) {
         return request.size == 2 && request.data[1] <= 1 ? 0 : KV_ERR_MALFORMED;
     }
-    return request.data[0] == SCRIPT_REQUEST ? decode(request, &script)
+    return request.data[0] == SCRIPT_REQUEST ? script_part_check(request, 0)
                                              : script_transaction_check(request);
+}
+
+size_t script_put_with_text(struct slice script, struct slice text, struct buf *out)
+{
+    struct script_request request;
+    CHECK(decode(script, &request) == 0);
+    request.text = text;
+    encode(&request, out);
+    return out->size - request.strings.size - text.size;
+}
+
+void script_put_sharing(struct slice script, size_t offset, size_t text_size, struct buf *out)
+{
+    struct script_request request;
+    uint8_t reference[TEXT_REFERENCE_SIZE];
+    CHECK(decode(script, &request) == 0);
+    put_u32(reference, (uint32_t)offset);
+    put_u32(reference + sizeof(uint32_t), (uint32_t)text_size);
+    request.shares_text = true;
+    request.text = slice_of(reference, sizeof reference);
+    encode(&request, out);
+}
+
+struct slice script_expand(struct script_expansion *expansion, struct slice script)
+{
+    struct script_request request;
+    CHECK(decode(script, &request) == 0);
+    if (!request.shares_text) {
+        return script;
+    }
+    const struct slice text = slice_of(expansion->enclosing.data + get_u32(request.text.data),
+                                       get_u32(request.text.data + sizeof(uint32_t)));
+    struct buf *bytes = &expansion->bytes;
+    request.shares_text = false;
+    buf_clear(bytes);
+    encode_header(&request, bytes);
+    buf_put_u32(bytes, (uint32_t)text.size);
+    if (text.data == expansion->text.data && text.size == expansion->text.size &&
+        bytes->size == expansion->text_at) {
+        bytes->size += text.size; /* The text is still there. */
+    } else {
+        expansion->text = text;
+        expansion->text_at = bytes->size;
+        buf_append_slice(bytes, text);
+    }
+    buf_append_slice(bytes, request.strings);
+    return buf_slice(bytes);
 }
 
 struct slice script_request_keys(struct slice request, uint8_t *ret_database)
@@ -110,6 +180,9 @@ uint32_t script_request_level(struct slice request)
     }
     if (decode(request, &script) != 0) {
         return 0;
+    }
+    if (script.shares_text) {
+        return LEVEL_SHARED_TEXTS;
     }
     const uint32_t level = script.caller.database != 0 ? LEVEL_DATABASES : 0;
     if (script.caller.calls_function) {

@@ -27,6 +27,10 @@
  * commands is one SCRIPT_TRANSACTION there. The leader runs only the first ones if all would take
  * too long. Before LEVEL_MIXED it takes only scripts in a pipeline.
  *
+ * With SCRIPT_SHARES_TEXT, a script in a pipeline or transaction has offset u32 │ size u32 in place
+ * of its text, which is at that offset in the enclosing request. Job queues pipeline dozens of
+ * calls of one script that has tens of kilobytes.
+ *
  * SCRIPT_KILL u8 │ u8, 1 for a function, else 0: ends what runs at the moment. The answer comes at
  * once, and nothing is logged.
  *
@@ -45,11 +49,13 @@ enum {
 
 /* The feature level of leaders that take commands and transactions in a SCRIPT_PIPELINE. */
 enum { LEVEL_MIXED = 7 };
+enum { LEVEL_SHARED_TEXTS = 9 }; /* Leaders know SCRIPT_SHARES_TEXT. */
 
 enum script_flag {
     SCRIPT_READ_ONLY = 1 << 0,
     SCRIPT_HAS_USER = 1 << 1, /* The script may do only what this user may do. */
     SCRIPT_IS_FUNCTION = 1 << 2,
+    SCRIPT_SHARES_TEXT = 1 << 3,
 };
 
 /* Who runs a script, and how. */
@@ -84,6 +90,25 @@ bool script_parts_next(struct script_parts *parts, struct slice *ret_part);
 
 /* Returns 0 or KV_ERR_MALFORMED. */
 int script_request_check(struct slice request);
+/* The same for a single script in a pipeline or transaction of `enclosing_size` bytes. */
+int script_part_check(struct slice script, size_t enclosing_size);
+
+/* Appends a single script with another text. Returns the offset of that text in `out`. */
+size_t script_put_with_text(struct slice script, struct slice text, struct buf *out);
+/* Appends a single script that shares the text at `offset` of the enclosing request. */
+void script_put_sharing(struct slice script, size_t offset, size_t text_size, struct buf *out);
+
+/* Memory for script_expand. Set `enclosing`, zero the rest, and free `bytes` at the end. */
+struct script_expansion {
+    struct slice enclosing;
+    struct buf bytes;
+    struct slice text; /* `bytes` has a copy of this part of `enclosing`, */
+    size_t text_at;    /* at this offset. */
+};
+
+/* Returns a checked script of the enclosing request with its text in place. The result is valid
+ * until the next call. Consecutive calls of the same script copy its text only once. */
+struct slice script_expand(struct script_expansion *expansion, struct slice script);
 
 /* Returns the keys that the client has named for a single script, each sized, and their database.
  * There are none if the script may only read. */
@@ -125,8 +150,8 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
 bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
                 struct slice request, uint32_t seed, struct buf *answer, struct buf *entries);
 
-/* As script_run, but only for a single script, and leaves the changes in the state: for
- * script_transaction.c. */
+/* As script_run, but only for a single script with its text in place, and leaves the changes in the
+ * state: for script_transaction.c. */
 bool script_answer(struct lua_interpreter *interpreter, struct script_state *state,
                    struct slice request, uint32_t seed, struct buf *answer);
 

@@ -2,11 +2,16 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
+#include "base/hash.h"
 #include "base/pause.h"
+#include "state/redis/secrets.h"
 
 #include <sha1.h>
 
 enum { HASHED_CHUNK_SIZE = 64 * 1024, WORK_PER_BYTE = 2 };
+
+/* The first byte of a cached value, before the text. SLOWLOG and MONITOR ask for each call. */
+enum secrecy { SECRECY_UNKNOWN, SECRECY_NONE, SECRECY_PASSWORD };
 
 void script_digest(struct slice text, char ret_digest[SCRIPT_DIGEST_SIZE + 1])
 {
@@ -22,6 +27,22 @@ void script_digest(struct slice text, char ret_digest[SCRIPT_DIGEST_SIZE + 1])
     CHECK(SHA1End(&context, ret_digest) != NULL);
 }
 
+bool script_cache_has(struct script_cache *cache, struct slice text,
+                      char ret_digest[SCRIPT_DIGEST_SIZE + 1])
+{
+    char *hint = cache->hints[hash_bytes(text.data, text.size) % SCRIPT_HINTS];
+    struct slice cached;
+    if (script_cache_find(cache, slice_of(hint, SCRIPT_DIGEST_SIZE), &cached) &&
+        slice_equal(cached, text)) {
+        memcpy(ret_digest, hint, SCRIPT_DIGEST_SIZE);
+        ret_digest[SCRIPT_DIGEST_SIZE] = '\0';
+        return true;
+    }
+    script_digest(text, ret_digest);
+    memcpy(hint, ret_digest, SCRIPT_DIGEST_SIZE);
+    return script_cache_find(cache, slice_of(hint, SCRIPT_DIGEST_SIZE), &cached);
+}
+
 void script_cache_clear(struct script_cache *cache)
 {
     lru_cache_clear(&cache->texts);
@@ -32,9 +53,11 @@ void script_cache_add(struct script_cache *cache, struct slice text,
 {
     const size_t room = size_max > SCRIPT_CACHE_SIZE_MIN ? size_max : SCRIPT_CACHE_SIZE_MIN;
     lru_cache_trim(&cache->texts, minus(room, text.size));
-    uint8_t *copy = lru_cache_put(&cache->texts, slice_of(digest, SCRIPT_DIGEST_SIZE), text.size);
+    uint8_t *copy =
+        lru_cache_put(&cache->texts, slice_of(digest, SCRIPT_DIGEST_SIZE), 1 + text.size);
+    copy[0] = SECRECY_UNKNOWN;
     if (text.size > 0) {
-        memcpy(copy, text.data, text.size);
+        memcpy(copy + 1, text.data, text.size);
     }
 }
 
@@ -48,6 +71,23 @@ bool script_cache_find(struct script_cache *cache, struct slice digest, struct s
         uint8_t letter = digest.data[i];
         lowered[i] = (char)(letter >= 'A' && letter <= 'F' ? letter + ('a' - 'A') : letter);
     }
-    *ret_text = slice_of(NULL, 0);
-    return lru_cache_find(&cache->texts, slice_of(lowered, sizeof lowered), ret_text);
+    struct slice value;
+    if (!lru_cache_find(&cache->texts, slice_of(lowered, sizeof lowered), &value)) {
+        return false;
+    }
+    *ret_text = slice_of(value.data + 1, value.size - 1);
+    return true;
+}
+
+bool script_cache_has_password(struct script_cache *cache, struct slice digest, bool if_unknown)
+{
+    struct slice text;
+    if (!script_cache_find(cache, digest, &text)) {
+        return if_unknown;
+    }
+    uint8_t *secrecy = (uint8_t *)(uintptr_t)text.data - 1;
+    if (*secrecy == SECRECY_UNKNOWN) {
+        *secrecy = script_has_password(text) ? SECRECY_PASSWORD : SECRECY_NONE;
+    }
+    return *secrecy == SECRECY_PASSWORD;
 }

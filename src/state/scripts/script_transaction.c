@@ -82,7 +82,8 @@ int script_transaction_check(struct slice request)
             return KV_ERR_MALFORMED;
         }
         const struct command command = command_batch(as_batch(part), true);
-        err = script_is_request(part) ? script_request_check(part) : command_check_large(&command);
+        err = script_is_request(part) ? script_part_check(part, request.size)
+                                      : command_check_large(&command);
     } while (err == 0 && parts.outer.left + parts.inner.left > 0);
     return err;
 }
@@ -137,6 +138,7 @@ void script_transaction_refuse(struct slice request, int status, struct buf *rep
 struct execution {
     struct lua_interpreter *interpreter;
     struct script_state *state;
+    struct script_expansion expansion;
     uint32_t seed; /* random seed for the next script */
     struct buf *replies;
     size_t room; /* for all replies of a transaction, as for the reply of a single script */
@@ -153,8 +155,9 @@ static bool execute(struct execution *execution, struct reader *parts)
     struct script_state *state = execution->state;
     if (script_is_request(part)) {
         struct buf answer = {0};
+        const struct slice script = script_expand(&execution->expansion, part);
         const bool done =
-            script_answer(execution->interpreter, state, part, execution->seed++, &answer);
+            script_answer(execution->interpreter, state, script, execution->seed++, &answer);
         batch_add_reply(execution->replies, &(struct reply){.data = buf_slice(&answer)});
         buf_done(&answer);
         return done;
@@ -282,10 +285,13 @@ bool script_transaction_run(struct lua_interpreter *interpreter, struct script_s
     const size_t room = lua_interpreter_answer_room(interpreter, state);
     struct execution execution = {.interpreter = interpreter,
                                   .state = state,
+                                  .expansion.enclosing = request,
                                   .seed = seed,
                                   .replies = replies,
                                   .has_script = true,
                                   .room = room > REPLY_SIZE_MAX ? room : REPLY_SIZE_MAX};
-    return request.data[0] == SCRIPT_PIPELINE ? run_pipeline(&execution, request)
-                                              : run_transaction(&execution, request);
+    const bool done = request.data[0] == SCRIPT_PIPELINE ? run_pipeline(&execution, request)
+                                                         : run_transaction(&execution, request);
+    buf_done(&execution.expansion.bytes);
+    return done;
 }
