@@ -255,6 +255,13 @@ static locale_t plain_locale(void)
 static bool convert_double(struct slice text, double *ret_value, bool *ret_in_range)
 {
     char copy[FLOAT_SIZE_MAX];
+    uint64_t integer;
+    if (text.size <= DIGITS_MAX && number_parse_digits(text, &integer)) {
+        /* Most scores are integers, such as timestamps. The conversion rounds as strtod does. */
+        *ret_value = (double)integer;
+        *ret_in_range = true;
+        return true;
+    }
     if (text.size >= sizeof copy) {
         return false;
     }
@@ -274,14 +281,8 @@ static bool convert_double(struct slice text, double *ret_value, bool *ret_in_ra
 
 bool number_parse_double(struct slice text, double *ret_value)
 {
-    enum { EXACT_DIGITS_MAX = 15 }; /* A double holds every integer with this many digits. */
     double value = 0;
     bool is_in_range = false;
-    uint64_t integer;
-    if (text.size <= EXACT_DIGITS_MAX && number_parse_digits(text, &integer)) {
-        *ret_value = (double)integer; /* Most scores are integers, for which this is faster. */
-        return true;
-    }
     if (text.size == 0 || ascii_is_space(text.data[0]) ||
         !convert_double(text, &value, &is_in_range) || !is_in_range) {
         return false;

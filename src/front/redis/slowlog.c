@@ -7,6 +7,7 @@
 #include "base/amounts.h"
 #include "base/json.h"
 #include "base/memory.h"
+#include "base/number.h"
 #include "state/redis/secrets.h"
 
 #include <stdio.h>
@@ -34,15 +35,22 @@ struct slow_entry {
 /* Appends an argument; of a long one the first bytes and how many more there are. */
 static void put_argument(struct slice argument, struct buf *out)
 {
-    char text[TEXT_SIZE_MAX + 48];
+    static const char before[] = "... (";
+    static const char after[] = " more bytes)";
+    char digits[INTEGER_TEXT_SIZE_MAX];
     if (argument.size <= TEXT_SIZE_MAX) {
         buf_put_sized(out, argument);
         return;
     }
-    memcpy(text, argument.data, TEXT_SIZE_MAX);
-    const int more = snprintf(text + TEXT_SIZE_MAX, sizeof text - TEXT_SIZE_MAX,
-                              "... (%zu more bytes)", argument.size - TEXT_SIZE_MAX);
-    buf_put_sized(out, slice_of(text, TEXT_SIZE_MAX + (size_t)more));
+    /* Under overload every request is slow, so this avoids printf. */
+    const char *from =
+        number_write_before(digits + sizeof digits, (int64_t)(argument.size - TEXT_SIZE_MAX));
+    const size_t digit_count = (size_t)(digits + sizeof digits - from);
+    buf_put_u32(out, (uint32_t)(TEXT_SIZE_MAX + strlen(before) + digit_count + strlen(after)));
+    buf_append(out, argument.data, TEXT_SIZE_MAX);
+    buf_append(out, before, strlen(before));
+    buf_append(out, from, digit_count);
+    buf_append(out, after, strlen(after));
 }
 
 /* Appends the texts for a request's arguments, and returns their number. */
@@ -51,11 +59,11 @@ static size_t put_arguments(const struct slow_request *slow, struct buf *out)
     const struct resp_request *request = &slow->request;
     const size_t shown = request->count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : request->count;
     struct request_secrets secrets = {0};
-    if (!slow->is_about_keys) {
+    if (!slow->has_no_password) {
         secrets = request_secrets_of(request, slow->runs_secret_script);
     }
     for (size_t i = 0; i < shown; i++) {
-        const bool is_secret = !slow->is_about_keys && request_secrets_have(&secrets, i);
+        const bool is_secret = !slow->has_no_password && request_secrets_have(&secrets, i);
         put_argument(is_secret ? slice_of_string("(redacted)") : request->arguments[i], out);
     }
     if (shown == request->count) {

@@ -18,7 +18,7 @@ struct slowlog {
 struct slow_request {
     struct resp_request request;
     const char *command;     /* the name in the command table, which outlives the entry */
-    bool is_about_keys;      /* So it has no password. */
+    bool has_no_password;    /* The caller knows that already. */
     bool runs_secret_script; /* see request_secrets_of */
     uint64_t time_s;         /* Unix time */
     uint64_t duration_us;

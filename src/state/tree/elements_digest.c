@@ -6,6 +6,7 @@
  * a command that changes many places in order walks through the list only once.
  */
 #include "base/hash.h"
+#include "base/pause.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/large_element.h"
 
@@ -81,8 +82,29 @@ static uint64_t digest_from(const struct elements *elements, struct elements_pla
     return digest;
 }
 
+/* Each write to a small collection comes here, so it reads the run without a place. */
+static uint64_t digest_of_run(const struct elements *elements)
+{
+    const bool is_sorted = elements->is_sorted;
+    const uint8_t *end = slice_end(elements->run);
+    uint64_t digest = 0;
+    uint64_t factor = 1;
+    struct element element;
+    for (const uint8_t *at = elements->run.data; at < end;) {
+        at = element_read(at, elements->has_values, &element);
+        const uint64_t hash = hash_of(elements, &element);
+        digest = is_sorted ? digest + hash : modulo(digest + multiply(hash, factor));
+        factor = is_sorted ? 1 : multiply(factor, BASE);
+    }
+    pause_point(PAUSE_ELEMENTS_SEARCH);
+    return digest;
+}
+
 uint64_t elements_digest(const struct elements *elements)
 {
+    if (elements->root == NULL) {
+        return digest_of_run(elements);
+    }
     struct elements_place first;
     elements_seek(elements, 0, &first);
     return digest_from(elements, first, UINT64_MAX);

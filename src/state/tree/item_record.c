@@ -139,15 +139,30 @@ void outside_drop(struct outside_value *outside, bool has_trees, struct elements
 
 /* ---- leaves ---- */
 
+/* Returns the outside value of a record, or NULL. Unlike record_read, it does not load that value,
+ * so the cache misses of a whole leaf overlap. */
+static inline struct outside_value *outside_of(struct slice record)
+{
+    const unsigned marks = record.data[0];
+    const size_t numbers = (marks & RECORD_REWRITTEN) != 0 ? 3 : 1;
+    const size_t at = 1 + numbers * ((marks & RECORD_WIDE) != 0 ? 8 : 4) +
+                      ((marks & RECORD_EXPIRES) != 0 ? 8 : 0) +
+                      ((marks & RECORD_TYPE) == TYPE_OF_FIELDS ? 8 : 0);
+    struct outside_value *outside = NULL;
+    if ((marks & RECORD_OUTSIDE) != 0) {
+        memcpy(&outside, record.data + at, sizeof outside);
+    }
+    return outside;
+}
+
 void records_share(struct slice leaf)
 {
     struct element element;
-    struct item item;
     for (const uint8_t *at = leaf.data; at < slice_end(leaf);) {
         at = element_read(at, true, &element);
-        record_read(&element, &item);
-        if (item.outside != NULL) {
-            item.outside->references++;
+        struct outside_value *outside = outside_of(element.value);
+        if (outside != NULL) {
+            outside->references++;
         }
     }
 }
@@ -155,12 +170,11 @@ void records_share(struct slice leaf)
 void records_drop(struct slice leaf, struct elements_garbage *garbage)
 {
     struct element element;
-    struct item item;
     for (const uint8_t *at = leaf.data; at < slice_end(leaf);) {
         at = element_read(at, true, &element);
-        record_read(&element, &item);
-        if (item.outside != NULL) {
-            outside_drop(item.outside, item_has_trees(&item), garbage);
+        struct outside_value *outside = outside_of(element.value);
+        if (outside != NULL) {
+            outside_drop(outside, (element.value.data[0] & RECORD_HAS_TREES) != 0, garbage);
         }
     }
 }

@@ -7,8 +7,6 @@
 #include "base/pause.h"
 
 #include <errno.h>
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum {
@@ -305,11 +303,21 @@ bool acknowledge_entry(struct stream *stream, const struct stream_group *group, 
 
 /* ---- replies ---- */
 
+/* The parts of an id may exceed what number_write_before takes. */
+static char *write_digits_before(char *end, uint64_t number)
+{
+    *--end = (char)('0' + number % 10);
+    return number < 10 ? end : number_write_before(end, (int64_t)(number / 10));
+}
+
 void put_id(struct store *store, struct stream_id id)
 {
     char text[2 * 20 + 2];
-    const int size = snprintf(text, sizeof text, "%" PRIu64 "-%" PRIu64, id.ms, id.sequence);
-    reply_put_bytes(&store->page, slice_of(text, (size_t)size));
+    char *const end = text + sizeof text;
+    char *from = write_digits_before(end, id.sequence);
+    *--from = '-';
+    from = write_digits_before(from, id.ms);
+    reply_put_bytes(&store->page, slice_of(from, (size_t)(end - from)));
 }
 
 void put_entry_reply(struct store *store, const struct stream *stream,
