@@ -6,6 +6,7 @@
  */
 #include "node/node.h"
 
+#include "node/script_results.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
@@ -306,6 +307,28 @@ static bool go_on(struct kvapp_node *node)
     return true;
 }
 
+/* Applies the next entries without executing them, if they are those of scripts whose result this
+ * server has kept. */
+static bool adopt_entries(struct kvapp_node *node, struct script_results *results)
+{
+    struct kv *kv = node->machine.kv;
+    const uint64_t first = kv_applied_index(kv) + 1;
+    if (results->queue.size == 0 || !script_results_adopt(node, results)) {
+        return false;
+    }
+    apply_count_keys(node, true);
+    kv_store(kv)->map.counts = (struct map_counts){0};
+    node->apply.is_void = false;
+    const uint64_t last = kv_applied_index(kv);
+    for (uint64_t index = first; index <= last; index++) {
+        struct slice encoded;
+        CHECK(storage_get(node->core.storage, index, &encoded) == 0);
+        CHECK(entry_decode(encoded, &node->apply.entry, &node->apply.entry_size) == 0);
+        end_entry(node, (struct reply){.revision = kv_revision(kv) - (last - index)});
+    }
+    return true;
+}
+
 void apply_committed(struct kvapp_node *node)
 {
     if (node->apply.is_reading || node->load.kv != NULL ||
@@ -318,6 +341,7 @@ void apply_committed(struct kvapp_node *node)
         return;
     }
     const int count = entries_max(node);
+    struct script_results *results = script_runner_results(node);
     size_t bytes = 0;
     node->apply.has_more = false;
     for (int n = 0;
@@ -327,8 +351,13 @@ void apply_committed(struct kvapp_node *node)
         if (!state_digest_matches(node) ||
             kv_applied_index(node->machine.kv) >= node->core.commit_index ||
             memory_delays_apply(&node->memory) ||
-            (quarantine_is_active(&node->quarantine) && !quarantine_admits(node)) ||
-            !next_entry(node, &encoded)) {
+            (quarantine_is_active(&node->quarantine) && !quarantine_admits(node))) {
+            return;
+        }
+        if (adopt_entries(node, results)) {
+            continue;
+        }
+        if (!next_entry(node, &encoded)) {
             return;
         }
         if (n > 0 && must_begin_turn(first_command(encoded))) {

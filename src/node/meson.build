@@ -21,6 +21,8 @@ node_lib = static_library(
     'replay.c',
     'request.c',
     'request_queue.c',
+    'script_checks.c',
+    'script_results.c',
     'script_runner.c',
     'state_digest.c',
     'state_machine.c',

@@ -406,10 +406,10 @@ static void propose(struct kvapp_node *node)
 }
 
 /* Scripts must see everything that comes before them in the log. */
-static bool is_all_applied(const struct kvapp_node *node)
+static bool scripts_see_all(const struct kvapp_node *node)
 {
     return !kv_is_suspended(node->machine.kv) &&
-           (MUTATION(script_early) ||
+           (MUTATION(script_early) || script_runner_may_continue(node) ||
             kv_applied_index(node->machine.kv) == raft_last_index(node->core.raft));
 }
 
@@ -429,7 +429,7 @@ void propose_batch(struct kvapp_node *node)
                       "the leader is held at an entry that crashes servers: try again, or see "
                       "`kvapp client health`");
     } else if (!is_delayed(node) &&
-               (request_queue_size(&node->proposer.scripts) == 0 || is_all_applied(node))) {
+               (request_queue_size(&node->proposer.scripts) == 0 || scripts_see_all(node))) {
         propose(node);
     }
     request_queue_tidy(&node->proposer.writes);

@@ -50,10 +50,14 @@ void propose_stop(struct kvapp_node *node);
 uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
                              uint64_t room);
 
+/* Whether script_runner_batch may continue although entries are not applied yet: it has paused
+ * between two requests, and its fork has the effects of the whole log. */
+bool script_runner_may_continue(const struct kvapp_node *node);
+
 /* If the request is a SCRIPT KILL, ends the running script, answers, and returns true. */
 bool script_runner_kill(const struct request *request, struct slice command);
 
-/* Stops a script that has paused. It stays in the queue. */
+/* Stops a script that has paused, which stays in the queue, and drops the results of scripts. */
 void script_runner_cancel(struct kvapp_node *node);
 
 #endif

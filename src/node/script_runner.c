@@ -16,6 +16,9 @@
  * proposes no other write. If an entry comes in between nevertheless, as at a change of members,
  * the script is cancelled, and begins again. The same holds while large changes are logged in
  * parts.
+ *
+ * Many short scripts pause between two requests instead, and continue in the next turn, while the
+ * entries so far are replicated. So each write batch has a result to adopt (script_results.h).
  */
 #include "node/memory/entry_budget.h"
 #include "node/node.h"
@@ -25,6 +28,8 @@
 #include "base/pause.h"
 #include "io/fiber.h"
 #include "node/interface/script_host.h"
+#include "node/script_checks.h"
+#include "node/script_results.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
 
@@ -32,6 +37,7 @@
 
 enum {
     BATCH_STEPS_MAX = 500 * 1000, /* after that, the next scripts are for the next write batch */
+    RESULT_STEPS = 100 * 1000,    /* after that, the entries so far are proposed */
     KEPT_SIZE = 64 * 1024,        /* bytes that empty buffers may keep */
     MEMORY_MIN = 4 * 1024 * 1024, /* bytes that a script may use however short memory is */
     JOIN_ROOM = 128 * 1024,       /* bytes of the log for the entry after the last part */
@@ -45,6 +51,7 @@ struct script_runner {
     struct fiber *fiber;  /* runs the scripts of a batch */
     struct pauser pauser; /* lets a single command of a script pause */
     bool is_running;      /* A script has paused. */
+    bool is_between;      /* It has paused between two requests, and needs no entry applied. */
     bool may_pause;       /* The script is still queued, so the next batch continues it. */
     struct script_state state;
     struct slice script; /* the script that runs; invalid once it has ended or failed */
@@ -53,84 +60,10 @@ struct script_runner {
     uint64_t next_index; /* of the next entry */
     size_t answers_size; /* of the batch; the answers wait until their entries are applied */
     uint64_t end_index;  /* the first index for which there is no room */
+    struct script_results results;
+    uint64_t result_index; /* of the first entry that has no result yet */
+    size_t checked_size;   /* bytes of the fork's written keys that is_waited has seen */
 };
-
-/* Whether the script has to wait until the cluster has reached a feature level. Then it stays in
- * the queue, and runs again. */
-static bool needs_level(struct kvapp_node *node, struct slice entries)
-{
-    struct reader reader = reader_of(entries);
-    while (reader.left > 0) {
-        const struct slice command = reader_sized(&reader);
-        if (!level_allows(node, command)) {
-            node->proposer.script_level = encoded_command_level(command);
-            return true;
-        }
-    }
-    return false;
-}
-
-static bool is_rejected(struct kvapp_node *node, const struct request *request,
-                        struct slice entries, size_t messages_size)
-{
-    struct reader reader = reader_of(entries);
-    if ((node->disk_full.is_full &&
-         !disk_full_has_room(&node->disk_full, entries.size + messages_size)) ||
-        node->disk_full.quorum == PEER_DISK_PACKED) {
-        disk_full_refuse(&node->disk_full, request);
-        return true;
-    }
-    while (reader.left > 0) {
-        const struct slice command = reader_sized(&reader);
-        if (quarantine_rejects(&node->quarantine, request, command) ||
-            disk_full_rejects_script(node, request, command)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Rejects a request if one of its commands, other than scripts, needs space that is not there. Then
- * it has taken the request from the queue. */
-static bool rejects_commands(struct kvapp_node *node, const struct request *request,
-                             struct slice bytes)
-{
-    struct script_parts parts = script_parts_of(bytes);
-    struct slice part;
-    while (disk_full_is_reached(node) && script_parts_next(&parts, &part)) {
-        if (!script_is_request(part) && write_needs_space(part)) {
-            request_queue_take(&node->proposer.scripts);
-            return disk_full_rejects(node, request, part);
-        }
-    }
-    return false;
-}
-
-/* As rejects_commands, if one of the request's scripts or commands has crashed a server. */
-static bool rejects_suspects(struct kvapp_node *node, const struct request *request,
-                             struct slice bytes)
-{
-    struct script_parts parts = script_parts_of(bytes);
-    struct script_expansion expansion = {.enclosing = bytes};
-    struct slice part;
-    bool is_suspect = false;
-    while (!is_suspect && quarantine_has_suspects(&node->quarantine) &&
-           script_parts_next(&parts, &part)) {
-        if (script_is_request(part)) {
-            const struct slice script = script_expand(&expansion, part);
-            const struct raw_request words = script_words(&script);
-            is_suspect = quarantine_refuses_words(&node->quarantine, &words);
-        } else {
-            is_suspect = quarantine_refuses(&node->quarantine, part);
-        }
-    }
-    buf_done(&expansion.bytes);
-    if (is_suspect) {
-        request_queue_take(&node->proposer.scripts);
-        quarantine_fail(request);
-    }
-    return is_suspect;
-}
 
 /* Stages the entries of a script. Its request ends with the last one. */
 static void stage(struct script_runner *runner, struct request request)
@@ -267,8 +200,8 @@ static bool run(struct script_runner *runner, struct request request)
     buf_clear(&runner->state.messages);
     buf_clear(&runner->state.calls.records);
     runner->state.reads = (struct map_counts){0};
-    if (rejects_suspects(node, &request, runner->script) ||
-        rejects_commands(node, &request, runner->script)) {
+    if (script_suspects_rejected(node, &request, runner->script) ||
+        script_commands_rejected(node, &request, runner->script)) {
         return true;
     }
     runner->state.is_full = memory_is_full(&node->memory);
@@ -298,7 +231,8 @@ static bool run(struct script_runner *runner, struct request request)
     const bool is_first =
         kv_applied_index(runner->state.kv) == kv_applied_index(node->machine.kv) + 1;
     const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
-                           (refusal != NULL && !is_first) || needs_level(node, buf_slice(entries));
+                           (refusal != NULL && !is_first) ||
+                           script_needs_level(node, buf_slice(entries));
     const bool has_parts = !must_wait && log_upload(runner);
     if (must_wait || runner->state.is_cancelled) {
         /* It stays in the queue. */
@@ -320,11 +254,12 @@ static bool run(struct script_runner *runner, struct request request)
                      "the disk is full, so the script's changes were discarded: free some space");
         return false;
     }
-    if (is_rejected(node, &request, buf_slice(entries), runner->state.messages.size)) {
+    if (script_effects_rejected(node, &request, buf_slice(entries), runner->state.messages.size)) {
         return false; /* The state has changes that will not be logged. */
     }
     if (entries->size == 0) {
         buf_put_sized(entries, command_encoded_purge());
+        fork_result_note_purge(runner->state.kv);
         if (runner->state.messages.size == 0) {
             request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
         }
@@ -334,18 +269,49 @@ static bool run(struct script_runner *runner, struct request request)
     return is_usable && !runner->state.is_spent;
 }
 
+/* Keeps the state after the staged entries. The fork must have no other changes. */
+static void keep_result(struct script_runner *runner)
+{
+    const uint64_t last = runner->next_index - 1;
+    /* A series has more entries in the log than on the fork. */
+    struct fork_result *result =
+        kv_applied_index(runner->state.kv) == last ? fork_result_take(runner->state.kv) : NULL;
+    if (result != NULL) {
+        script_results_add(&runner->results, result, raft_term(runner->node->core.raft),
+                           runner->result_index, last);
+        runner->result_index = last + 1;
+        runner->checked_size = 0;
+    }
+}
+
 static void run_all(void *context)
 {
     struct script_runner *runner = context;
     struct request request;
     struct slice script;
     bool is_usable = true;
+    struct script_state *state = &runner->state;
+    uint64_t proposed_steps = 0;
     runner->answers_size = 0;
     while (is_usable && runner->answers_size < memory_reply_room(&runner->node->memory) / 4 &&
            runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
            runner->state.steps < BATCH_STEPS_MAX &&
            request_queue_peek(&runner->node->proposer.scripts, &request, &script)) {
+        if (state->pause != NULL && state->steps - proposed_steps >= RESULT_STEPS) {
+            keep_result(runner);
+            runner->is_between = true;
+            state->pause(state);
+            runner->is_between = false;
+            state->time.paused_us = 0;
+            proposed_steps = state->steps;
+            is_usable = !state->is_cancelled;
+            continue;
+        }
+        state->time.paused_steps = state->steps;
         is_usable = read_script(runner, &request, script) && run(runner, request);
+    }
+    if (is_usable) {
+        keep_result(runner);
     }
     script_state_done(&runner->state);
     buf_clear(&runner->copy);
@@ -405,16 +371,12 @@ static uint64_t clock_us(const struct script_state *state)
 
 static bool is_waited(struct script_state *state)
 {
-    const struct kvapp_node *node = node_of(state);
-    struct reader written = reader_of(kv_take_written(state->kv, WAITS_FOR_ELEMENTS));
-    while (written.left > 0) {
-        const uint8_t database = reader_u8(&written);
-        const struct slice key = reader_sized(&written);
-        if (database == WRITTEN_ALL || wait_queue_has_key(&node->waits.queue, database, key)) {
-            return true;
-        }
-    }
-    return false;
+    struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
+    const struct buf *keys = &kv_store(state->kv)->map.written[WAITS_FOR_ELEMENTS].keys;
+    const size_t from = runner->checked_size;
+    runner->checked_size = keys->size;
+    return from < keys->size && script_results_are_waited_for(
+                                    runner->node, slice_of(keys->data + from, keys->size - from));
 }
 
 /* In the timing modes for demonstrations, a turn comes only once a period. */
@@ -440,6 +402,9 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     state->upload.id = io_random(node->io);
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
+    fork_result_prepare(state->kv, node->machine.kv);
+    runner->result_index = runner->next_index;
+    runner->checked_size = 0;
     state->clock_us = clock_us;
     state->pause = node->config.timing.paced ? NULL : pause;
     runner->is_running = !continue_scripts(runner, budget_of(node));
@@ -530,6 +495,18 @@ void script_runner_cancel(struct kvapp_node *node)
         runner->is_running = false;
         node->proposer.is_script_running = false;
     }
+    script_results_clear(&runner->results);
+}
+
+bool script_runner_may_continue(const struct kvapp_node *node)
+{
+    return node->scripts->is_between &&
+           node->scripts->next_index == raft_last_index(node->core.raft) + 1;
+}
+
+struct script_results *script_runner_results(struct kvapp_node *node)
+{
+    return &node->scripts->results;
 }
 
 void script_runner_start(struct kvapp_node *node, struct script_host host)

@@ -25,6 +25,17 @@ struct kv *kv_fork(const struct kv *kv)
     return fork;
 }
 
+/* Counts what the store would count when it applies the entry. */
+static void add_counts(struct kv *fork)
+{
+    const struct map_counts *counts = &fork->store.map.counts;
+    struct map_counts *sum = &fork->store.notes->span.counts;
+    sum->hits += counts->hits;
+    sum->misses += counts->misses;
+    sum->expired += counts->expired;
+    sum->expired_fields += counts->expired_fields;
+}
+
 void kv_fork_begin(struct kv *fork, uint64_t time_ms)
 {
     struct map *map = &fork->store.map;
@@ -34,7 +45,9 @@ void kv_fork_begin(struct kv *fork, uint64_t time_ms)
     map->changes.is_written = false;
     map->time_ms = time_ms > map->time_ms ? time_ms : map->time_ms;
     /* As the entry will: a hash whose fields have all expired is a key until it is removed. */
+    map->counts = (struct map_counts){0};
     (void)map_purge(map, EXPIRED_PER_ENTRY);
+    add_counts(fork);
     buf_clear(&fork->store.notes->batches);
     fork->store.notes->count = 0;
     fork->store.notes->all_count = 0;
@@ -138,7 +151,12 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
     fork->store.reads_may_lend = true;
     fork->store.work.spent = 0;
     fork->store.notes->is_for_script = is_for_script;
+    const uint64_t effects = fork->store.notes->all_count;
     batch_execute(&fork->store, &batch, &reply);
+    if (fork->store.notes->all_count > effects) {
+        add_counts(fork);
+        fork->store.notes->span.work += fork->store.work.spent;
+    }
     note_limits(&fork->store, &reply);
     release_if_large(&fork->store.page);
     fork->applied_work = fork->store.work.spent;

@@ -1,6 +1,7 @@
 kv_sources = files(
     'figures.c',
     'fork.c',
+    'fork_result.c',
     'join.c',
     'kv.c',
     'series.c',

@@ -15,6 +15,7 @@ enum {
     WORK_PER_REQUEST = 512,   /* work of a request that does nothing */
     REPLY_BYTES_PER_WORK = 2, /* bytes of a reply that count as one unit of work, because replies
                                  are copied several times */
+    KEPT_SIZE = 64 * 1024,    /* bytes that an empty buffer may keep */
 };
 
 void script_state_begin(struct script_state *state, const struct redis_index *index,
@@ -36,6 +37,8 @@ void script_state_done(struct script_state *state)
     account_unref(state->account);
     buf_done(&state->limit_text);
     buf_done(&state->messages);
+    buf_done(&state->commands);
+    buf_done(&state->notes);
     buf_done(&state->upload_bytes);
     buf_done(&state->calls.records);
     *state = (struct script_state){0};
@@ -296,14 +299,12 @@ static void execute(struct script_state *state, const struct command_row *row,
         .map = kv_map(state->kv),
         .size_max = state->upload_size_max,
     };
-    struct buf commands = {0};
-    struct buf notes = {0};
     struct translation translation = {.row = row,
                                       .arguments = request->arguments,
                                       .count = request->count,
                                       .context = &context,
-                                      .commands = &commands,
-                                      .notes = &notes};
+                                      .commands = &state->commands,
+                                      .notes = &state->notes};
     if (command_translate(&translation)) {
         execute_translated(state, &translation, writer);
     } else {
@@ -314,8 +315,10 @@ static void execute(struct script_state *state, const struct command_row *row,
         }
         buf_done(&translation.error);
     }
-    buf_done(&commands);
-    buf_done(&notes);
+    buf_clear(&state->commands);
+    buf_clear(&state->notes);
+    buf_shrink(&state->commands, KEPT_SIZE);
+    buf_shrink(&state->notes, KEPT_SIZE);
 }
 
 /* Executes a request that is not about keys. Returns false if scripts cannot use its command. */

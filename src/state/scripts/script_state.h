@@ -83,6 +83,8 @@ struct script_state {
     /* What scripts have published: records with the kind as u32, channel and message, both sized.
      * The owner of the state publishes it when the changes are committed. */
     struct buf messages;
+    struct buf commands; /* the translation of a script's request; empty between requests */
+    struct buf notes;
     size_t reply_room; /* bytes of the reply to the next command, for which there is memory */
 };
 

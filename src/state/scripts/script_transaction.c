@@ -141,7 +141,8 @@ struct execution {
     struct script_expansion expansion;
     uint32_t seed; /* random seed for the next script */
     struct buf *replies;
-    size_t room; /* for all replies of a transaction, as for the reply of a single script */
+    struct buf answer; /* of the present script */
+    size_t room;       /* for all replies of a transaction, as for the reply of a single script */
     /* Of the present request of a pipeline: */
     bool has_script;
     bool lacks_upload;
@@ -154,12 +155,13 @@ static bool execute(struct execution *execution, struct reader *parts)
     const struct slice part = reader_sized(parts);
     struct script_state *state = execution->state;
     if (script_is_request(part)) {
-        struct buf answer = {0};
+        struct buf *answer = &execution->answer;
         const struct slice script = script_expand(&execution->expansion, part);
         const bool done =
-            script_answer(execution->interpreter, state, script, execution->seed++, &answer);
-        batch_add_reply(execution->replies, &(struct reply){.data = buf_slice(&answer)});
-        buf_done(&answer);
+            script_answer(execution->interpreter, state, script, execution->seed++, answer);
+        batch_add_reply(execution->replies, &(struct reply){.data = buf_slice(answer)});
+        buf_clear(answer);
+        buf_shrink(answer, ANSWER_SIZE_MAX);
         return done;
     }
     struct reply reply;
@@ -293,5 +295,6 @@ bool script_transaction_run(struct lua_interpreter *interpreter, struct script_s
     const bool done = request.data[0] == SCRIPT_PIPELINE ? run_pipeline(&execution, request)
                                                          : run_transaction(&execution, request);
     buf_done(&execution.expansion.bytes);
+    buf_done(&execution.answer);
     return done;
 }

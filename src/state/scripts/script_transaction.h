@@ -15,7 +15,7 @@
  * a script has its answer as data.
  *
  * On a fork, the leader can roll back a transaction that does not fit, so the log needs no marks
- * for transactions. The cost is that the leader executes these commands twice.
+ * for transactions.
  */
 #ifndef STATE_SCRIPTS_SCRIPT_TRANSACTION_H
 #define STATE_SCRIPTS_SCRIPT_TRANSACTION_H

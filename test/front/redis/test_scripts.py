@@ -179,6 +179,40 @@ def pipelined_scripts_are_answered_in_order(env):
 
 
 @case(timeout=60)
+def pipelined_calls_of_long_scripts_each_run_their_own_text(env):
+    """A batch has each text once, also after its first requests are answered or have failed."""
+    cluster = env.cluster(arguments=SHORT_LIMIT)
+    cluster.wait_leader()
+    padding = " --" + "x" * 20000
+    texts = [f"return redis.call('INCRBY', KEYS[1], {step}){padding}" for step in (1, 100)]
+    for address in cluster.client_addresses:
+        with resp.Connection(address) as connection:
+            digest = connection.ask("SCRIPT", "LOAD", texts[0])
+            pair = [["EVALSHA", digest, 1, "a"], ["EVAL", texts[1], 1, "b"]]
+            requests = [*pair * 3, ["EVAL", "while true do end" + padding, 0], *pair * 2,
+                        ["EVALSHA", digest, 2, "a"], pair[0], ["DEL", "a", "b"]]
+            connection.send(b"".join(resp.encode(*words) for words in requests))
+            answers = [connection.receive() for _ in requests]
+            expect_error(answers.pop(11), "ERR")
+            expect_error(answers.pop(6), "ERR")
+            expect_equal(answers, [1, 100, 2, 200, 3, 300, 4, 400, 5, 500, 6, 2], "answers")
+    cluster.wait_equal()
+
+
+@case(timeout=60)
+def many_pipelines_of_scripts_leave_all_servers_equal(env):
+    """The leader runs later scripts while the entries of earlier ones are replicated."""
+    cluster = env.cluster()
+    leader = cluster.wait_leader()
+    connections = [resp.Connection(leader.client_address) for _ in range(20)]
+    for connection in connections:
+        connection.send(resp.encode("EVAL", ADD, 1, "n") * 50)
+    found = [connection.receive() for connection in connections for _ in range(50)]
+    expect_equal(sorted(found), list(range(1, 1001)), "what they gave")
+    cluster.wait_equal()
+
+
+@case(timeout=60)
 def other_clients_are_served_while_a_script_runs(env):
     """The server stops the script at its limit. Until then it goes on with everything else."""
     cluster = env.cluster(arguments=SHORT_LIMIT)

@@ -8,6 +8,7 @@
 #include "state/commands/call.h"
 #include "state/commands/dump/dump.h"
 #include "state/commands/large/uploads.h"
+#include "state/machine/fork_result.h"
 #include "state/values/hash_fields.h"
 
 #include <stdio.h>
@@ -80,6 +81,25 @@ static void check_keys(const struct run *run, const struct map *map, const struc
 static uint64_t settings_digest(const struct map *map)
 {
     return map->databases[SETTINGS_DATABASE].items_digest;
+}
+
+/* `before` is a copy of the leader without the entry. Adopting must be the same as executing. */
+static void check_adoption(struct run *run, struct kv *fork, struct kv *before)
+{
+    const bool is_one_entry = kv_applied_index(fork) == kv_applied_index(run->leader);
+    struct fork_result *result = is_one_entry ? fork_result_take(fork) : NULL;
+    if (result == NULL) {
+        return;
+    }
+    if (kv_adopt(before, result)) {
+        CHECK(map_digest(kv_map(before)) == map_digest(kv_map(run->leader)));
+        CHECK(kv_weight(before) == kv_weight(run->leader));
+        CHECK(kv_revision(before) == kv_revision(run->leader));
+        CHECK(kv_time_ms(before) == kv_time_ms(run->leader));
+        CHECK(kv_last_counts(before)->expired == kv_last_counts(run->leader)->expired);
+        run_reached(run, EVENT_SCRIPT_ADOPTED);
+    }
+    fork_result_free(result);
 }
 
 /* ---- logging the effects, as state/scripts/script.c does ---- */
@@ -214,12 +234,15 @@ void step_script(struct run *run)
     budget.work_max = run->level >= LEVEL_WORK ? WORK_TRANSACTION_MAX * WORK_SINGLE_FACTOR : 0;
     budget.replies = REPLIES_BOUNDED;
     struct kv *fork = kv_fork(run->leader);
+    struct kv *before = kv_fork(run->leader); /* Unlike the leader, it notes no effects. */
     kv_fork_limit(fork, &budget);
+    fork_result_prepare(fork, before);
     kv_fork_begin(fork, run->time_ms);
     const size_t replies_size = run_script(run, fork);
     CHECK(kv_digest(run->leader) == digest);
     if (kv_fork_refusal(fork) != NULL) {
         run_reached(run, EVENT_SCRIPT_REFUSED);
+        kv_free(before);
         kv_free(fork);
         return;
     }
@@ -230,6 +253,8 @@ void step_script(struct run *run)
     if (log_effects(run, fork) && !may_rename) {
         check_keys(run, kv_map(fork), kv_map(run->leader));
         check_keys(run, kv_map(run->leader), kv_map(fork));
+        check_adoption(run, fork, before);
     }
+    kv_free(before);
     kv_free(fork);
 }

@@ -1,6 +1,8 @@
 /* A fork of the state machine: its writes, and what it notes of them. */
 #include "kv_words.h"
 
+#include "state/machine/fork_result.h"
+
 #include <stdio.h>
 
 struct world {
@@ -218,12 +220,72 @@ static void fork_and_store_agree_on_the_largest_delivery_count(void **state)
     assert_int_equal(kv_digest(world->driver.kv), kv_digest(world->fork));
 }
 
+/* Returns the result of one entry with this command. */
+static struct fork_result *result_of(struct world *world, struct command command)
+{
+    kv_free(world->fork);
+    world->fork = kv_fork(world->driver.kv);
+    fork_result_prepare(world->fork, world->driver.kv);
+    kv_fork_begin(world->fork, world->driver.time_ms);
+    add(world, command);
+    execute(world);
+    return fork_result_take(world->fork);
+}
+
+static void an_adopted_result_equals_the_applied_effects(void **state)
+{
+    struct world *world = *state;
+    struct driver other = driver_new(10, 10);
+    (void)put(&world->driver, "old", "1");
+    (void)put(&other, "old", "1");
+    struct fork_result *result = result_of(world, put_of("a", "2"));
+    assert_int_equal(apply_effects(world), 1);
+    assert_false(kv_adopt(world->driver.kv, result));
+    assert_true(kv_adopt(other.kv, result));
+    assert_int_equal(kv_digest(other.kv), kv_digest(world->driver.kv));
+    fork_result_free(result);
+    kv_check(other.kv);
+    driver_done(&other);
+}
+
+static void a_store_that_got_observers_meanwhile_adopts_nothing(void **state)
+{
+    struct world *world = *state;
+    struct kv *kv = world->driver.kv;
+    struct fork_result *result = result_of(world, put_of("a", "1"));
+    for (enum map_waits waits = 0; waits < MAP_WAITS; waits++) {
+        kv_note_written(kv, waits, true);
+        assert_false(kv_adopt(kv, result));
+        kv_note_written(kv, waits, false);
+    }
+    kv_note_effects(kv, true);
+    assert_false(kv_adopt(kv, result));
+    kv_note_effects(kv, false);
+    assert_true(kv_adopt(kv, result));
+    fork_result_free(result);
+}
+
+static void a_fork_with_provisional_digests_has_no_result(void **state)
+{
+    struct world *world = *state;
+    const struct command expire = {.operation = OPERATION_EXPIRE,
+                                   .key = text("a"),
+                                   .expiry = {.kind = EXPIRY_AFTER, .ms = 5000}};
+    char value[4096] = {0};
+    memset(value, 'x', sizeof value - 1);
+    (void)put(&world->driver, "a", value);
+    assert_null(result_of(world, expire));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
     const struct CMUnitTest tests[] = {
         TEST(the_effects_make_the_store_equal_to_the_fork),
         TEST(a_hash_whose_fields_have_expired_is_gone_on_the_fork_too),
+        TEST(an_adopted_result_equals_the_applied_effects),
+        TEST(a_store_that_got_observers_meanwhile_adopts_nothing),
+        TEST(a_fork_with_provisional_digests_has_no_result),
         TEST(only_writes_that_change_something_are_effects),
         TEST(effects_that_do_not_fit_one_batch_become_several),
         TEST(a_short_reply_that_omits_a_large_entry_needs_its_room),

@@ -459,6 +459,61 @@ static void a_transaction_beyond_the_step_limit_changes_nothing(void **state)
     buf_done(&commands);
 }
 
+/* Appends a pipeline that calls the program three times, and has its text once. */
+static void put_sharing_pipeline(const char *program, struct buf *request)
+{
+    static const char *const keys[] = {"a", "longer", "b"};
+    size_t offset = 0;
+    buf_put_u8(request, SCRIPT_PIPELINE);
+    for (size_t i = 0; i < 3; i++) {
+        const struct slice words[] = {text("1"), text(keys[i])};
+        const struct resp_writer writer = {.version = 2};
+        struct buf call = {0};
+        assert_true(
+            script_translate(text(""), words, 2, &(struct script_caller){0}, &writer, &call));
+        const size_t at = request->size;
+        buf_put_u32(request, 0);
+        if (i == 0) {
+            offset = script_put_with_text(buf_slice(&call), text(program), request);
+        } else {
+            script_put_sharing(buf_slice(&call), offset, strlen(program), request);
+        }
+        put_u32(request->data + at, (uint32_t)(request->size - at - sizeof(uint32_t)));
+        buf_done(&call);
+    }
+}
+
+static void scripts_that_share_a_text_keep_their_own_arguments(void **state)
+{
+    struct world *world = *state;
+    struct buf request = {0};
+    put_sharing_pipeline("return redis.call('incrby', KEYS[1], #KEYS[1])", &request);
+    assert_int_equal(script_request_level(buf_slice(&request)), 9);
+    begin_round(world);
+    run(world, buf_slice(&request));
+    end_round(world);
+    assert_string_equal(eval(world, "return redis.call('mget', 'a', 'longer', 'b')", "0"),
+                        "*3\r\n$1\r\n1\r\n$1\r\n6\r\n$1\r\n1\r\n");
+    buf_done(&request);
+}
+
+static void a_shared_text_must_be_within_the_request(void **state)
+{
+    (void)state;
+    struct buf request = {0};
+    put_sharing_pipeline("return 1", &request);
+    struct script_parts parts = script_parts_of(buf_slice(&request));
+    struct slice last = {0};
+    for (struct slice part; script_parts_next(&parts, &part);) {
+        last = part;
+    }
+    assert_int_equal(script_request_check(last), KV_ERR_MALFORMED);
+    const size_t size_at = request.size - strlen("b") - 2 * sizeof(uint32_t);
+    put_u32(request.data + size_at, (uint32_t)request.size);
+    assert_int_equal(script_request_check(buf_slice(&request)), KV_ERR_MALFORMED);
+    buf_done(&request);
+}
+
 static void incomplete_transactions_are_malformed(void **state)
 {
     struct buf commands = {0};
@@ -935,6 +990,8 @@ int main(void)
         TEST(commands_and_scripts_of_a_transaction_see_each_other),
         TEST(a_transaction_fails_if_a_watched_key_has_changed),
         TEST(a_transaction_beyond_the_step_limit_changes_nothing),
+        TEST(scripts_that_share_a_text_keep_their_own_arguments),
+        TEST(a_shared_text_must_be_within_the_request),
         TEST(incomplete_transactions_are_malformed),
         TEST(scripts_see_the_whole_keyspace),
         TEST(a_script_has_a_maximum_size),

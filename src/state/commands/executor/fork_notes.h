@@ -10,7 +10,17 @@
 #include "state/commands/reply_value.h"
 #include "state/commands/store.h"
 
+/* The entries of the next result: state/machine/fork_result.h. */
+struct fork_span {
+    bool is_exact;        /* Applying them to the store would do what the fork has done. */
+    uint64_t base_index;  /* of the entry before them */
+    uint64_t base_digest; /* of the map after that entry */
+    struct map_counts counts;
+    uint64_t work;
+};
+
 struct fork_notes {
+    struct fork_span span;
     bool is_for_script; /* A script calls the present command, so it cannot wait. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */

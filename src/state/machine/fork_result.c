@@ -1,0 +1,145 @@
+#include "state/machine/fork_result.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "state/commands/executor/fork_notes.h"
+#include "state/machine/state.h"
+
+#include <stdlib.h>
+
+/* Replaced nodes that kv_adopt frees immediately: those of a typical write batch. */
+enum { FREED_NODES_MAX = 1024 };
+
+struct fork_result {
+    struct fork_span span;
+    uint64_t index; /* of the last entry */
+    uint64_t time_ms;
+    struct written_keys written[MAP_WAITS];
+    unsigned database_count;
+    struct database databases[];
+};
+
+/* Whether entries do nothing in this store that they do not do in a fork. */
+static bool may_adopt(const struct kv *kv)
+{
+    const struct map *map = &kv->store.map;
+    return map->notify == 0 && map->followed == 0 && !map->notes_usage &&
+           !map_has_change_stream(map) && !map->written[WRITES_FOR_COPIES].is_noted &&
+           kv->store.effects == NULL && !kv_is_in_series(kv);
+}
+
+static void begin_span(struct kv *fork, bool is_exact)
+{
+    fork->store.notes->span = (struct fork_span){.is_exact = is_exact,
+                                                 .base_index = fork->store.index,
+                                                 .base_digest = map_digest(&fork->store.map)};
+}
+
+void fork_result_prepare(struct kv *fork, const struct kv *kv)
+{
+    begin_span(fork, may_adopt(kv));
+    fork->store.map.defers_digests = may_adopt(kv); /* It lists the provisional digests. */
+    kv_note_written(fork, WAITS_FOR_ENTRIES,
+                    may_adopt(kv) && kv->store.map.written[WAITS_FOR_ENTRIES].is_noted);
+}
+
+void fork_result_note_purge(struct kv *fork)
+{
+    if (map_next_expiry(&fork->store.map) <= fork->store.map.time_ms) {
+        fork->store.notes->span.is_exact = false; /* A PURGE removes more than other entries. */
+    }
+}
+
+struct fork_result *fork_result_take(struct kv *fork)
+{
+    struct map *map = &fork->store.map;
+    const struct fork_span span = fork->store.notes->span;
+    if (!span.is_exact || span.base_index == fork->store.index || map->unsettled_keys.size > 0 ||
+        !may_adopt(fork)) {
+        return NULL;
+    }
+    struct fork_result *result =
+        memory_new(1, sizeof *result + map->database_count * sizeof result->databases[0]);
+    result->span = span;
+    result->index = fork->store.index;
+    result->time_ms = map->time_ms;
+    for (size_t i = 0; i < MAP_WAITS; i++) {
+        result->written[i].is_noted = map->written[i].is_noted;
+        buf_move(&result->written[i].keys, &map->written[i].keys);
+    }
+    result->database_count = map->database_count;
+    for (unsigned i = 0; i < map->database_count; i++) {
+        result->databases[i] = map->databases[i];
+        result->databases[i].items.known.is_found = false;
+        elements_share(map->databases[i].items.elements.root);
+    }
+    begin_span(fork, true);
+    return result;
+}
+
+void fork_result_free(struct fork_result *result)
+{
+    struct elements_garbage garbage = {0};
+    size_t nodes = SIZE_MAX;
+    for (unsigned i = 0; i < result->database_count; i++) {
+        elements_drop(result->databases[i].items.elements.root, &garbage);
+    }
+    (void)elements_free_step(&garbage, &nodes);
+    for (size_t i = 0; i < MAP_WAITS; i++) {
+        buf_done(&result->written[i].keys);
+    }
+    free(result);
+}
+
+struct slice fork_result_written(const struct fork_result *result)
+{
+    return buf_slice(&result->written[WAITS_FOR_ELEMENTS].keys);
+}
+
+static bool fits(const struct map *map, const struct fork_result *result)
+{
+    for (size_t i = 0; i < MAP_WAITS; i++) {
+        if (map->written[i].is_noted && !result->written[i].is_noted) {
+            return false;
+        }
+    }
+    /* Settings and other parts of the state are derived from the hidden databases. */
+    for (unsigned i = DATABASES; i < result->database_count; i++) {
+        if (result->databases[i].items_digest != map_items_digest(map, i)) {
+            return false;
+        }
+    }
+    return map_digest(map) == result->span.base_digest && map->time_ms <= result->time_ms;
+}
+
+bool kv_adopt(struct kv *kv, struct fork_result *result)
+{
+    struct map *map = &kv->store.map;
+    CHECK(!kv->is_suspended);
+    if (kv->store.index != result->span.base_index || !may_adopt(kv) || !fits(map, result)) {
+        return false;
+    }
+    map_create_databases(map, (unsigned)least(result->database_count, DATABASES));
+    for (unsigned i = 0; i < result->database_count && i < DATABASES; i++) {
+        elements_drop(map->databases[i].items.elements.root, &map->garbage);
+        map->databases[i] = result->databases[i];
+        result->databases[i].items.elements.root = NULL;
+    }
+    (void)map_lazy_free_step(map, FREED_NODES_MAX);
+    for (; kv->store.index < result->index; kv->store.index++) {
+        map->revision++;
+        sessions_advance(&kv->sessions, result->time_ms - map->time_ms);
+        map->time_ms = result->time_ms;
+    }
+    if (map->written[WAITS_FOR_ENTRIES].is_noted) {
+        buf_append_slice(&map->written[WAITS_FOR_ENTRIES].keys,
+                         buf_slice(&result->written[WAITS_FOR_ENTRIES].keys));
+    }
+    map->counts = result->span.counts;
+    buf_clear(&map->events);
+    kv->store.wait = 0;
+    kv->has_new_changes = false;
+    kv->applied_work = result->span.work;
+    kv->total_work += result->span.work;
+    return true;
+}

@@ -1,0 +1,44 @@
+/*
+ * Applying the effects of a fork's entries makes the store equal to the fork. So once these entries
+ * are committed, the leader can adopt the fork's trees instead of executing the effects again:
+ *
+ *     fork    entry │ entry ──► fork_result_take ──► entry │ entry │ entry ──► fork_result_take
+ *                                      │ committed                                    │ committed
+ *     store                         kv_adopt                                       kv_adopt
+ *
+ * Adopting is only a shortcut. The store executes the entries as usual whenever that would do more
+ * than the fork has done, for example for keyspace notifications, the change stream or replicas.
+ */
+#ifndef STATE_MACHINE_FORK_RESULT_H
+#define STATE_MACHINE_FORK_RESULT_H
+
+#include "state/machine/kv.h"
+
+/* The frozen state of a fork after some entries. */
+struct fork_result;
+
+/* Makes a new fork of `kv` note what its results need. */
+void fork_result_prepare(struct kv *fork, const struct kv *kv);
+
+/* Notes that the fork's present entry is logged as a PURGE, because it has no effects. */
+void fork_result_note_purge(struct kv *fork);
+
+/*
+ * Returns the result of the entries since the previous call, or NULL if there are none or it cannot
+ * be adopted. Each of them must be logged with all of its effects, as the one entry with the fork's
+ * index and time. Takes the fork's written keys. The caller frees the result.
+ */
+struct fork_result *fork_result_take(struct kv *fork);
+
+/* Free a result before the store executes its entries, or this may have to free whole trees. */
+void fork_result_free(struct fork_result *result);
+
+/* Returns the keys that the entries have written, as kv_take_written does for WAITS_FOR_ELEMENTS.
+ * kv_adopt does not report these. */
+struct slice fork_result_written(const struct fork_result *result);
+
+/* Applies all entries of the result, which must be the next ones. kv_last_counts then covers all of
+ * them. Returns false, and changes nothing, if the store has to execute them. */
+bool kv_adopt(struct kv *kv, struct fork_result *result);
+
+#endif
