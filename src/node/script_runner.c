@@ -61,6 +61,7 @@ struct script_runner {
     size_t answers_size; /* of the batch; the answers wait until their entries are applied */
     uint64_t end_index;  /* the first index for which there is no room */
     struct script_results results;
+    uint64_t first_index;  /* of the fork's first entry */
     uint64_t result_index; /* of the first entry that has no result yet */
     size_t checked_size;   /* bytes of the fork's written keys that is_waited has seen */
 };
@@ -228,8 +229,7 @@ static bool run(struct script_runner *runner, struct request request)
     if (refusal != NULL) {
         memory_refresh(&node->memory);
     }
-    const bool is_first =
-        kv_applied_index(runner->state.kv) == kv_applied_index(node->machine.kv) + 1;
+    const bool is_first = kv_applied_index(runner->state.kv) == runner->first_index;
     const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
                            (refusal != NULL && !is_first) ||
                            script_needs_level(node, buf_slice(entries));
@@ -403,6 +403,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
     fork_result_prepare(state->kv, node->machine.kv);
+    runner->first_index = kv_applied_index(state->kv) + 1;
     runner->result_index = runner->next_index;
     runner->checked_size = 0;
     state->clock_us = clock_us;
