@@ -15,6 +15,7 @@
 #include "kvapp/err.h"
 
 #include <errno.h>
+#include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -221,6 +222,27 @@ static struct libuv_work *work_new(struct libuv *libuv)
     return own;
 }
 
+/* The first work starts libuv's threads, which inherit the signal mask. They must not take a signal
+ * that the program blocks later, or Ctrl-C would end a tool without its cleanup. */
+static void queue_work(struct libuv *libuv, struct libuv_work *own)
+{
+    const bool is_first = !libuv->has_queued_work;
+    sigset_t ending;
+    sigset_t before;
+    if (is_first) {
+        (void)sigemptyset(&ending);
+        (void)sigaddset(&ending, SIGINT);
+        (void)sigaddset(&ending, SIGTERM);
+        (void)sigaddset(&ending, SIGHUP);
+        CHECK(pthread_sigmask(SIG_BLOCK, &ending, &before) == 0);
+    }
+    CHECK(uv_queue_work(&libuv->loop, &own->work, on_work, on_work_done) == 0);
+    if (is_first) {
+        CHECK(pthread_sigmask(SIG_SETMASK, &before, NULL) == 0);
+    }
+    libuv->has_queued_work = true;
+}
+
 static void libuv_file_start(struct io *io, struct io_file_op *op,
                              const struct io_file_request *request)
 {
@@ -228,8 +250,7 @@ static void libuv_file_start(struct io *io, struct io_file_op *op,
     struct libuv_work *own = work_new(libuv);
     own->op = op;
     io_file_task_init(&own->task, request);
-    int err = uv_queue_work(&libuv->loop, &own->work, on_work, on_work_done);
-    CHECK(err == 0);
+    queue_work(libuv, own);
 }
 
 /* ---- life ---- */

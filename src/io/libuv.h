@@ -15,6 +15,7 @@ struct libuv {
     bool has_time;       /* now_us is set for this turn */
     uint8_t *receive_buffer;
     struct libuv_work *idle_works; /* unused records of file operations */
+    bool has_queued_work;
 };
 
 enum { LIBUV_RECEIVE_SIZE = 64 * 1024 };
