@@ -37,6 +37,7 @@ struct import_slot {
     struct import_slot *next;
     struct import_keys *keys;
     struct buf arguments;
+    struct buf guarded; /* a batch of a guard and the call; empty: the call is sent alone */
     enum rdb_kind kind;
     unsigned database;
 };
@@ -120,7 +121,12 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
 {
     struct import_slot *slot = context;
     struct import_keys *keys = slot->keys;
-    const enum import_result result = result_of(keys, reply);
+    const bool is_judged =
+        slot->guarded.size > 0 && (reply->status == 0 || reply->status == KV_ERR_CONDITION);
+    const enum import_result result = !is_judged           ? result_of(keys, reply)
+                                      : reply->status != 0 ? IMPORT_EXISTS
+                                      : reply->count == 2  ? IMPORT_DONE
+                                                           : IMPORT_REFUSED;
     count(keys, result, slot->kind);
     if (result == IMPORT_EXISTS || result == IMPORT_REFUSED) {
         struct reader reader = reader_of(buf_slice(&slot->arguments));
@@ -132,6 +138,8 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     keys->bytes_in_flight -= slot->arguments.size;
     buf_clear(&slot->arguments);
     buf_shrink(&slot->arguments, KEPT_SIZE_MAX);
+    buf_clear(&slot->guarded);
+    buf_shrink(&slot->guarded, KEPT_SIZE_MAX);
     slot->next = keys->free;
     keys->free = slot;
 }
@@ -173,8 +181,22 @@ static struct command call_of(struct slice arguments, unsigned database)
     return command_call(call_row(LOAD_NUMBER), (uint8_t)database, arguments);
 }
 
+static bool may_overwrite(const struct import_keys *keys)
+{
+    return keys->replaces || keys->expected_revision != 0;
+}
+
+/* Begins a batch whose next `count` commands need the expected revision. */
+static void put_guard(const struct import_keys *keys, const struct rdb_key *key, int64_t count,
+                      struct buf *commands)
+{
+    struct command guard = command_guard(key->name, keys->expected_revision, count);
+    guard.database = (uint8_t)key->database;
+    command_encode_into_batch(&guard, commands);
+}
+
 /* Sends a call without waiting for its answer. Takes the arguments out of `load`. */
-static bool submit(struct import_keys *keys, struct load_arguments *load, unsigned database)
+static bool submit(struct import_keys *keys, struct load_arguments *load, const struct rdb_key *key)
 {
     if (!wait_for(keys, IN_FLIGHT_KEYS_MAX - 1, IN_FLIGHT_BYTES_MAX)) {
         return false;
@@ -190,8 +212,13 @@ static bool submit(struct import_keys *keys, struct load_arguments *load, unsign
     slot->arguments = load->arguments;
     load->arguments = empty;
     slot->kind = load->kind;
-    slot->database = database;
-    const struct command call = call_of(buf_slice(&slot->arguments), database);
+    slot->database = key->database;
+    struct command call = call_of(buf_slice(&slot->arguments), key->database);
+    if (keys->expected_revision != 0) {
+        put_guard(keys, key, 1, &slot->guarded);
+        command_encode_into_batch(&call, &slot->guarded);
+        call = command_batch(buf_slice(&slot->guarded), true);
+    }
     keys->in_flight++;
     keys->bytes_in_flight += slot->arguments.size;
     (void)client_submit_read(keys->client, &call, KVAPP_READS_DEFAULT, on_reply, slot);
@@ -228,7 +255,7 @@ static bool begin_large(struct importing *importing)
     const struct rdb_key *key = importing->key;
     const struct command stat = command_read_key((uint8_t)key->database, key->name, false);
     struct kvapp_reply reply;
-    if (!keys->replaces) {
+    if (!may_overwrite(keys)) {
         const int status = call(keys, &stat, &reply);
         importing->result = status == 0 ? IMPORT_EXISTS : IMPORT_DONE;
         if (status != 0 && status != KV_ERR_NOT_FOUND) {
@@ -334,21 +361,25 @@ static bool end_large(struct importing *importing)
     const struct rdb_key *key = importing->key;
     struct command rename = about_unfinished(importing, OPERATION_RENAME);
     rename.target = key->name;
-    rename.options = keys->replaces ? 0 : OPTION_ABSENT;
+    rename.options = may_overwrite(keys) ? 0 : OPTION_ABSENT;
     struct command expire = about_unfinished(importing, OPERATION_EXPIRE);
     expire.expiry =
         (struct expiry){key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms};
     struct buf commands = {0};
     struct kvapp_reply reply;
+    const bool is_guarded = keys->expected_revision != 0;
+    if (is_guarded) {
+        put_guard(keys, key, 2, &commands);
+    }
     command_encode_into_batch(&expire, &commands);
     command_encode_into_batch(&rename, &commands);
     const struct command both = command_batch(buf_slice(&commands), true);
     const int status = call(keys, &both, &reply);
     buf_done(&commands);
-    if (status != 0) {
+    if (status != 0 && status != KV_ERR_CONDITION) {
         return fail_request(keys, status);
     }
-    importing->has_parts = reply.count != 2;
+    importing->has_parts = status != 0 || reply.count != (is_guarded ? 3 : 2);
     if (importing->has_parts) {
         const bool has_expired = key->expires_ms != 0 && key->expires_ms <= import_wall_ms();
         importing->result = has_expired ? IMPORT_EXPIRED : IMPORT_EXISTS;
@@ -381,7 +412,9 @@ static bool put_large_string(struct importing *importing, struct slice value)
         .database = (uint8_t)key->database,
         .key = key->name,
         .value = value,
-        .options = keys->replaces ? 0 : OPTION_ABSENT,
+        .options = may_overwrite(keys) ? 0 : OPTION_ABSENT,
+        .has_expected = keys->expected_revision != 0,
+        .expected_revision = keys->expected_revision,
         .expiry = {key->expires_ms == 0 ? EXPIRY_NEVER : EXPIRY_AT, (int64_t)key->expires_ms},
     };
     struct kvapp_reply reply;
@@ -438,13 +471,13 @@ static bool end_value(struct importing *importing)
         if (!put_large_string(importing, string_of(load))) {
             return false;
         }
-    } else if (importing->unfinished.size == 0 && load->arguments.size > VALUE_SIZE_MAX) {
+    } else if (importing->unfinished.size == 0 && load->arguments.size <= VALUE_SIZE_MAX) {
+        return submit(keys, load, importing->key);
+    } else if (importing->unfinished.size == 0 && keys->expected_revision == 0) {
         send_call(importing); /* It may need an upload. */
         if (keys->has_failed) {
             return false;
         }
-    } else if (importing->unfinished.size == 0) {
-        return submit(keys, load, importing->key->database);
     } else if (!send_part(load) || (importing->result == IMPORT_DONE && !end_large(importing))) {
         return false;
     }
@@ -462,7 +495,7 @@ bool import_key(struct import_keys *keys, struct rdb_input *input, const struct 
     char *begin = number_write_before(expiry + sizeof expiry, (int64_t)key->expires_ms);
     struct importing importing = {
         .load = {.words = {.key = key->name,
-                           .mode = slice_of_string(keys->replaces ? "REPLACE" : "NEW"),
+                           .mode = slice_of_string(may_overwrite(keys) ? "REPLACE" : "NEW"),
                            .expiry = slice_of(begin, (size_t)(expiry + sizeof expiry - begin))},
                  .kind = key->kind,
                  .now_ms = keys->now_ms,
@@ -525,6 +558,7 @@ void import_keys_done(struct import_keys *keys)
         struct import_slot *slot = keys->free;
         keys->free = slot->next;
         buf_done(&slot->arguments);
+        buf_done(&slot->guarded);
         free(slot);
     }
 }

@@ -36,7 +36,9 @@ struct importing;
 struct import_keys {
     struct kvapp_client *client;
     bool replaces;
-    uint32_t timeout_ms; /* of each request */
+    uint64_t expected_revision; /* if not 0, the next key replaces one with this modify revision,
+                                   and otherwise counts as IMPORT_EXISTS */
+    uint32_t timeout_ms;        /* of each request */
     uint64_t now_ms;
     struct importing *importing; /* the value that is being read; NULL: none */
     uint64_t counts[IMPORT_RESULTS];
