@@ -15,6 +15,7 @@
 #include "tools/rewind/rewind.h"
 #include "tools/shell/command_help.h"
 #include "tools/transfer/transfer.h"
+#include "tools/undo/undo.h"
 
 #include "base/edit_distance.h"
 #include "base/last_words.h"
@@ -85,6 +86,8 @@ static int run_subcommand(const struct options *options)
         return verify_main(options);
     case OWNER_RESTORE:
         return restore_main(options);
+    case OWNER_UNDO:
+        return undo_main(options);
     case OWNER_REWIND:
         return rewind_main(options);
     case OWNER_RECOVER:

@@ -51,6 +51,7 @@ enum option_owner {
     OWNER_QUARANTINE = 1 << 22, /* the client's quarantine */
     OWNER_MIGRATE = 1 << 23,
     OWNER_REWIND = 1 << 24,
+    OWNER_UNDO = 1 << 25,
     /* All commands of `kvapp client` that have their own options. */
     OWNERS_OF_COMMANDS = OWNER_CLIENT_CONFIG | OWNER_RANGE | OWNER_LIST | OWNER_MEMBER |
                          OWNER_BACKUP | OWNER_PUT | OWNER_PUT_IF | OWNER_TOP | OWNER_WATCH |

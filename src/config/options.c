@@ -431,7 +431,8 @@ void options_find_servers(struct options *options, const char *path)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct config_file *file = NULL;
-    if (options->subcommand == NULL || options->subcommand->owner != OWNER_CLIENT ||
+    if (options->subcommand == NULL ||
+        (options->subcommand->owner & (OWNER_CLIENT | OWNER_UNDO)) == 0 ||
         options_given(options, OPTION_CLUSTER) || options_given(options, OPTION_CONFIG) ||
         !option_path_exists(path)) {
         return;

@@ -126,7 +126,8 @@ int option_check(const struct option *option, const char *name, struct slice tex
         return check_members(name, text, error, error_size);
     case OPTION_PATH:
     case OPTION_TEXT:
-        if (text.size == 0 && (option->owners & OWNER_RANGE) == 0) {
+        if (text.size == 0 && (option->owners & OWNER_RANGE) == 0 &&
+            option != &option_table[OPTION_ETCD_PREFIX]) {
             return EXPLAINED(KV_ERR_INVALID, error, error_size,
                              "%s: an empty text is of no use here", name);
         }

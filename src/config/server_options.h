@@ -146,13 +146,13 @@ SERVER_OPTION(COMMAND_TIME_LIMIT, "command-time-limit", OPTION_MS, "MS", GROUP_C
             "this limit. For writes, the leader's value applies. 0: no limit.")
 
 SHARED_OPTION(WATCHDOG, "watchdog", OPTION_MS, "MS", GROUP_MONITORING,
-    OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND,
+    OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND | OWNER_UNDO,
     FIELD(watchdog_ms), RANGE(0, YEAR_MS), .initial = "60000",
     .help = "The server aborts when one command has used this much more CPU time than its work "
             "explains, or a sixth of it without a pause, so that the command is quarantined. A "
             "value below both the default and the initial --command-time-limit applies to all CPU "
             "time. 0: never.",
-    .other_owners = OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND,
+    .other_owners = OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND | OWNER_UNDO,
     .other_help = "An entry that uses this much CPU time is treated as an infinite loop. 0: no "
                   "limit.")
 

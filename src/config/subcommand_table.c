@@ -240,6 +240,28 @@ const struct subcommand subcommand_table[] = {
         .takes_arguments = true,
     },
     {
+        .owner = OWNER_UNDO,
+        .name = "undo",
+        .usage = " PLACE",
+        .summary = "restore deleted or overwritten keys in a running cluster",
+        .about =
+            "Copies the keys that a mistake has deleted or overwritten from a past moment into\n"
+            "the running cluster, as new writes. Keys that were written or deleted after the\n"
+            "mistake stay as they are. Without --yes, it only shows a preview. It is safe to run\n"
+            "it again after an interruption.\n"
+            "\n"
+            "    kvapp undo data --to-time '10m ago' --pattern 'user:*'\n"
+            "    kvapp undo s3://backups/kvapp --to-etcd-revision 4711 --etcd-prefix /app/\n"
+            "\n"
+            "PLACE and the forms of a time are as for `kvapp rewind`. `kvapp inspect PLACE\n"
+            "--command flush` finds a mistake, and suggests the undo command.\n"
+            "\n"
+            "Exit status: 0 success; 1 the moment cannot be restored, PLACE belongs to another\n"
+            "cluster, or keys were refused; 2 wrong usage, or PLACE cannot be read; 3 the cluster\n"
+            "did not accept the writes or did not reply.\n",
+        .takes_arguments = true,
+    },
+    {
         .owner = OWNER_REWIND,
         .name = "rewind",
         .usage = " PLACE",

@@ -15,7 +15,7 @@
 OPTION(TIMEOUT, "timeout", OPTION_MS, "MS", OWNERS_CONNECTED,
     .environment = "KVAPP_TIMEOUT", RANGE(1, MS_MAX), .initial = "5000", .tells_default = true,
     .help = "How long to try before a request fails: 5000 by default.",
-    .other_owners = OWNER_IMPORT,
+    .other_owners = OWNER_IMPORT | OWNER_UNDO,
     .other_help = "How long to try before a request fails: 60000 by default.")
 
 OPTION(JSON, "json", OPTION_FLAG, NULL, OWNER_CLIENT | OWNER_BENCH | OWNER_INSPECT,
@@ -109,8 +109,10 @@ OPTION(ONCE, "once", OPTION_FLAG, NULL, OWNER_TOP,
 OPTION(LEARNER, "learner", OPTION_FLAG, NULL, OWNER_MEMBER,
     .help = "Keep the new member a learner: never promote it automatically.")
 
-OPTION(YES, "yes", OPTION_FLAG, NULL, OWNER_RECOVER,
-    .help = "Create the new cluster. Without it, recover only shows what it would do.")
+OPTION(YES, "yes", OPTION_FLAG, NULL, OWNER_RECOVER | OWNER_UNDO,
+    .help = "Create the new cluster. Without it, recover only shows what it would do.",
+    .other_owners = OWNER_UNDO,
+    .other_help = "Write the keys. Without it, undo only shows what it would do.")
 
 OPTION(APPLY, "apply", OPTION_FLAG, NULL, OWNER_VERIFY,
     .help = "Also apply the log in memory, to find an entry that crashes servers.")
@@ -138,8 +140,9 @@ OPTION(PASSWORD_FILE, "password-file", OPTION_PATH, "FILE", OWNERS_CONNECTED,
     .environment = "KVAPP_PASSWORD_FILE",
     .help = "Read the password from the first line of this file.")
 
-OPTION(REPLACE_KEYS, "replace", OPTION_FLAG, NULL, OWNER_IMPORT | OWNER_MIGRATE,
-    .help = "Overwrite existing keys and function libraries. By default, they are left unchanged.",
+OPTION(REPLACE_KEYS, "replace", OPTION_FLAG, NULL, OWNER_IMPORT | OWNER_MIGRATE | OWNER_UNDO,
+    .help = "Overwrite existing keys, even newer ones. Import also overwrites function libraries. "
+            "By default, they are left unchanged.",
     .other_owners = OWNER_MIGRATE,
     .other_help = "Delete the cluster's data and start with a full sync. Required if the cluster "
                   "is not empty, or if an earlier migration has failed.")
@@ -315,8 +318,10 @@ OPTION(TO, "to", OPTION_U64, "INDEX", OWNER_INSPECT,
 OPTION(KEY, "key", OPTION_TEXT, "KEY", OWNER_INSPECT,
     .help = "List the writes to this Redis or etcd key, including flushes and range deletes.")
 
-OPTION(PATTERN, "pattern", OPTION_TEXT, "GLOB", OWNER_INSPECT,
-    .help = "List the writes to keys that match this pattern, such as 'user:*'.")
+OPTION(PATTERN, "pattern", OPTION_TEXT, "GLOB", OWNER_INSPECT | OWNER_UNDO,
+    .help = "List the writes to keys that match this pattern, such as 'user:*'.",
+    .other_owners = OWNER_UNDO,
+    .other_help = "Restore the Redis keys that match this pattern, such as 'user:*' or '*'.")
 
 OPTION(COMMAND, "command", OPTION_TEXT, "NAME", OWNER_INSPECT,
     .help = "List the writes of this command, such as flushall, del, hset, put or txn, also in "
@@ -326,24 +331,46 @@ OPTION(SINCE, "since", OPTION_TEXT, "TIME", OWNER_INSPECT,
     .help = "List the writes from this time on, such as '10m ago'. `kvapp rewind --help` shows "
             "the forms of a time.")
 
-OPTION(UNTIL, "until", OPTION_TEXT, "TIME", OWNER_INSPECT,
-    .help = "List the writes up to this time.")
+OPTION(UNTIL, "until", OPTION_TEXT, "TIME", OWNER_INSPECT | OWNER_UNDO,
+    .help = "List the writes up to this time.",
+    .other_owners = OWNER_UNDO,
+    .other_help = "Treat all writes from the moment up to this time as the mistake, such as those "
+                  "of a bad deployment.")
 
-OPTION(TO_TIME, "to-time", OPTION_TEXT, "TIME", OWNER_REWIND,
+OPTION(TO_TIME, "to-time", OPTION_TEXT, "TIME", OWNER_REWIND | OWNER_UNDO,
     .help = "Include the writes up to this time.")
 
-OPTION(TO_REVISION, "to-revision", OPTION_U64, "N", OWNER_REWIND,
+OPTION(TO_REVISION, "to-revision", OPTION_U64, "N", OWNER_REWIND | OWNER_UNDO,
     RANGE(1, INT64_MAX),
     .help = "Include the writes up to this revision, as `kvapp inspect` shows it.")
 
-OPTION(TO_ETCD_REVISION, "to-etcd-revision", OPTION_U64, "N", OWNER_REWIND,
+OPTION(TO_ETCD_REVISION, "to-etcd-revision", OPTION_U64, "N", OWNER_REWIND | OWNER_UNDO,
     RANGE(1, INT64_MAX),
     .help = "Include the writes up to this revision of the etcd keyspace, as etcdctl shows it.")
 
 OPTION(OUTPUT, "output", OPTION_PATH, "FILE", OWNER_REWIND,
     .help = "The new backup file; - stands for standard output.")
 
-OPTION(CHAIN, "chain", OPTION_TEXT, "ID", OWNER_INSPECT | OWNER_REWIND,
+OPTION(ETCD_PREFIX, "etcd-prefix", OPTION_TEXT, "PREFIX", OWNER_UNDO,
+    .help = "Restore the etcd keys that begin with this prefix; '' stands for all keys.")
+
+OPTION(DATABASE, "database", OPTION_U64, "N", OWNER_UNDO,
+    RANGE(0, 15),
+    .help = "Restore only the keys of this Redis database, instead of all databases.")
+
+OPTION(MISTAKE, "mistake", OPTION_TEXT, "N[-M]", OWNER_UNDO,
+    .help = "The revision of the mistake, or its first and last revision. By default, it is the "
+            "first write to a matching key after the moment; with --to-time, the largest mass "
+            "deletion if there is one.")
+
+OPTION(SHIFT_TTLS, "shift-ttls", OPTION_FLAG, NULL, OWNER_UNDO,
+    .help = "Give keys and hash fields the TTL that they had left at the mistake, and grant ended "
+            "etcd leases again. By default, keys whose TTL or lease has ended are skipped.")
+
+OPTION(OTHER_CLUSTER, "other-cluster", OPTION_FLAG, NULL, OWNER_UNDO,
+    .help = "Accept the history of another cluster, and copy all matching keys that are missing.")
+
+OPTION(CHAIN, "chain", OPTION_TEXT, "ID", OWNER_INSPECT | OWNER_REWIND | OWNER_UNDO,
     .help = "Use only this chain of an archive. Revisions can repeat if an archive has several.")
 
 SHARED_OPTION(VERBOSE, "verbose", OPTION_FLAG, NULL, GROUP_MONITORING, OWNER_CLIENT,

@@ -142,6 +142,12 @@ tools_lib = static_library(
     'transfer/import.c',
     'transfer/import_keys.c',
     'transfer/import_lz4.c',
+    'undo/etcd_writer.c',
+    'undo/later_writes.c',
+    'undo/plan.c',
+    'undo/redis_writer.c',
+    'undo/report.c',
+    'undo/undo.c',
     include_directories: inc,
     implicit_include_directories: false,
     # Without the client library, which tests replace with a mock.

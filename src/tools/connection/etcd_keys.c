@@ -1,16 +1,6 @@
 /* The calls for keys, as messages of etcd's rpc.proto. */
-#include "base/protobuf.h"
+#include "tools/connection/etcd_fields.h"
 #include "tools/connection/grpc_link.h"
-
-/* Field numbers. Every request for keys begins with KEY, and every response with HEADER. */
-enum { KEY = 1, RANGE_END = 2, RANGE_LIMIT = 3, RANGE_SERIALIZABLE = 7, RANGE_KEYS_ONLY = 8 };
-enum { PUT_VALUE = 2, PUT_LEASE = 3 };
-enum { HEADER = 1, HEADER_REVISION = 3, RANGE_KVS = 2, RANGE_MORE = 3, DELETED = 2 };
-enum { KV_CREATED = 2, KV_MODIFIED = 3, KV_VERSION = 4, KV_VALUE = 5, KV_LEASE = 6 };
-enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, TXN_FAILURE = 3, TXN_SUCCEEDED = 2, TXN_RESPONSES = 3 };
-enum { COMPARE_TARGET = 2, COMPARE_KEY = 3, COMPARE_MODIFIED = 6, TARGET_MODIFIED = 2 };
-enum { OP_RANGE = 1, OP_PUT = 2, OP_DELETE = 3 };
-enum { GRANT_TTL = 1, GRANTED_ID = 2, LEASE_ID = 1, LEASE_TTL = 3 };
 
 /* Sends and frees the request. Sets the status and the revision of the reply. */
 static struct slice call(struct grpc_link *link, const char *method, bool is_write,
@@ -90,11 +80,7 @@ static struct slice write_if(struct grpc_link *link, struct slice key, uint32_t 
     struct buf txn = {0};
     if (how->only_if != KVAPP_ALWAYS) {
         CHECK(how->only_if == KVAPP_IF_ABSENT || how->only_if == KVAPP_IF_REVISION);
-        const size_t compare = protobuf_begin(&txn, TXN_COMPARE);
-        protobuf_put_number(&txn, COMPARE_TARGET, TARGET_MODIFIED);
-        protobuf_put_bytes(&txn, COMPARE_KEY, key);
-        protobuf_put_number(&txn, COMPARE_MODIFIED, how->revision);
-        protobuf_end(&txn, compare);
+        etcd_put_revision_compare(&txn, key, how->revision);
         const size_t failure = protobuf_begin(&txn, TXN_FAILURE);
         const size_t range = protobuf_begin(&txn, OP_RANGE);
         protobuf_put_bytes(&txn, KEY, key);

@@ -9,6 +9,7 @@
 
 #include "base/amounts.h"
 #include "base/glob.h"
+#include "state/commands/internal_call.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/inspect/logged_writes.h"
@@ -37,6 +38,7 @@ struct search {
         const struct history_range *range;
         uint64_t index;
         bool deletes;
+        bool is_etcd;
     } suspect;
 };
 
@@ -122,6 +124,7 @@ static bool on_write(struct logged_writes *writes, const struct logged_write *wr
         search->suspect.range = search->range;
         search->suspect.index = entry->index;
         search->suspect.deletes = deletes;
+        search->suspect.is_etcd = command_is_internal(write->command);
     }
     return ++search->count < search->limit;
 }
@@ -191,24 +194,38 @@ static bool search_ranges(struct search *search, struct history *history)
     return is_complete;
 }
 
-static void suggest_rewind(const struct search *search, const struct history *history)
+/* Prints the beginning of a command for the moment before the suspect. */
+static void print_command(const struct search *search, const struct history *history,
+                          const char *subcommand)
+{
+    printf("    kvapp %s", subcommand);
+    shell_quote_print_path(stdout, history->name);
+    if (history->range_count > 1 && search->suspect.range->chain != 0) {
+        printf(" --chain %016" PRIx64, search->suspect.range->chain);
+    }
+    printf(" --to-revision %" PRIu64, search->suspect.index - 1);
+}
+
+static void suggest_commands(const struct search *search, const struct history *history)
 {
     const uint64_t index = search->suspect.index;
     if (search->count == 0) {
         printf("  none; scripts and transactions are logged as the commands that they run\n");
+        if (history->ranges[history->range_count - 1].chain != 0) {
+            printf("\nA very recent write may not be archived yet. Try again in a few seconds.\n");
+        }
         return;
     }
     if (index == 1) {
         return;
     }
-    printf("\nTo write a backup of the moment before revision %" PRIu64 ", the last %s above:\n\n"
-           "    kvapp rewind",
-           index, search->suspect.deletes ? "deletion" : "write");
-    shell_quote_print_path(stdout, history->name);
-    if (history->range_count > 1 && search->suspect.range->chain != 0) {
-        printf(" --chain %016" PRIx64, search->suspect.range->chain);
-    }
-    printf(" --to-revision %" PRIu64 " --output before-%" PRIu64 ".backup\n", index - 1, index);
+    printf("\nTo preview an undo of revision %" PRIu64 ", the last %s above:\n\n", index,
+           search->suspect.deletes ? "deletion" : "write");
+    print_command(search, history, "undo");
+    printf(search->suspect.is_etcd ? " --etcd-prefix ''\n" : " --pattern '*'\n");
+    printf("\nTo write a backup of the moment before it:\n\n");
+    print_command(search, history, "rewind");
+    printf(" --output before-%" PRIu64 ".backup\n", index);
 }
 
 /* ---- the command ---- */
@@ -273,7 +290,7 @@ static bool print_history(struct search *search, struct history *history, bool l
     }
     printf("\nWrites\n");
     const bool is_complete = search_ranges(search, history);
-    suggest_rewind(search, history);
+    suggest_commands(search, history);
     return is_complete;
 }
 
