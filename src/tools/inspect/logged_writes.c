@@ -340,8 +340,10 @@ static bool etcd_operation_matches(const struct write_filter *filter, enum etcd_
                       is_put ? etcd_put_names : etcd_delete_names)) {
         return false;
     }
-    const struct span span = is_put ? (struct span){.key = put_request_of(request).key}
-                                    : delete_request_of(request).span;
+    if (is_put) {
+        return key_matches(filter, put_request_of(request).key);
+    }
+    const struct span span = delete_request_of(request).span;
     const struct slice none = slice_of(NULL, 0);
     return span_is_one_key(span)
                ? key_matches(filter, span.key)
