@@ -182,9 +182,10 @@ static uint64_t chain_for_etcd(const struct moment *moment)
 }
 
 /*
- * Loads the newest base that is not after an etcd revision. Only a loaded base tells its revision.
- * Most targets are recent, so the search goes back in steps that double, and then replays from the
- * first base that fits.
+ * Loads a base from before an etcd revision. Only a loaded base tells its revision. Most targets
+ * are recent, so the search goes back in steps that double, and then replays from the first base
+ * that fits. A base that already has the revision may have later writes to Redis keys and leases,
+ * so it only fits if its range has no earlier one.
  */
 static const struct history_base *load_etcd_base(struct moment *moment, uint64_t revision)
 {
@@ -203,7 +204,7 @@ static const struct history_base *load_etcd_base(struct moment *moment, uint64_t
             return NULL;
         }
         oldest = etcd_revision_of(moment);
-        if (oldest <= revision) {
+        if (oldest < revision || (oldest == revision && begins_range)) {
             return base;
         }
         step *= 2;

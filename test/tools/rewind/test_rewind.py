@@ -165,6 +165,7 @@ def an_etcd_revision_is_found_before_and_after_snapshots(env: Environment) -> No
     for revision in (3, 4, 5):
         said = rewind(env, server, "--to-etcd-revision", str(revision))
         expect("%d etcd keys at etcd revision %d" % (revision - 1, revision) in said, "keys", said)
+    expect_equal(keys_at(env, server, "--to-etcd-revision", "4"), 2, "without later Redis keys")
     expect("ends at etcd revision 5" in refusal(env, server, 1, "--to-etcd-revision", "6"), "end")
 
 
