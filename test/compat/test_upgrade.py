@@ -22,6 +22,7 @@ from released import case_for_each
 import log_tool
 import native
 import resp
+from archives import Archive, Writes
 from surface import check_holds, use_client
 from cluster import Environment, check_all_there, die_with_parent, environment_of, fill, members
 from migrating import Migrate, Redis, expect_same
@@ -746,6 +747,24 @@ def the_log_is_served_during_an_upgrade_and_retained_after_it(env: Environment) 
         expect_equal(log_tool.note(env, cluster, 1), "VERSION", "the note")
     expect_equal(finish(env, cluster).returncode, 0, "exit status")
     expect_equal(log_tool.note(env, cluster, 1), "OK", "the note")
+
+
+@case(timeout=120)
+def an_archive_begins_during_an_upgrade_and_continues_after_it(env: Environment) -> None:
+    cluster = env.cluster(size=1, binary=old_binary(env, "e33d4c93"))
+    archive, writes = Archive(env), Writes(cluster)
+    with archive.archiver(cluster) as archiver:
+        archiver.wait_for_text("cannot serve its log: upgrade it")
+        archiver.wait_for_text(".backup: OK")
+        exchange(cluster, cluster.servers[0], env.binary, [])
+        archiver.wait_for_text("the servers do not retain their log")
+        archive.wait_for(writes.add(3))
+        before = archive.wait_for(writes.add(3))[0]
+        expect_equal(log_tool.note(env, cluster, 1), "VERSION", "the level has not risen")
+        expect_equal(finish(env, cluster).returncode, 0, "exit status")
+        after = archive.wait_for(writes.add(3))[0]
+    expect_equal((after.chain, after.first), (before.chain, before.first), "the range's start")
+    archive.check(writes, after, 3)
 
 
 @case(timeout=60)

@@ -25,6 +25,9 @@ struct archive {
     uint64_t due_bytes;      /* A base is due when the archiver's progress reaches this. */
     uint64_t pause_ms;       /* doubles while surveys fail, or backups do not become bases */
     uint64_t paused_until_ns;
+
+    struct backup_facts stored; /* this program's newest backup; index 0: there is none */
+    uint64_t stored_chain;      /* the archiver's chain at that time */
 };
 
 static struct archive *archive_of(struct backup_companion *companion)
@@ -37,19 +40,28 @@ static bool nap(struct cli *cli)
     return cli_wait_until(cli, clock_now_ns() + (uint64_t)NAP_MS * NS_PER_MS);
 }
 
-/* Waits until the log is archived up to the entry, or a round that began afterwards has failed. */
-static void await_archiver(const struct archive *archive, uint64_t index)
+/* Waits until the log has reached the backup, or a round that began afterwards has failed. */
+static void await_archiver(struct archive *archive, const struct backup_facts *stored)
 {
     struct archiver_progress progress;
     archiver_get_progress(archive->archiver, &progress);
     const uint64_t until = progress.rounds + 2;
-    while (progress.last_index < index && progress.rounds < until) {
+    while (progress.last_index < stored->index && progress.rounds < until) {
         archiver_hurry(archive->archiver);
         if (!nap(archive->cli)) {
             break;
         }
         archiver_get_progress(archive->archiver, &progress);
     }
+    archive->stored = *stored;
+    archive->stored_chain = progress.chain;
+}
+
+/* Whether the log has not reached the newest backup, for example because the place is full. */
+static bool is_stalled(const struct archive *archive, const struct archiver_progress *progress)
+{
+    return archive->stored.index != 0 && progress->chain == archive->stored_chain &&
+           (progress->chain == 0 || progress->last_index < archive->stored.index);
 }
 
 /* ---- deleting the log ---- */
@@ -67,22 +79,30 @@ static bool delete_objects(const struct archive *archive, struct backup_place *p
     return true;
 }
 
-/* Deletes the objects before the oldest base, in the present chain and in the cluster's earlier
- * ones. A chain whose bases are all gone is deleted entirely. */
+/*
+ * Deletes the objects before the oldest base of each of the cluster's chains. `based` is the
+ * present chain, or NULL if that has no base. Earlier chains without a base are deleted entirely.
+ * Any other chain may still get one. But if the log is stalled, its next base lies after its end,
+ * so only its newest object stays. Otherwise a place full of unusable log would never recover.
+ */
 static bool trim_log(const struct archive *archive, struct backup_place *place,
-                     const struct catalog *catalog, const struct archive_chain *present)
+                     const struct catalog *catalog, const struct archive_chain *based, bool stalled)
 {
-    bool is_trimmed = true;
-    for (const struct archive_chain *chain = catalog->chains; chain <= present && is_trimmed;
-         chain++) {
-        if (chain->tail.cluster_id == present->tail.cluster_id) {
-            const size_t count = chain->needed_index == UINT64_MAX
-                                     ? chain->count
-                                     : archive_chain_find(chain, chain->needed_index + 1);
-            is_trimmed = delete_objects(archive, place, chain, count);
+    const uint64_t cluster_id =
+        based != NULL ? based->tail.cluster_id : archive->stored.origin.cluster_id;
+    for (size_t i = 0; i < catalog->chain_count; i++) {
+        const struct archive_chain *chain = &catalog->chains[i];
+        size_t count = stalled ? chain->count - 1 : 0;
+        if (chain->needed_index != UINT64_MAX) {
+            count = archive_chain_find(chain, chain->needed_index + 1);
+        } else if (based != NULL && chain < based) {
+            count = chain->count;
+        }
+        if (chain->tail.cluster_id == cluster_id && !delete_objects(archive, place, chain, count)) {
+            return false;
         }
     }
-    return is_trimmed;
+    return true;
 }
 
 /* ---- surveys ---- */
@@ -115,8 +135,9 @@ static bool use_catalog(struct archive *archive, struct backup_place *place,
     archiver_set_range_start(archive->archiver, progress->chain, start);
     archive->surveyed_chain = progress->chain;
     archive->due_bytes = progress->bytes + (newest == NULL ? 0 : bytes_until_base(archive, newest));
-    return newest == NULL || archive->plan->keep == 0 ||
-           trim_log(archive, place, catalog, newest->chain);
+    return archive->plan->keep == 0 ||
+           trim_log(archive, place, catalog, newest == NULL ? NULL : newest->chain,
+                    is_stalled(archive, progress));
 }
 
 static void survey(struct archive *archive, const struct archiver_progress *progress)
@@ -146,7 +167,9 @@ static bool wants_backup(struct backup_companion *companion)
     struct archive *archive = archive_of(companion);
     struct archiver_progress progress;
     archiver_get_progress(archive->archiver, &progress);
-    if (progress.chain == 0 || clock_now_ns() < archive->paused_until_ns ||
+    /* Another backup would not become a base before the log has reached the previous one. */
+    if (progress.chain == 0 || is_stalled(archive, &progress) ||
+        clock_now_ns() < archive->paused_until_ns ||
         (progress.chain == archive->surveyed_chain && progress.bytes < archive->due_bytes)) {
         return false;
     }
@@ -168,7 +191,7 @@ static uint64_t count_to_keep(struct backup_companion *companion, struct backup_
 {
     struct archive *archive = archive_of(companion);
     const struct backup_plan *plan = archive->plan;
-    await_archiver(archive, stored->index);
+    await_archiver(archive, stored);
     if (plan->keep == 0) {
         return 0;
     }
@@ -177,13 +200,16 @@ static uint64_t count_to_keep(struct backup_companion *companion, struct backup_
     const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
     uint64_t recent = 0;
     bool is_base = false;
+    /* Rotation counts all backups of the cluster, whether or not they are bases. */
+    for (size_t i = 0; i < catalog.backups.count; i++) {
+        const uint64_t time_ms = (uint64_t)catalog.backups.at[i].time * 1000;
+        recent += catalog.cluster_ids[i] == stored->origin.cluster_id && time_ms <= now_ms &&
+                  (now_ms - time_ms) / plan->every_ms < plan->keep - 1;
+    }
     for (size_t i = 0; i < catalog.base_count; i++) {
         const struct archive_base *base = &catalog.bases[i];
-        const uint64_t time_ms = (uint64_t)base->backup.time * 1000;
-        if (base->chain->tail.cluster_id == stored->origin.cluster_id) {
-            recent += time_ms <= now_ms && (now_ms - time_ms) / plan->every_ms < plan->keep - 1;
-            is_base = is_base || base->backup.index == stored->index;
-        }
+        is_base = is_base || (base->chain->tail.cluster_id == stored->origin.cluster_id &&
+                              base->backup.index == stored->index);
     }
     catalog_done(&catalog);
     archive->paused_until_ns = is_base ? 0 : archive->paused_until_ns;
@@ -196,7 +222,8 @@ static void on_round(struct backup_companion *companion)
     struct archive *archive = archive_of(companion);
     struct archiver_progress progress;
     archiver_get_progress(archive->archiver, &progress);
-    if (progress.chain != 0 && !cli_is_interrupted(archive->cli)) {
+    if ((progress.chain != 0 || is_stalled(archive, &progress)) &&
+        !cli_is_interrupted(archive->cli)) {
         survey(archive, &progress);
     }
     if (archive->surveyed_chain != 0 && progress.bytes < archive->due_bytes) {

@@ -70,6 +70,8 @@ void catalog_done(struct catalog *catalog)
 {
     free(catalog->objects.at);
     free(catalog->chains);
+    free(catalog->backups.at);
+    free(catalog->cluster_ids);
     free(catalog->bases);
 }
 
@@ -167,15 +169,16 @@ static bool try_chain(struct catalog *catalog, struct backup_place *place,
 }
 
 /* If several chains have the backup's revision, it goes to the newest one. */
-static bool add_backup(struct catalog *catalog, struct backup_place *place,
-                       const struct placed_backup *backup)
+static bool add_backup(struct catalog *catalog, struct backup_place *place, size_t position)
 {
+    const struct placed_backup *backup = &catalog->backups.at[position];
     struct buf start = {0};
     struct backup_facts facts;
     bool is_read = backup_place_read(place, backup->name, BACKUP_START_SIZE, &start);
     const bool is_known = backup_read_facts(buf_slice(&start), &facts);
     const size_t count = catalog->base_count;
     buf_done(&start);
+    catalog->cluster_ids[position] = is_known ? facts.origin.cluster_id : 0;
     for (size_t i = catalog->chain_count; i > 0 && is_read && catalog->base_count == count; i--) {
         struct archive_chain *chain = &catalog->chains[i - 1];
         if (!reaches(chain, backup->index)) {
@@ -202,18 +205,18 @@ static int compare_backups(const void *left, const void *right)
 
 bool catalog_find_bases(struct catalog *catalog, struct backup_place *place)
 {
-    struct placed_backups list;
-    if (!backup_place_list(place, &list)) {
+    struct placed_backups *list = &catalog->backups;
+    if (!backup_place_list(place, list)) {
         return false;
     }
-    if (list.count > 0) {
-        qsort(list.at, list.count, sizeof *list.at, compare_backups);
-        catalog->bases = memory_new(list.count, sizeof *catalog->bases);
+    if (list->count > 0) {
+        qsort(list->at, list->count, sizeof *list->at, compare_backups);
+        catalog->cluster_ids = memory_new(list->count, sizeof *catalog->cluster_ids);
+        catalog->bases = memory_new(list->count, sizeof *catalog->bases);
     }
     bool is_read = true;
-    for (size_t i = 0; i < list.count && is_read && catalog->chain_count > 0; i++) {
-        is_read = add_backup(catalog, place, &list.at[i]);
+    for (size_t i = 0; i < list->count && is_read && catalog->chain_count > 0; i++) {
+        is_read = add_backup(catalog, place, i);
     }
-    free(list.at);
     return is_read;
 }

@@ -32,7 +32,9 @@ struct catalog {
     struct log_objects objects;
     struct archive_chain *chains; /* in the order in which they began */
     size_t chain_count;
-    struct archive_base *bases; /* ordered by revision */
+    struct placed_backups backups; /* ordered by revision */
+    uint64_t *cluster_ids;         /* of each backup; 0: unknown, or there is no chain */
+    struct archive_base *bases;    /* ordered by revision */
     size_t base_count;
     char damage[BACKUP_ERROR_SIZE]; /* the last object or backup that was unusable, or empty */
 };
@@ -41,7 +43,7 @@ struct catalog {
 bool catalog_init(struct catalog *catalog, struct backup_place *place);
 void catalog_done(struct catalog *catalog);
 
-/* Finds the bases, and sets `needed_index` of the chains. */
+/* Finds the backups and bases, and sets `needed_index` of the chains. */
 bool catalog_find_bases(struct catalog *catalog, struct backup_place *place);
 
 /* Returns the position of the last object that does not begin after the entry, or else 0. */

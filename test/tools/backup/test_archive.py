@@ -12,7 +12,10 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 
 from archives import Archive, Writes
 from bucket import Bucket, Refusal
+from certificates import Authority
 from cluster import Cluster, Environment, fill
+from regular_backups import write_file
+from small_disk import small_disk
 from tap import case, expect, expect_equal, run, wait_until
 
 Scenario = Callable[[Environment, Archive], None]
@@ -102,6 +105,28 @@ def wrong_options_and_places_without_a_log_are_explained(env: Environment) -> No
         expect(done.returncode == 2 and remedy in done.stderr.decode(), remedy, done)
     succeed(env, cluster, "backup", "--keep", "1", archive.place)
     expect("has no archived log" in archive.refusal("--to-revision", "1"), "plain backups")
+
+
+@case(timeout=120)
+def a_user_for_backups_archives_over_tls_and_gets_a_new_password(env: Environment) -> None:
+    authority = Authority(env.folder, "authority")
+    cluster = env.cluster(size=1, arguments=["--tls", "allow", "--tls-cert",
+                                             authority.sign("server")])
+    archive, writes = Archive(env), Writes(cluster)
+    password = write_file(os.path.join(env.folder, "password"), "one")
+    succeed(env, cluster, "acl", "setuser", "saver", "on", ">one", "%R~*", "+sync")
+    with archive.archiver(cluster, "--user", "saver", "--password-file", password, "--tls-ca",
+                          authority.path) as archiver:
+        archive.wait_for()
+        archive.wait_for(writes.add(3))
+        succeed(env, cluster, "acl", "setuser", "saver", "resetpass", ">two")
+        archiver.wait_for_text("archiving the log will be retried")
+        revision = writes.add(3)
+        write_file(password, "two")
+        span = archive.wait_for(revision)[0]
+        wait_until(lambda: env.json(cluster, "health")["archive"]["last_revision"] >= revision, 30,
+                   "the user's note")
+    archive.check(writes, span, 3)
 
 
 # ---- crashes and outages ----
@@ -260,9 +285,10 @@ def rotation_in_place_deletes_only_the_log_before_the_oldest_backup(env: Environ
     archive.check(writes, ranges[0])
 
 
-@case(timeout=120)
-def a_long_log_gets_extra_backups_which_do_not_shorten_the_range(env: Environment) -> None:
-    cluster, archive = env.cluster(size=1), Archive(env)
+@in_both_places
+def a_long_log_in_place_gets_extra_backups_which_do_not_shorten_the_range(
+        env: Environment, archive: Archive) -> None:
+    cluster = env.cluster(size=1)
     with archive.archiver(cluster, "--keep", "2", "--every-bytes", "1M") as archiver:
         first = archive.wait_for()[0].first
 
@@ -274,6 +300,69 @@ def a_long_log_gets_extra_backups_which_do_not_shorten_the_range(env: Environmen
         wait_until(has_extra_backups, 90, "extra backups")
     expect_equal([span.first for span in archive.ranges()], [first], "the start of the range")
     archive.rewind("--to-revision", str(first + 1))
+
+
+class StallingBucket(Bucket):
+    """Refuses log objects once it has more than `log_quota` bytes of them."""
+    log_quota = 1024 * 1024
+
+    def store(self, key: str, body: bytes) -> None:
+        used = sum(len(content) for name, content in self.objects.items() if "/log/" in name)
+        if "/log/" in key and used > self.log_quota:
+            raise Refusal(403, "AccessDenied")
+        super().store(key, body)
+
+
+@case(timeout=120)
+def backups_that_the_log_has_not_reached_do_not_displace_the_bases(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    writes = Writes(cluster)
+    with StallingBucket() as bucket:
+        archive = Archive(env, bucket)
+        with archive.archiver(cluster) as archiver:
+            first = archive.wait_for()[0].first
+            fill(cluster, 1, 600 * 1024, rounds=2)
+            archiver.wait_for_text("archiving the log will be retried")
+        for _ in range(2):
+            writes.add()
+            done = archive.run("client", "--cluster", cluster.text, "backup", "--keep", "9",
+                               archive.place)
+            expect_equal(done.returncode, 0, "exit status of %r" % (done,))
+        with archive.archiver(cluster, "--keep", "2", "--every-bytes", "1M") as archiver:
+            archiver.wait_for_text(".backup: OK")
+            time.sleep(2)  # Enough for another extra backup, which would be useless.
+            expect_equal(archiver.count(), 1, "backups while the log is stalled")
+            bucket.log_quota *= 100
+            span = archive.wait_for(writes.add())[0]
+        expect_equal(span.first, first, "the start of the range")
+        archive.check(writes, span, 2)
+
+
+@case(timeout=120)
+def a_volume_that_is_full_of_old_log_recovers(env: Environment) -> None:
+    cluster, archive = env.cluster(size=1), Archive(env)
+    writes = Writes(cluster)
+
+    def grow_only_the_log(rounds: int) -> None:
+        fill(cluster, 1, 900 * 1024, rounds=rounds)
+        succeed(env, cluster, "delete", "f00000")
+
+    os.rmdir(archive.place)
+    with small_disk(archive.place):
+        with archive.archiver(cluster):
+            chain = archive.wait_for()[0].chain
+            grow_only_the_log(3)
+            archive.wait_for(writes.add())
+            archive.wait_for(writes.add())
+        with open(os.path.join(archive.place, "ballast"), "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(archive.place).free - 256 * 1024)
+        grow_only_the_log(1)
+        with archive.archiver(cluster, "--keep", "1", every="1s") as archiver:
+            archiver.wait_for_text("No space left on device")
+            archive.wait_for(writes.add())
+        ranges = archive.ranges()
+        expect_equal([span.chain for span in ranges], [chain], "the chains")
+        archive.check(writes, ranges[0], 2)
 
 
 # ---- new chains ----
@@ -308,6 +397,7 @@ def a_damaged_or_missing_object_in_place_is_an_error_until_the_next_backup(
     with archive.archiver(cluster):
         archive.wait_for()
         before, inside, after = (archive.wait_for(writes.add(3))[0].last for _ in range(3))
+        writes.add()  # The backup must not be a base for `after`.
         done = archive.run("client", "--cluster", cluster.text, "backup", "--keep", "9",
                            archive.place)
         expect_equal(done.returncode, 0, "exit status of %r" % (done,))
