@@ -63,6 +63,8 @@ enum mutation {
     MUTATION_messages_overtake = 49,    /* the leader's messages overtake earlier ones in the log */
     MUTATION_lock_without_waiting = 50, /* etcd's Lock does not wait for earlier holders */
     MUTATION_read_without_term = 51,    /* a follower confirms its own read, whatever its term */
+    MUTATION_ignore_later_void = 52,    /* a rewind executes an entry that a later VOID cancels */
+    MUTATION_rewind_into_series = 53,   /* a rewind may end in the middle of a series */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -4,6 +4,7 @@
 #include "base/codec.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "kvapp/err.h"
 #include "node/quarantine/decisions.h"
 #include "storage/snapshot_format.h"
@@ -94,6 +95,67 @@ int archive_header_decode(struct slice bytes, struct archive_header *ret_header)
 static struct snapshot_place chunk_place(const struct archive_header *header, uint64_t offset)
 {
     return (struct snapshot_place){.salt = header->chain + header->after.index, .offset = offset};
+}
+
+/* ---- chains ---- */
+
+void archive_header_begin(struct archive_header *tail, const struct log_mark *mark)
+{
+    *tail = (struct archive_header){.last = {.index = mark->index, .time_ms = mark->time_ms}};
+    archive_header_set_mark(tail, mark);
+    tail->began_ms = tail->complete_ms;
+}
+
+void archive_header_set_mark(struct archive_header *header, const struct log_mark *mark)
+{
+    header->cluster_id = mark->cluster_id;
+    header->term = mark->term;
+    header->digest = mark->digest;
+    header->complete_ms = larger(larger(mark->asked_ms, mark->time_ms), header->last.time_ms);
+    for (size_t i = 0; i < mark->membership.count; i++) {
+        const struct raft_member *member = &mark->membership.members[i];
+        header->members[i] = (struct archive_member){member->id, member->incarnation};
+    }
+}
+
+bool archive_header_voids(const struct archive_header *header, uint64_t index)
+{
+    return header->voided_index != 0 && header->voided_index <= index;
+}
+
+struct log_cursor archive_header_cursor(const struct archive_header *tail)
+{
+    return (struct log_cursor){.cluster_id = tail->cluster_id,
+                               .index = tail->last.index,
+                               .term = tail->term,
+                               .checksum = tail->last.checksum};
+}
+
+struct history_range archive_header_range(const struct archive_header *tail)
+{
+    return (struct history_range){
+        .last = {tail->last.index, tail->complete_ms},
+        .cluster_id = tail->cluster_id,
+        .chain = tail->chain,
+    };
+}
+
+struct archive_note archive_header_note(const struct archive_header *tail,
+                                        struct history_point start, uint64_t every_ms)
+{
+    struct archive_note note = {
+        .chain = tail->chain,
+        .every_ms = every_ms,
+        .position = tail->last.index,
+        .complete_ms = tail->complete_ms,
+    };
+    if (start.index != 0 && start.index <= tail->last.index) {
+        note.first_index = start.index;
+        note.first_ms = least(start.time_ms, tail->last.time_ms);
+        note.last_index = tail->last.index;
+        note.last_ms = tail->last.time_ms; /* The cluster refuses a time ahead of its own. */
+    }
+    return note;
 }
 
 /* ---- writing ---- */
@@ -203,7 +265,7 @@ static int visit_entry(struct pass *pass, const struct entry *entry)
     if (entry->index < pass->from) {
         return 0;
     }
-    const bool is_void = pass->decisions->count > 0 &&
+    const bool is_void = pass->decisions->count > 0 && !MUTATION(ignore_later_void) &&
                          decisions_find_void(pass->decisions, entry->index, UINT64_MAX) != NULL;
     return pass->visitor->on_entry(pass->visitor, entry, is_void) ? 0 : KV_ERR_STOPPED;
 }

@@ -11,6 +11,7 @@
 #define HISTORY_ARCHIVE_OBJECT_H
 
 #include "history/history.h"
+#include "protocol/native/log.h"
 
 enum { ARCHIVE_HEADER_SIZE = 512 };
 
@@ -43,6 +44,27 @@ struct archive_header {
 void archive_header_encode(const struct archive_header *header, struct buf *out);
 /* Decodes the beginning of an object. Returns 0, KV_ERR_DAMAGED or KV_ERR_VERSION. */
 int archive_header_decode(struct slice bytes, struct archive_header *ret_header);
+
+/* ---- chains: the header of a chain's newest object is its tail ---- */
+
+/* Makes the tail of a new chain, which has no object yet. The caller sets `chain`. */
+void archive_header_begin(struct archive_header *tail, const struct log_mark *mark);
+
+/* Fills in the mark at which the object ends. */
+void archive_header_set_mark(struct archive_header *header, const struct log_mark *mark);
+
+/* Whether a VOID in the object cancels an entry that the state at `index` has executed. */
+bool archive_header_voids(const struct archive_header *header, uint64_t index);
+
+/* Returns where the fetch of the next object begins. */
+struct log_cursor archive_header_cursor(const struct archive_header *tail);
+
+/* Returns the chain's range, without `first`. */
+struct history_range archive_header_range(const struct archive_header *tail);
+
+/* Returns the note for the cluster. `start` is the chain's oldest base; index 0: there is none. */
+struct archive_note archive_header_note(const struct archive_header *tail,
+                                        struct history_point start, uint64_t every_ms);
 
 /* ---- writing ---- */
 

@@ -1,6 +1,7 @@
 #include "history/moment.h"
 
 #include "base/assert.h"
+#include "base/mutation.h"
 #include "state/etcd/keyspace.h"
 #include "state/machine/kv.h"
 
@@ -238,7 +239,7 @@ bool moment_load(struct moment *moment, struct history *history, struct moment_t
                             history->name, target.value, kv_applied_index(moment->state.kv),
                             etcd_revision_of(moment));
     }
-    if (!kv_is_in_series(moment->state.kv)) {
+    if (!kv_is_in_series(moment->state.kv) || MUTATION(rewind_into_series)) {
         return true;
     }
     /* Entries cannot be taken back, and this is too rare for a lookahead. */

@@ -23,7 +23,7 @@
 struct sim_world;
 struct sim_host;
 
-enum { SIM_HOSTS_MAX = 48, SIM_PPM = 1000 * 1000, SIM_SECTOR_SIZE = 512 };
+enum { SIM_HOSTS_MAX = 49, SIM_PPM = 1000 * 1000, SIM_SECTOR_SIZE = 512 };
 
 /* ---- the world ---- */
 

@@ -174,6 +174,9 @@ void cluster_start(struct server *server)
         options.snapshot_bytes = SNAPSHOT_SECTORS * larger(sim_disk_get(server->host)->sector_size,
                                                            DISK_SECTOR_SIZE_MIN);
     }
+    if (cluster->archive_retention != 0) {
+        options.archive_retention = cluster->archive_retention;
+    }
     options.etcd_progress_interval_ms = ETCD_PROGRESS_MS;
     options.log = log_line;
     options.log_context = server;

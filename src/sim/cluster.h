@@ -77,8 +77,9 @@ struct cluster {
     uint64_t cache_size;
     uint64_t snapshot_entries;
     uint64_t snapshot_rate;
-    struct sim_event look; /* looks for a leader once a second */
-    uint64_t leaderless;   /* how often in a row `look` has found no leader */
+    uint64_t archive_retention; /* 0: the default */
+    struct sim_event look;      /* looks for a leader once a second */
+    uint64_t leaderless;        /* how often in a row `look` has found no leader */
 };
 
 struct cluster *cluster_new(struct simulation *simulation);

@@ -4,6 +4,9 @@ sim_lib = static_library(
     'cluster.c',
     'internals.c',
     'sim.c',
+    'archive/archive_client.c',
+    'archive/memory_archive.c',
+    'archive/rewind_check.c',
     'cache/cache_client.c',
     'cache/model_cache.c',
     'checks/durability.c',
@@ -60,6 +63,6 @@ sim_lib = static_library(
     'uploads/model_uploads.c',
     'uploads/upload_client.c',
     include_directories: inc,
-    dependencies: [base, server, client, kv, storage, raft, protocol, redis, io_sim, nghttp2],
+    dependencies: [base, server, client, history, kv, storage, raft, protocol, redis, io_sim, nghttp2],
 )
 sim = declare_dependency(link_with: sim_lib, include_directories: inc, dependencies: [base, io_sim])

@@ -8,6 +8,7 @@
 #include "base/prng.h"
 #include "sim/sim.h"
 
+struct archive_client;
 struct client_group;
 struct clocks;
 struct cluster;
@@ -28,6 +29,7 @@ struct simulation {
     struct workload *workload;
     struct client_group *clients; /* one for each kind of client_kinds.h */
     struct operators *operators;
+    struct archive_client *archiver; /* NULL if the run has none */
     struct clocks *clocks;
     struct faults *faults;
     struct memory_faults *memory;

@@ -1,13 +1,14 @@
 /*
  * One run, from its seed to its result.
  *
- *     ├── with faults: duration_s ──┤── without: liveness.c ──┤── linearizable_history.c ──┤
+ *     ├── with faults: duration_s ──┤── without: liveness.c ──┤── checks of the history ──┤
  *
  * With `beyond`, a majority of the disks may be damaged. Then the cluster need not recover, and
  * only its replies must be correct.
  */
 #include "sim/sim.h"
 
+#include "sim/archive/archive_client.h"
 #include "sim/checks/liveness.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
@@ -119,6 +120,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->crashes = crash_faults_new(simulation);
     clients_create(simulation, STAGE_CRASH_FAULTS);
     simulation->operators = operator_new(simulation);
+    simulation->archiver = archive_client_new(simulation);
     simulation->faults = faults_new(simulation);
     cluster_begin(simulation->cluster);
     if (clients_find(simulation, &migration_kind) == NULL) {
@@ -133,7 +135,8 @@ void simulation_advance(struct simulation *simulation, uint64_t until_us)
            (host = sim_world_step(simulation->world, until_us)) != NULL) {
         simulation->step++;
         if (!cluster_turn(simulation->cluster, host) &&
-            !operator_turn(simulation->operators, host)) {
+            !operator_turn(simulation->operators, host) &&
+            !archive_client_turn(simulation->archiver, host)) {
             workload_turn(simulation->workload, host);
         }
         if (simulation->options->watcher != NULL) {
@@ -181,6 +184,7 @@ void simulation_end(struct simulation *simulation)
     }
     memory_faults_free(simulation->memory);
     faults_free(simulation->faults);
+    archive_client_free(simulation->archiver);
     operator_free(simulation->operators);
     clients_free(simulation);
     workload_free(simulation->workload);
@@ -204,6 +208,12 @@ void simulation_run(const struct simulation_options *options, struct simulation_
     }
     if (!simulation_failed(&simulation)) {
         linearizable_history_check(&simulation);
+    }
+    if (!simulation_failed(&simulation)) {
+        /* A migration does not wait until all servers have recovered. */
+        archive_client_check(simulation.archiver,
+                             !options->beyond &&
+                                 clients_find(&simulation, &migration_kind) == NULL);
     }
     simulation_end(&simulation);
 }

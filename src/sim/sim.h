@@ -155,6 +155,14 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(ETCD_LOCK_KEPT, "a lock of etcd kept while a server restarted")                              \
     X(FOLLOWED_ONCE, "a repeated transaction of a migration that was refused")                     \
     X(REPLICA_RESUMED, "a Redis replica that resumed at another, restarted server")                \
+    X(ARCHIVE_NOTED, "an archiver's position logged, so that servers retain the log")              \
+    X(ARCHIVE_GAP, "an archive that began a new chain after a gap")                                \
+    X(REWOUND, "a rewound state with the cluster's digest")                                        \
+    X(REWOUND_RANGE, "a range of an archive rewound through every index")                          \
+    X(REWOUND_VOID, "such a range with a voided entry")                                            \
+    X(REWOUND_UPLOAD, "such a range with a large request, logged in parts")                        \
+    X(REWOUND_SERIES, "such a range with a series")                                                \
+    X(REWOUND_ROUNDED, "a rewind into a series that was rounded down")                             \
     X(WAITED, "a client that waited for an element and got it")                                    \
     X(WAITED_AGAIN, "the same, under another leader than before")                                  \
     X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \

@@ -10,6 +10,7 @@
 #include "sim/model/unmodelled.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/uploads/model_uploads.h"
+#include "state/commands/admin/backups.h"
 #include "state/machine/kv.h"
 #include "storage/entry.h"
 
@@ -149,14 +150,17 @@ static void apply(struct reference_log *log, struct committed *committed)
     struct reply reply;
     kv_apply(log->reference, entry.index, entry.time_ms, command, &reply);
     committed->digest = kv_digest(log->reference);
+    committed->time_ms = kv_time_ms(log->reference);
+    committed->is_in_series = kv_is_in_series(log->reference);
     struct model_reply *expected = &committed->reply;
     const uint64_t expired_fields = model_expired_fields(log->model);
     struct command decoded;
     const bool has_command = command.size > 0 && command_decode(command, &decoded) == 0;
     struct client_entry applied = {
         .record = record, .bytes = command, .command = has_command ? &decoded : NULL};
-    if (clients_intercept(log->simulation, &applied)) {
-        /* These clients check their own keys. For the other checks, the entry is empty. */
+    if (clients_intercept(log->simulation, &applied) || (has_command && backups_is_note(command))) {
+        /* These clients check their own keys, and the archiver's notes change none. For the other
+         * checks, the entry is empty. */
         command = slice_of(NULL, 0);
         applied.command = NULL;
         reply = (struct reply){0};
@@ -279,6 +283,18 @@ uint64_t reference_log_committed_at(const struct reference_log *log, uint64_t ti
         index--;
     }
     return index;
+}
+
+struct slice reference_log_membership_at(const struct reference_log *log, uint64_t index)
+{
+    for (; index > 0; index--) {
+        const struct record *record = log->committed[index].record;
+        if (record->membership != NULL) {
+            return slice_of(record->encoded.data + ENTRY_HEADER_SIZE,
+                            get_u32(record->encoded.data + ENTRY_SIZE_OFFSET));
+        }
+    }
+    return slice_of(NULL, 0);
 }
 
 size_t *reference_log_leader(struct reference_log *log, uint64_t term)

@@ -33,6 +33,8 @@ struct committed {
                       have the entry */
     uint64_t time_us;         /* the simulated time when it was committed */
     uint64_t digest;          /* the state digest after the entry */
+    uint64_t time_ms;         /* the cluster time after the entry */
+    bool is_in_series;        /* The next entry may continue it. */
     bool has_uploads;         /* The state after it has parts of a write. */
     struct model_reply reply; /* the correct reply */
     bool claimed;             /* a client got this entry's reply */
@@ -82,6 +84,9 @@ void reference_log_catch_up(struct reference_log *log);
 
 /* Returns the highest index that was committed at this simulated time. */
 uint64_t reference_log_committed_at(const struct reference_log *log, uint64_t time_us);
+
+/* Returns the payload of the last committed membership entry up to `index`; empty: none. */
+struct slice reference_log_membership_at(const struct reference_log *log, uint64_t index);
 
 /* Returns the element of a term in `leaders`, valid until the next call. */
 size_t *reference_log_leader(struct reference_log *log, uint64_t term);

@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "sim/archive/archive_client.h"
 #include "sim/clients/redis_link.h"
 #include "sim/clients/workload.h"
 #include "sim/cluster.h"
@@ -12,8 +13,8 @@
 enum {
     SECOND_US = 1000 * 1000,
     FIRST_CLIENT = SERVERS_MAX,
-    /* servers, clients and the operator */
-    HOSTS_MAX = SERVERS_MAX + ACTORS_MAX + 1 + LINKS_MAX,
+    /* servers, clients, the operator and the archiver */
+    HOSTS_MAX = SERVERS_MAX + ACTORS_MAX + 2 + LINKS_MAX,
     HOLD_US_MIN = 50 * 1000,
     HOLD_US_MAX = 12 * SECOND_US,
     FLAP_US = 300 * 1000,
@@ -344,6 +345,9 @@ struct network_faults *network_faults_new(struct simulation *simulation)
         faults->hosts[faults->count++] = workload_host(simulation->workload, i);
     }
     faults->hosts[faults->count++] = operator_host(simulation->operators);
+    if (simulation->archiver != NULL) {
+        faults->hosts[faults->count++] = archive_client_host(simulation->archiver);
+    }
     faults->first_redis_client = faults->count;
     for (size_t i = 0; i < simulation->workload->link_count; i++) {
         faults->hosts[faults->count++] = simulation->workload->links[i]->host;

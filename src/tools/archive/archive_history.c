@@ -255,11 +255,7 @@ static void add_ranges(struct history *history, const struct catalog *catalog)
 {
     for (size_t i = 0; i < catalog->chain_count; i++) {
         const struct archive_header *tail = &catalog->chains[i].tail;
-        const struct history_range range = {
-            .last = {tail->last.index, tail->complete_ms},
-            .cluster_id = tail->cluster_id,
-            .chain = tail->chain,
-        };
+        const struct history_range range = archive_header_range(tail);
         const size_t count = history->base_count;
         for (size_t j = 0; j < catalog->base_count; j++) {
             const struct archive_base *base = &catalog->bases[j];

@@ -147,7 +147,7 @@ static bool try_chain(struct catalog *catalog, struct backup_place *place,
     struct backup_origin own;
     archive_header_origin(&header, &own);
     /* A backup may contain an entry that was voided afterwards, with --even-if-applied. */
-    const bool may_differ = header.voided_index != 0 && header.voided_index <= index;
+    const bool may_differ = archive_header_voids(&header, index);
     if (backup_origins_compare(origin, &own) <= 0 || may_differ) {
         return true;
     }

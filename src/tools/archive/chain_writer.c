@@ -21,24 +21,12 @@ static struct log_object next_object(const struct archive_header *tail)
     return (struct log_object){.chain = tail->chain, .first = tail->last.index + 1};
 }
 
-static void set_mark(struct archive_header *header, const struct log_mark *mark)
-{
-    header->cluster_id = mark->cluster_id;
-    header->term = mark->term;
-    header->digest = mark->digest;
-    header->complete_ms = larger(larger(mark->asked_ms, mark->time_ms), header->last.time_ms);
-    for (size_t i = 0; i < mark->membership.count; i++) {
-        const struct raft_member *member = &mark->membership.members[i];
-        header->members[i] = (struct archive_member){member->id, member->incarnation};
-    }
-}
-
 /* Whether the mark may be of the cluster that the object came from. */
 static bool may_continue(const struct archive_header *tail, const struct log_mark *mark)
 {
     struct archive_header present = {0};
     struct backup_origin origins[2];
-    set_mark(&present, mark);
+    archive_header_set_mark(&present, mark);
     archive_header_origin(tail, &origins[0]);
     archive_header_origin(&present, &origins[1]);
     return tail->cluster_id == mark->cluster_id &&
@@ -97,10 +85,8 @@ static int begin_chain(struct chain_writer *writer, const struct catalog *catalo
     if (!joins && tail->chain != 0 && tail->size == 0) {
         return 0; /* This archiver has begun one, but the cluster could not log its note. */
     }
-    *tail = (struct archive_header){.last = {.index = mark->index, .time_ms = mark->time_ms}};
-    set_mark(tail, mark);
+    archive_header_begin(tail, mark);
     /* Archivers agree on the chain that began last, even if a clock was set back. */
-    tail->began_ms = tail->complete_ms;
     for (size_t i = 0; i < catalog->chain_count; i++) {
         tail->began_ms = larger(tail->began_ms, catalog->chains[i].tail.began_ms + 1);
     }
@@ -203,10 +189,7 @@ static int fill_and_store(struct chain_writer *writer)
     struct archive_header *header = &writer->output.writer.header;
     struct log_fetch *fetch = &writer->fetch;
     fetch->on_entries = on_entries;
-    fetch->after = (struct log_cursor){.cluster_id = tail->cluster_id,
-                                       .index = tail->last.index,
-                                       .term = tail->term,
-                                       .checksum = tail->last.checksum};
+    fetch->after = archive_header_cursor(tail);
     writer->has_output_failed = false;
     const int err = client_log_fetch(writer->cli->client, fetch);
     if (err == KV_ERR_MISMATCH ||
@@ -223,10 +206,10 @@ static int fill_and_store(struct chain_writer *writer)
     if (header->last.index == tail->last.index) {
         return 0;
     }
-    if (header->voided_index != 0 && header->voided_index <= tail->last.index) {
+    if (archive_header_voids(header, tail->last.index)) {
         return end_chain(writer, "entries that were already archived have been voided");
     }
-    set_mark(header, &fetch->mark);
+    archive_header_set_mark(header, &fetch->mark);
     const enum object_result result = object_output_store(&writer->output);
     if (result != OBJECT_DONE) {
         return result == OBJECT_EXISTS ? AGAIN : KV_ERR_IO;
@@ -264,18 +247,7 @@ int chain_writer_report(struct chain_writer *writer, struct history_point start)
     if (tail->chain == 0) {
         return 0;
     }
-    struct archive_note note = {
-        .chain = tail->chain,
-        .every_ms = writer->every_ms,
-        .position = tail->last.index,
-        .complete_ms = tail->complete_ms,
-    };
-    if (start.index != 0 && start.index <= tail->last.index) {
-        note.first_index = start.index;
-        note.first_ms = least(start.time_ms, tail->last.time_ms);
-        note.last_index = tail->last.index;
-        note.last_ms = tail->last.time_ms; /* The cluster refuses a time ahead of its own. */
-    }
+    const struct archive_note note = archive_header_note(tail, start, writer->every_ms);
     const int err = client_note_archive(writer->cli->client, writer->place->identity, &note);
     if (err == KV_ERR_VERSION && !writer->has_said_no_retention) {
         writer->has_said_no_retention = true;

@@ -1,0 +1,333 @@
+/*
+ * The client's calls for archivers block, so each round runs on a fiber. The client asks after each
+ * turn of its loop whether it is interrupted, and that callback pauses the fiber until the host's
+ * next turn.
+ */
+#include "sim/archive/archive_client.h"
+
+#include "base/assert.h"
+#include "base/memory.h"
+#include "client/client.h"
+#include "client/log.h"
+#include "io/fiber.h"
+#include "sim/archive/memory_archive.h"
+#include "sim/archive/rewind_check.h"
+#include "sim/checks/quorums.h"
+#include "sim/checks/reference_log.h"
+#include "sim/cluster.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    /* The runs with seed % SEEDS_PERIOD < SEEDS_ARCHIVED have an archiver. No kind of client has a
+     * multiple of this period, so the archiver meets them all. */
+    SEEDS_PERIOD = 5,
+    SEEDS_ARCHIVED = 3,
+    SECOND_US = 1000 * 1000,
+    PAUSE_US_MAX = 5 * SECOND_US,
+    AWAY_US_MAX = 20 * SECOND_US,
+    AWAY_PERCENT = 5,
+    BASE_PERCENT = 25,
+    TIMEOUT_MS_MIN = 300,
+    TIMEOUT_MS_MAX = 3000,
+    LAST_TIMEOUT_MS = 30 * 1000,
+    SMALL_RETENTION_PERCENT = 30,
+    SMALL_RETENTION_MAX = 64 * 1024,
+    STEP_US = 20 * 1000,
+};
+
+struct archive_client {
+    struct simulation *simulation;
+    struct prng chance;
+    struct sim_host *host;
+    struct io *io;
+    struct kvapp_client *client; /* NULL after an error: the next one gets the present members */
+    uint32_t timeout_ms;
+    struct sim_event next_round;
+    struct fiber *fiber;
+    bool is_in_round;
+    bool is_interrupted;
+    int status; /* of the last round */
+
+    struct memory_archive *archive;
+    struct log_fetch fetch;
+    struct archive_writer writer;
+    struct archive_header tail; /* chain 0: the next round begins one */
+    uint64_t chain_count;
+    struct history_point start; /* the chain's first base; index 0: there is none */
+};
+
+/* ---- a round ---- */
+
+/* The reference has applied every entry that a server has, so it is not before the chain. */
+static void take_base(struct archive_client *archiver)
+{
+    const struct reference_log *log = archiver->simulation->reference_log;
+    const uint64_t index = kv_applied_index(log->reference);
+    if (kv_is_in_series(log->reference)) {
+        return;
+    }
+    struct history_state state = {.kv = log->reference, .term = log->committed[index].record->term};
+    buf_append_slice(&state.membership, reference_log_membership_at(log, index));
+    memory_archive_add_base(archiver->archive, archiver->tail.chain, &state);
+    buf_done(&state.membership);
+    if (archiver->start.index == 0) {
+        archiver->start = (struct history_point){index, kv_time_ms(log->reference)};
+    }
+}
+
+/* Returns false after reporting a mark that is not a whole state of the cluster. */
+static bool check_mark(struct archive_client *archiver)
+{
+    const struct reference_log *log = archiver->simulation->reference_log;
+    const struct log_mark *mark = &archiver->fetch.mark;
+    if (mark->index == 0 || mark->index > kv_applied_index(log->reference) ||
+        log->committed[mark->index].is_in_series ||
+        log->committed[mark->index].digest != mark->digest) {
+        simulation_fail(archiver->simulation, "archive",
+                        "the mark at %" PRIu64 " is not a whole state of the cluster", mark->index);
+    }
+    return !simulation_failed(archiver->simulation);
+}
+
+static int begin_chain(struct archive_client *archiver)
+{
+    const int err = client_log_mark(archiver->client, &archiver->fetch);
+    if (err == 0 && check_mark(archiver)) {
+        archive_header_begin(&archiver->tail, &archiver->fetch.mark);
+        archiver->tail.chain = ++archiver->chain_count;
+        archiver->start = (struct history_point){0};
+    }
+    return err;
+}
+
+static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *last)
+{
+    (void)last;
+    archive_writer_add(&CONTAINER_OF(fetch, struct archive_client, fetch)->writer, entries);
+    return true;
+}
+
+static void store_object(struct archive_client *archiver)
+{
+    struct archive_header *header = &archiver->writer.header;
+    /* The simulated operator never voids an entry that a server has applied. */
+    if (archive_header_voids(header, header->after.index)) {
+        simulation_fail(archiver->simulation, "archive",
+                        "entry %" PRIu64 " is voided after the mark at %" PRIu64,
+                        header->voided_index, header->after.index);
+    }
+    archive_header_set_mark(header, &archiver->fetch.mark);
+    memory_archive_add_object(archiver->archive, &archiver->writer);
+    archiver->tail = *header;
+}
+
+static int extend_chain(struct archive_client *archiver)
+{
+    struct log_fetch *fetch = &archiver->fetch;
+    archive_writer_init(&archiver->writer, &archiver->tail);
+    fetch->after = archive_header_cursor(&archiver->tail);
+    const int err = client_log_fetch(archiver->client, fetch);
+    if (err == 0 && check_mark(archiver) && fetch->after.index > archiver->tail.last.index) {
+        store_object(archiver);
+    }
+    archive_writer_done(&archiver->writer);
+    if (err == KV_ERR_MISMATCH) {
+        simulation_fail(archiver->simulation, "archive", "%s",
+                        kvapp_client_error(archiver->client));
+    }
+    if (err != KV_ERR_NOT_FOUND ||
+        (fetch->unreached_count > 0 && prng_chance(&archiver->chance, 1, 2))) {
+        return err;
+    }
+    simulation_reached(archiver->simulation, REACHED_ARCHIVE_GAP);
+    archiver->tail.chain = 0;
+    return begin_chain(archiver);
+}
+
+static void log_note(struct archive_client *archiver)
+{
+    const struct archive_note note =
+        archive_header_note(&archiver->tail, archiver->start, PAUSE_US_MAX / 1000);
+    if (client_note_archive(archiver->client, archiver->fetch.place, &note) == 0) {
+        simulation_reached(archiver->simulation, REACHED_ARCHIVE_NOTED);
+    }
+}
+
+static void run_round(void *context)
+{
+    struct archive_client *archiver = context;
+    struct simulation *simulation = archiver->simulation;
+    archiver->status = archiver->tail.chain == 0 ? begin_chain(archiver) : extend_chain(archiver);
+    SIMULATION_TRACE(simulation, "archiver", "chain %" PRIu64 " is at %" PRIu64 ": %s",
+                     archiver->tail.chain, archiver->tail.last.index,
+                     kvapp_err_name(archiver->status));
+    if (archiver->status != 0 || simulation_failed(simulation) || simulation->healed) {
+        return;
+    }
+    if (archiver->start.index == 0 || prng_chance(&archiver->chance, BASE_PERCENT, 100)) {
+        take_base(archiver);
+    }
+    log_note(archiver);
+}
+
+/* ---- turns ---- */
+
+static void drop_client(struct archive_client *archiver)
+{
+    kvapp_client_free(archiver->client);
+    archiver->client = NULL;
+}
+
+static void plan_round(struct archive_client *archiver)
+{
+    const bool is_away = prng_chance(&archiver->chance, AWAY_PERCENT, 100);
+    sim_world_schedule_in(archiver->simulation->world, &archiver->next_round,
+                          prng_between(&archiver->chance, 1, is_away ? AWAY_US_MAX : PAUSE_US_MAX));
+}
+
+static bool await_turn(void *context)
+{
+    struct archive_client *archiver = context;
+    if (!archiver->is_interrupted) {
+        fiber_pause(archiver->fiber);
+    }
+    return archiver->is_interrupted;
+}
+
+static void after_turn(struct archive_client *archiver, bool has_round_ended)
+{
+    if (has_round_ended) {
+        archiver->is_in_round = false;
+        plan_round(archiver);
+    }
+    if (has_round_ended && archiver->status != 0) {
+        drop_client(archiver);
+    } else if (archiver->client != NULL && !list_empty(&archiver->client->loop->marked)) {
+        sim_host_wake(archiver->host);
+    }
+}
+
+static void begin_round(struct archive_client *archiver)
+{
+    if (archiver->client == NULL) {
+        char members[QUORUMS_LIST_SIZE];
+        const struct kvapp_client_options options = {
+            .cluster = quorums_member_list(archiver->simulation->cluster, members),
+            .timeout_ms = archiver->timeout_ms,
+            .no_session = true,
+        };
+        CHECK(client_new_on(archiver->io, &options, &archiver->client) == 0);
+        kvapp_client_interrupt_when(archiver->client, await_turn, archiver);
+    }
+    archiver->is_in_round = true;
+    after_turn(archiver, fiber_start(archiver->fiber, run_round, archiver));
+}
+
+/* The cluster must become idle after the last fault, so the rounds end then. */
+static void on_next_round(struct sim_event *event)
+{
+    struct archive_client *archiver = CONTAINER_OF(event, struct archive_client, next_round);
+    if (!archiver->simulation->healed) {
+        (void)io_run(archiver->io, 0); /* updates the process's time */
+        begin_round(archiver);
+    }
+}
+
+bool archive_client_turn(struct archive_client *archiver, const struct sim_host *host)
+{
+    if (archiver == NULL || host != archiver->host) {
+        return false;
+    }
+    if (archiver->is_in_round) {
+        after_turn(archiver, fiber_resume(archiver->fiber));
+    } else if (archiver->client != NULL) {
+        (void)kvapp_client_run(archiver->client, 0);
+        after_turn(archiver, false);
+    } else {
+        (void)io_run(archiver->io, 0);
+    }
+    return true;
+}
+
+static void interrupt(struct archive_client *archiver)
+{
+    archiver->is_interrupted = true;
+    CHECK(!archiver->is_in_round || fiber_resume(archiver->fiber));
+    archiver->is_interrupted = archiver->is_in_round = false;
+    drop_client(archiver);
+}
+
+/* ---- start and end ---- */
+
+static void run_last_round(struct archive_client *archiver)
+{
+    struct simulation *simulation = archiver->simulation;
+    archiver->timeout_ms = LAST_TIMEOUT_MS;
+    (void)io_run(archiver->io, 0);
+    begin_round(archiver);
+    while (archiver->is_in_round && !simulation_failed(simulation)) {
+        simulation_advance(simulation, sim_world_now(simulation->world) + STEP_US);
+    }
+    if (archiver->status != 0 && archiver->status != KV_ERR_NOT_FOUND) {
+        simulation_fail(simulation, "liveness", "the archiver gets %s after the last fault",
+                        kvapp_err_name(archiver->status));
+    }
+}
+
+void archive_client_check(struct archive_client *archiver, bool has_recovered)
+{
+    if (archiver == NULL) {
+        return;
+    }
+    interrupt(archiver);
+    if (has_recovered) {
+        run_last_round(archiver);
+    }
+    rewind_check(archiver->simulation, memory_archive_open(archiver->archive), &archiver->chance);
+}
+
+struct archive_client *archive_client_new(struct simulation *simulation)
+{
+    const struct simulation_options *options = simulation->options;
+    if (options->calm || options->seed % SEEDS_PERIOD >= SEEDS_ARCHIVED) {
+        return NULL;
+    }
+    struct archive_client *archiver = memory_new(1, sizeof *archiver);
+    archiver->simulation = simulation;
+    prng_init(&archiver->chance, options->seed ^ UINT64_C(0x61726368697665));
+    archiver->host = sim_host_new(simulation->world, "10.0.26.1");
+    sim_host_boot(archiver->host, &archiver->io);
+    archiver->timeout_ms =
+        (uint32_t)prng_between(&archiver->chance, TIMEOUT_MS_MIN, TIMEOUT_MS_MAX);
+    archiver->next_round.run = on_next_round;
+    archiver->fiber = fiber_new();
+    archiver->archive = memory_archive_new();
+    archiver->fetch = (struct log_fetch){.place = "memory", .on_entries = on_entries};
+    if (prng_chance(&archiver->chance, SMALL_RETENTION_PERCENT, 100)) {
+        simulation->cluster->archive_retention =
+            prng_between(&archiver->chance, 1, SMALL_RETENTION_MAX);
+    }
+    plan_round(archiver);
+    return archiver;
+}
+
+struct sim_host *archive_client_host(const struct archive_client *archiver)
+{
+    return archiver->host;
+}
+
+void archive_client_free(struct archive_client *archiver)
+{
+    if (archiver == NULL) {
+        return;
+    }
+    sim_world_cancel(archiver->simulation->world, &archiver->next_round);
+    sim_host_crash(archiver->host, SIM_CRASH_KILL);
+    interrupt(archiver);
+    io_free(archiver->io);
+    fiber_free(archiver->fiber);
+    memory_archive_free(archiver->archive);
+    free(archiver);
+}

@@ -1,0 +1,27 @@
+/*
+ * A simulated archiver. In rounds, it fetches the log with the production client, stores it in
+ * memory and logs its note. Sometimes it stays away for long, and after a gap it begins a new
+ * chain. Its bases are snapshots of the reference state machine.
+ *
+ * Only some runs have an archiver, because retention changes how servers compact their logs. All
+ * functions but archive_client_host take NULL for the runs without one.
+ */
+#ifndef SIM_ARCHIVE_ARCHIVE_CLIENT_H
+#define SIM_ARCHIVE_ARCHIVE_CLIENT_H
+
+#include "sim/run.h"
+
+/* Call it after the workload has made its hosts. Returns NULL if the run has no archiver. */
+struct archive_client *archive_client_new(struct simulation *simulation);
+void archive_client_free(struct archive_client *archiver);
+
+struct sim_host *archive_client_host(const struct archive_client *archiver);
+
+/* Runs one turn of the archiver. Returns false if the host is not the archiver's. */
+bool archive_client_turn(struct archive_client *archiver, const struct sim_host *host);
+
+/* At the end of a run: archives the rest of the log, and checks the archive with rewind_check.h.
+ * If the cluster `has_recovered`, it must serve its log. */
+void archive_client_check(struct archive_client *archiver, bool has_recovered);
+
+#endif

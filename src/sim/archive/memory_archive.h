@@ -1,0 +1,26 @@
+/*
+ * An archive in memory: log objects in the production format, and the chunks of base snapshots.
+ * It is a source of history, with one range for each chain that has a base.
+ */
+#ifndef SIM_ARCHIVE_MEMORY_ARCHIVE_H
+#define SIM_ARCHIVE_MEMORY_ARCHIVE_H
+
+#include "history/archive_object.h"
+
+struct memory_archive;
+
+struct memory_archive *memory_archive_new(void);
+void memory_archive_free(struct memory_archive *archive);
+
+/* Stores the writer's object, whose mark is filled in. Only the newest chain may be extended. */
+void memory_archive_add_object(struct memory_archive *archive, const struct archive_writer *writer);
+
+/* Stores a snapshot of the state as a base of the newest chain, which may have no object yet. */
+void memory_archive_add_base(struct memory_archive *archive, uint64_t chain,
+                             const struct history_state *state);
+
+/* Lists the ranges and bases, of which there may be none. Call it once, after the last addition.
+ * The history belongs to the archive. */
+struct history *memory_archive_open(struct memory_archive *archive);
+
+#endif

@@ -1,0 +1,13 @@
+/* Rewinds an archive with the production replay, and compares each state with the reference log. */
+#ifndef SIM_ARCHIVE_REWIND_CHECK_H
+#define SIM_ARCHIVE_REWIND_CHECK_H
+
+#include "sim/run.h"
+
+struct history;
+
+/* Replays every index of every range. Then loads a few moments of each range by revision and by
+ * time, which `chance` chooses. */
+void rewind_check(struct simulation *simulation, struct history *history, struct prng *chance);
+
+#endif
