@@ -268,6 +268,7 @@ static int try_server(struct kvapp_client *client, struct log_fetch *fetch, cons
 /* Starts with the server of the last call, or else with the one after the presumed leader. */
 static size_t first_choice(const struct kvapp_client *client, const struct log_fetch *fetch)
 {
+    CHECK(client->endpoint_count > 0);
     for (size_t i = 0; i < client->endpoint_count; i++) {
         if (strcmp(client->endpoints[i].connection.address, fetch->server) == 0) {
             return i;

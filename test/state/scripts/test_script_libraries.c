@@ -367,8 +367,8 @@ static void libraries_can_be_reached_by_computed_names(void **state)
         "_G['ma' .. 'th'].floor(7.5)",
         "loadstring('return cj' .. 'son.decode(7)')()",
         "_G['\\98it'].bor(3, 4)",
-        "(function() local n = 0 for _, name in ipairs{'elbat', 'htam', 'so', 'tib', 'nosjc',"
-        " 'tcurts', 'kcapgsmc'} do n = n + (_G[name:reverse()] and 1) end return n end)()",
+        ("(function() local n = 0 for _, name in ipairs{'elbat', 'htam', 'so', 'tib', 'nosjc',"
+         " 'tcurts', 'kcapgsmc'} do n = n + (_G[name:reverse()] and 1) end return n end)()"),
     };
     for (size_t i = 0; i < sizeof reads / sizeof reads[0]; i++) {
         assert_string_equal(evaluate(*state, reads[i]), ":7\r\n");
