@@ -144,6 +144,7 @@ tools_lib = static_library(
     'transfer/import_lz4.c',
     'undo/etcd_writer.c',
     'undo/later_writes.c',
+    'undo/log_follower.c',
     'undo/plan.c',
     'undo/redis_writer.c',
     'undo/report.c',

@@ -249,7 +249,7 @@ def wrong_words_and_foreign_directories_end_with_status_2(env):
     for words, sentence in ((("verify",), "name one data directory"),
                             (("inspect", empty, empty), "name one data directory"),
                             (("verify", empty), "no data directory of kvapp"),
-                            (("inspect", empty), "no data directory of kvapp"),
+                            (("inspect", empty), "not an archive or a data directory"),
                             (("verify", empty + "/none"), "No such file"),
                             (("inspect", "--from", "3", "--to", "2", empty), "--from"),
                             (("verify", "--json", empty), "--json is an option of")):

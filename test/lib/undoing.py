@@ -1,15 +1,38 @@
 """Runs kvapp undo as a user would: in a shell, pasting the commands that it suggests."""
 
+import contextlib
+import fcntl
 import os
 import re
 import subprocess
 import time
+from collections.abc import Iterator
 from typing import Any
 
 import resp
 from cluster import REPORTS, Cluster, Environment, check_all_there, environment_of
 from regular_backups import RegularBackups
 from tap import expect, expect_equal, wait_until
+
+
+class HeldUndo:
+    def __init__(self, process: subprocess.Popen[bytes], output: int, filled: int) -> None:
+        self.process = process
+        self.output = output
+        self.filled = filled
+
+    def release(self) -> None:
+        while self.filled > 0:
+            self.filled -= len(os.read(self.output, self.filled))
+
+    def finish(self) -> str:
+        """Returns the output, once undo has exited."""
+        self.release()
+        with open(self.output, encoding="utf-8", closefd=False) as file:
+            text = file.read()
+        self.process.wait()
+        expect(not REPORTS.search(text), "no report", text)
+        return text
 
 
 class Shell:
@@ -33,6 +56,27 @@ class Shell:
         return subprocess.Popen(["sh", "-c", "exec " + line], cwd=self.folder, env=self.variables,
                                 text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                                 stderr=subprocess.STDOUT)
+
+    @contextlib.contextmanager
+    def held(self, line: str) -> Iterator["HeldUndo"]:
+        """Starts an undo, and holds it between its plan and its first write: a full pipe keeps it
+        from printing the plan."""
+        output, full = os.pipe()
+        filled = os.write(full, bytes(fcntl.fcntl(full, fcntl.F_GETPIPE_SZ)))
+        with subprocess.Popen(["sh", "-c", "exec " + line], cwd=self.folder, env=self.variables,
+                              stdin=subprocess.DEVNULL, stdout=full, stderr=full) as process:
+            os.close(full)
+
+            def is_held() -> bool:
+                with open("/proc/%d/wchan" % process.pid, encoding="ascii") as file:
+                    return "pipe_w" in file.read()
+
+            try:
+                wait_until(is_held, 200, "undo prints its plan")
+                yield HeldUndo(process, output, filled)
+            finally:
+                process.kill()
+                os.close(output)
 
     def undo(self, line: str) -> tuple[dict[str, int], dict[str, int]]:
         """Returns the counts of the preview, and those of the command that it suggests."""
@@ -65,7 +109,7 @@ def fill_users(cluster: Cluster, count: int) -> None:
 
 
 def check_flushall(env: Environment, count: int, rate: int) -> None:
-    """Three commands undo a FLUSHALL, while clients write to the same keys and to new ones."""
+    """Three commands undo a FLUSHALL, while clients write and delete the same keys and others."""
     cluster = env.cluster()
     shell = Shell(env, KVAPP_CLUSTER=cluster.text)
     archive = os.path.join(env.folder, "archive")
@@ -80,17 +124,26 @@ def check_flushall(env: Environment, count: int, rate: int) -> None:
         preview = shell.run(suggested(shell.run(find)))
         expect_equal(counts(preview), {"to restore, missing now": count}, "the preview")
         written: dict[bytes, bytes] = {}
-        began_s = time.monotonic()
-        with shell.start(suggested(preview)) as undo, cluster.client() as client:
-            while undo.poll() is None:
-                key = b"user:%d" % (len(written) * 7919 % (count // 2))
-                written[key] = b"new"
-                client.put(key, b"new")
-            output = undo.communicate()[0]
+        deleted = {b"user:%d" % number for number in range(count // 2, count, count // 100)}
+        with shell.held(suggested(preview)) as undo, cluster.client() as client, \
+                resp.Connection(cluster.wait_leader().client_address, timeout=60) as deleter:
+            deleted.add(b"user:0")  # the first key that undo writes
+            expect_equal(deleter.ask("DEL", *deleted), 0, "the keys that existed")
+            began_s = time.monotonic()
+            undo.release()
+            while undo.process.poll() is None:
+                number = len(written) * 7919 % (count // 2 - 1) + 1
+                written[b"user:%d" % number] = b"new"
+                client.put(b"user:%d" % number, b"new")
+                key = b"user:%d" % (count // 2 + number)
+                expect(deleter.ask("DEL", key) in (0, 1), "the delete succeeds")
+                deleted.add(key)
+            output = undo.finish()
         print("# the undo took %.1f s" % (time.monotonic() - began_s))
         print("".join("# " + line for line in output.splitlines(True)))
-        expect_equal(undo.returncode, 0, "the exit status")
+        expect_equal(undo.process.returncode, 0, "the exit status")
         expect_equal(sum(counts(output).values()), count, "the keys that were counted")
         written.update(writers.stop())
     old = {b"user:%d" % number: b"old %d" % number for number in range(count)}
-    check_all_there(cluster, old | written)
+    expect_equal(ask(cluster, ("EXISTS", *deleted)), [0], "the deleted keys that came back")
+    check_all_there(cluster, {key: old[key] for key in old.keys() - deleted} | written)

@@ -269,8 +269,11 @@ int inspect_main(const struct options *options)
 {
     char error[OPTIONS_ERROR_SIZE];
     if (options->argument_count != 1) {
-        return tool_error("inspect", EXIT_USAGE,
-                          "name one data directory or archive: kvapp inspect PLACE");
+        return tool_error(
+            "inspect", EXIT_USAGE, "name one data directory or archive%s",
+            options->argument_count > 1 && options_given(options, OPTION_PATTERN)
+                ? ", and quote the pattern so that the shell does not expand it: --pattern '*'"
+                : ": kvapp inspect PLACE");
     }
     bool both = options_given(options, OPTION_FROM) && options_given(options, OPTION_TO);
     if (both && options_number(options, OPTION_FROM) > options_number(options, OPTION_TO)) {

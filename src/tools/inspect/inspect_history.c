@@ -28,6 +28,8 @@ struct search {
     uint64_t chain;
     uint64_t limit;
     bool is_json;
+    bool is_window;       /* The user has given both ends, so all matches are the mistake. */
+    struct slice pattern; /* as the user has typed it */
     struct progress progress;
 
     const struct history_range *range; /* that is being read */
@@ -36,7 +38,8 @@ struct search {
     /* The likely mistake: the last match that deletes keys, or else the last match. */
     struct {
         const struct history_range *range;
-        uint64_t index;
+        uint64_t index; /* the first entry; 0: there is none */
+        uint64_t last;
         bool deletes;
         bool is_etcd;
     } suspect;
@@ -106,8 +109,25 @@ static void print_write(struct search *search, const struct logged_write *write)
     if (search->count == 0) {
         printf("  %10s  %-*s  %s\n", "REVISION", (int)strlen(time.text), "TIME", "COMMAND");
     }
-    printf("  %10" PRIu64 "  %s  %.*s\n", entry->index, time.text,
-           SLICE_ARGS(buf_slice(&search->line)));
+    const bool is_by_key = search->filter.key.data != NULL || search->filter.pattern != NULL;
+    printf("  %10" PRIu64 "  %s  %.*s%s\n", entry->index, time.text,
+           SLICE_ARGS(buf_slice(&search->line)),
+           is_by_key && search->writes.has_several ? "  (one of several writes in the request)"
+                                                   : "");
+}
+
+static void note_suspect(struct search *search, const struct logged_write *write)
+{
+    const bool deletes = logged_write_deletes(write);
+    if (search->is_window && search->suspect.range == search->range) {
+        search->suspect.last = write->entry->index;
+    } else if (search->is_window || deletes || !search->suspect.deletes) {
+        search->suspect.range = search->range;
+        search->suspect.index = write->entry->index;
+        search->suspect.last = write->entry->index;
+        search->suspect.deletes = deletes;
+        search->suspect.is_etcd = command_is_internal(write->command);
+    }
 }
 
 static bool on_write(struct logged_writes *writes, const struct logged_write *write)
@@ -118,14 +138,14 @@ static bool on_write(struct logged_writes *writes, const struct logged_write *wr
         !logged_write_matches(write, &search->filter)) {
         return true;
     }
-    print_write(search, write);
-    const bool deletes = logged_write_deletes(write);
-    if (deletes || !search->suspect.deletes) {
-        search->suspect.range = search->range;
-        search->suspect.index = entry->index;
-        search->suspect.deletes = deletes;
-        search->suspect.is_etcd = command_is_internal(write->command);
+    /* The archiver logs its progress all the time. */
+    if (!slice_has_prefix(slice_of_string(logged_write_name(write)),
+                          slice_of_string("kv.backup"))) {
+        note_suspect(search, write);
+    } else if (search->filter.command == NULL) {
+        return true;
     }
+    print_write(search, write);
     return ++search->count < search->limit;
 }
 
@@ -206,6 +226,33 @@ static void print_command(const struct search *search, const struct history *his
     printf(" --to-revision %" PRIu64, search->suspect.index - 1);
 }
 
+/* Prints the option of undo that selects the keys of the search. */
+static void print_selection(const struct search *search)
+{
+    const struct slice key = search->filter.key;
+    const bool is_etcd = search->suspect.is_etcd;
+    const struct slice text = key.data != NULL                 ? key
+                              : is_etcd                        ? search->filter.prefix
+                              : search->filter.pattern != NULL ? search->pattern
+                                                               : slice_of_string("*");
+    const char *option = is_etcd ? "--etcd-prefix" : "--pattern";
+    struct buf word = {0};
+    if (text.size > 0 && text.data[0] == '-') {
+        buf_print(&word, "%s=", option);
+    } else {
+        printf(" %s", option);
+    }
+    for (size_t i = 0; i < text.size; i++) {
+        if (key.data != NULL && !is_etcd && strchr("*?[\\", text.data[i]) != NULL) {
+            buf_put_u8(&word, '\\');
+        }
+        buf_put_u8(&word, text.data[i]);
+    }
+    buf_put_u8(&word, 0);
+    shell_quote_print(stdout, (const char *)word.data);
+    buf_done(&word);
+}
+
 static void suggest_commands(const struct search *search, const struct history *history)
 {
     const uint64_t index = search->suspect.index;
@@ -216,14 +263,23 @@ static void suggest_commands(const struct search *search, const struct history *
         }
         return;
     }
-    if (index == 1) {
+    if (index <= 1) {
         return;
     }
-    printf("\nTo preview an undo of revision %" PRIu64 ", the last %s above:\n\n", index,
-           search->suspect.deletes ? "deletion" : "write");
+    const uint64_t last = search->suspect.last;
+    if (last > index) {
+        printf("\nTo preview an undo of the whole range, revisions %" PRIu64 " to %" PRIu64 ":\n\n",
+               index, last);
+    } else {
+        printf("\nTo preview an undo of revision %" PRIu64 ", the last %s above:\n\n", index,
+               search->suspect.deletes ? "deletion" : "write");
+    }
     print_command(search, history, "undo");
-    printf(search->suspect.is_etcd ? " --etcd-prefix ''\n" : " --pattern '*'\n");
-    printf("\nTo write a backup of the moment before it:\n\n");
+    if (last > index) {
+        printf(" --mistake %" PRIu64 "-%" PRIu64, index, last);
+    }
+    print_selection(search);
+    printf("\n\nTo write a backup of the moment before it:\n\n");
     print_command(search, history, "rewind");
     printf(" --output before-%" PRIu64 ".backup\n", index);
 }
@@ -260,6 +316,10 @@ static bool read_options(struct search *search, const struct options *options)
         (void)tool_error("inspect", EXIT_USAGE, "--since must not be later than --until");
         return false;
     }
+    search->is_window =
+        (options_given(options, OPTION_SINCE) || options_given(options, OPTION_FROM)) &&
+        (options_given(options, OPTION_UNTIL) || options_given(options, OPTION_TO));
+    search->pattern = options->values[OPTION_PATTERN].text;
     search->filter.command = options_string(options, OPTION_COMMAND);
     search->filter.key = options->values[OPTION_KEY].text;
     if (options_given(options, OPTION_PATTERN)) {

@@ -119,6 +119,12 @@ static bool add_command(struct logged_writes *writes, const struct entry *entry,
         return add_single(writes, entry, command);
     }
     struct reader rest = reader_of(command->commands);
+    size_t count = 0;
+    for (struct command one; count < 2 && command_next(&rest, &one);) {
+        count += one.operation != OPERATION_GUARD && operation_is_write(one.operation);
+    }
+    writes->has_several = writes->has_several || count > 1;
+    rest = reader_of(command->commands);
     for (struct command one; command_next(&rest, &one);) {
         if (!add_single(writes, entry, &one)) {
             return false;
@@ -164,6 +170,7 @@ void logged_writes_add(struct logged_writes *writes, const struct entry *entry)
         command_check_logged(&command) != 0) {
         return;
     }
+    writes->has_several = false;
     if (command.operation == OPERATION_PART) {
         add_part(writes, &command, entry->time_ms);
     } else if (command.operation == OPERATION_DROP_PARTS) {

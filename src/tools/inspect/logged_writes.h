@@ -28,6 +28,7 @@ struct logged_writes {
     size_t upload_count;
     size_t upload_capacity;
     uint64_t used_index; /* the last entry that has used an upload */
+    bool has_several;    /* during on_write: the request has other writes, too */
 };
 
 /* Calls on_write for each write of an entry that is not void. Entries must come in order. */

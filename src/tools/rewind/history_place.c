@@ -9,14 +9,60 @@
 #include "tools/rewind/directory_history.h"
 
 #include <ctype.h>
+#include <errno.h>
 #include <inttypes.h>
+#include <libgen.h>
 #include <stdlib.h>
+#include <unistd.h>
+
+/* Returns what the directory is, or NULL. */
+static const char *kind_of_place(const char *path)
+{
+    struct inspection inspection;
+    char ignored[HISTORY_ERROR_SIZE];
+    if (inspection_open(&inspection, path, ignored, sizeof ignored) == 0) {
+        inspection_done(&inspection);
+        return "a data directory";
+    }
+    return archive_history_is_at(path) ? "an archive" : NULL;
+}
+
+/* Keeps the sentence in `error` if it is about permissions. */
+static void explain_wrong_place(const char *word, char *error, size_t error_size)
+{
+    if (access(word, R_OK) != 0) {
+        if (errno != EACCES) {
+            (void)snprintf(error, error_size, "%s: %s; name an archive or a data directory", word,
+                           strerror(errno));
+        }
+        return;
+    }
+    char *path = realpath(word, NULL);
+    const char *parent = path == NULL ? NULL : dirname(path);
+    const char *kind = parent == NULL ? NULL : kind_of_place(parent);
+    if (kind != NULL) {
+        (void)snprintf(error, error_size,
+                       "%s is not an archive or a data directory; name its parent, %s, which is %s",
+                       word, parent, kind);
+    } else {
+        (void)snprintf(
+            error, error_size,
+            "%s is not an archive or a data directory; name the place that `kvapp client "
+            "backup --log-every` writes to, or a server's --data-dir",
+            word);
+    }
+    free(path);
+}
 
 struct history *history_open(const char *word, char *error, size_t error_size)
 {
     struct inspection inspection;
     if (inspection_open(&inspection, word, error, error_size) != 0) {
-        return archive_history_is_at(word) ? archive_history_open(word, error, error_size) : NULL;
+        if (archive_history_is_at(word)) {
+            return archive_history_open(word, error, error_size);
+        }
+        explain_wrong_place(word, error, error_size);
+        return NULL;
     }
     struct history *history = directory_history_read(&inspection, DIRECTORY_COMMITTED);
     if (history->range_count == 0) {

@@ -158,6 +158,10 @@ static void report(const struct rewinding *rewinding)
         (void)fputs("\nTo create a new single-node cluster from it:\n\n    kvapp restore", out);
         shell_quote_print_path(out, rewinding->output);
         (void)fprintf(out, " --data-dir rewound-%" PRIu64 "\n", index);
+        (void)fputs(
+            "\nFor a cluster of several members, restore it on each one, with that member's "
+            "--node-id\nand the same --cluster. See `kvapp restore --help`.\n",
+            out);
     }
 }
 

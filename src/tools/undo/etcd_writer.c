@@ -17,6 +17,9 @@ enum {
     TXN_KEYS_MAX = 120, /* By default, a Txn may have 128 operations. */
     TXN_SIZE_MAX = 512 * 1024,
     RETRY_MS = 50,
+    GRACE_MS = 3000, /* for the last reply after Ctrl-C */
+    COMPARE_RESULT = 1,
+    RESULT_NOT_EQUAL = 3,
 };
 
 /* The slices point into the state of the moment. */
@@ -27,7 +30,7 @@ struct etcd_put {
 };
 
 struct etcd_writer {
-    struct plan *plan;
+    struct plan *plan; /* NULL: delete the keys instead */
     struct kvapp_client *client;
     struct grpc_link *link;
     uint32_t timeout_ms;
@@ -37,13 +40,19 @@ struct etcd_writer {
     int64_t granted; /* the last lease */
     struct buf request;
     bool has_retried; /* The last call was sent more than once. */
+    uint64_t give_up_ns;
     char refusal[256];
 };
 
-static bool is_interrupted(void *context)
+/* A Txn that is abandoned immediately could be applied after the follower's last look at the log.
+ */
+static bool gives_up(void *context)
 {
-    (void)context;
-    return interrupt_pending();
+    struct etcd_writer *writer = context;
+    if (writer->give_up_ns == 0 && interrupt_pending()) {
+        writer->give_up_ns = clock_now_ns() + GRACE_MS * 1000000ULL;
+    }
+    return writer->give_up_ns != 0 && clock_now_ns() >= writer->give_up_ns;
 }
 
 static bool error_has(const struct etcd_writer *writer, const char *text)
@@ -60,7 +69,7 @@ static int call(struct etcd_writer *writer, const char *method, struct slice *re
             grpc_link_call(writer->link, method, true, buf_slice(&writer->request), ret_response);
         const bool is_transient = status == KV_ERR_OUTCOME_UNKNOWN || status == KV_ERR_TIMEOUT ||
                                   status == KV_ERR_CONNECTION;
-        if (!is_transient || clock_now_ns() >= until_ns || interrupt_pending()) {
+        if (!is_transient || clock_now_ns() >= until_ns || gives_up(writer)) {
             return status;
         }
         const struct timespec pause = {.tv_nsec = RETRY_MS * 1000L * 1000};
@@ -80,18 +89,32 @@ static int grant(struct etcd_writer *writer, int64_t id, int64_t ttl)
     return status == KV_ERR_INVALID && error_has(writer, "lease already exists") ? 0 : status;
 }
 
-static void encode_put(const struct etcd_put *put, bool is_conditional, struct buf *out)
+static void encode_mark(struct slice key, struct buf *out)
 {
+    const size_t compare = protobuf_begin(out, TXN_COMPARE);
+    protobuf_put_number(out, COMPARE_RESULT, RESULT_NOT_EQUAL);
+    protobuf_put_number(out, COMPARE_TARGET, TARGET_MODIFIED);
+    protobuf_put_bytes(out, COMPARE_KEY, key);
+    protobuf_put_number(out, COMPARE_MODIFIED, OWN_TXN_MARK);
+    protobuf_end(out, compare);
+}
+
+static void encode_write(struct etcd_writer *writer, const struct etcd_put *put)
+{
+    struct buf *out = &writer->request;
+    const bool deletes = writer->plan == NULL;
     const size_t outer = protobuf_begin(out, TXN_SUCCESS);
     const size_t txn = protobuf_begin(out, OP_TXN);
-    if (is_conditional) {
+    if (deletes || !writer->plan->replaces) {
         etcd_put_revision_compare(out, put->key, put->revision);
     }
     const size_t success = protobuf_begin(out, TXN_SUCCESS);
-    const size_t request = protobuf_begin(out, OP_PUT);
+    const size_t request = protobuf_begin(out, deletes ? OP_DELETE : OP_PUT);
     protobuf_put_bytes(out, KEY, put->key);
-    protobuf_put_bytes(out, PUT_VALUE, put->version.value);
-    protobuf_put_number(out, PUT_LEASE, (uint64_t)put->version.lease);
+    if (!deletes) {
+        protobuf_put_bytes(out, PUT_VALUE, put->version.value);
+        protobuf_put_number(out, PUT_LEASE, (uint64_t)put->version.lease);
+    }
     protobuf_end(out, request);
     protobuf_end(out, success);
     protobuf_end(out, txn);
@@ -118,10 +141,16 @@ static int send_txn(struct etcd_writer *writer, const struct etcd_put *puts, siz
 {
     struct slice response;
     buf_clear(&writer->request);
+    if (writer->plan != NULL && writer->plan->later->mistake_end != 0) {
+        encode_mark(puts[0].key, &writer->request);
+    }
     for (size_t i = 0; i < count; i++) {
-        encode_put(&puts[i], !writer->plan->replaces, &writer->request);
+        encode_write(writer, &puts[i]);
     }
     int status = call(writer, "KV/Txn", &response);
+    if (writer->plan == NULL) {
+        return status;
+    }
     const bool has_retried = writer->has_retried;
     bool is_put[TXN_KEYS_MAX] = {false};
     struct reader fields = reader_of(response);
@@ -142,11 +171,17 @@ static int flush(struct etcd_writer *writer)
 {
     size_t step = writer->count;
     for (size_t at = 0; at < writer->count;) {
+        if (writer->plan != NULL && interrupt_pending()) {
+            return KV_ERR_STOPPED;
+        }
         const size_t count = least(step, writer->count - at);
         const int status = send_txn(writer, &writer->puts[at], count);
         if (status == KV_ERR_INVALID && count > 1) {
             step = count / 2;
             continue;
+        }
+        if (status != 0 && (status != KV_ERR_INVALID || writer->plan == NULL)) {
+            return status;
         }
         if (status == KV_ERR_INVALID && error_has(writer, "lease not found")) {
             tally_add(&writer->plan->tally, OUTCOME_EXPIRED, 0, writer->puts[at].key);
@@ -154,8 +189,6 @@ static int flush(struct etcd_writer *writer)
             tally_add(&writer->plan->tally, OUTCOME_REFUSED, 0, writer->puts[at].key);
             text_copy(writer->refusal, sizeof writer->refusal,
                       slice_of_string(kvapp_client_error(writer->client)));
-        } else if (status != 0) {
-            return status;
         }
         at += count;
     }
@@ -189,7 +222,7 @@ bool write_etcd_keys(struct plan *plan, struct kvapp_client *client, uint32_t ti
         .plan = plan, .client = client, .link = grpc_link_new(client), .timeout_ms = timeout_ms};
     struct key_walk walk = {0};
     int status = 0;
-    kvapp_client_interrupt_when(client, is_interrupted, NULL);
+    kvapp_client_interrupt_when(client, gives_up, &writer);
     for (struct planned_key key; status == 0 && plan_next(plan, &walk, &key);) {
         status = add_key(&writer, &key);
     }
@@ -204,6 +237,23 @@ bool write_etcd_keys(struct plan *plan, struct kvapp_client *client, uint32_t ti
     grpc_link_free(writer.link);
     kvapp_client_free(client);
     return status == 0;
+}
+
+int delete_etcd_keys(struct slice keys, struct kvapp_client *client, uint32_t timeout_ms)
+{
+    struct etcd_writer writer = {
+        .client = client, .link = grpc_link_new(client), .timeout_ms = timeout_ms};
+    struct reader rest = reader_of(keys);
+    int status = 0;
+    for (struct revived_key key; status == 0 && revived_key_next(&rest, &key);) {
+        writer.puts[writer.count++] = (struct etcd_put){.key = key.name, .revision = key.revision};
+        if (rest.left == 0 || writer.count == TXN_KEYS_MAX) {
+            status = flush(&writer);
+        }
+    }
+    buf_done(&writer.request);
+    grpc_link_free(writer.link);
+    return status;
 }
 
 int read_etcd_cluster_id(struct kvapp_client *client, uint64_t *ret_id)

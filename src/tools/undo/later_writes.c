@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 enum { REQUEST_DELETE_RANGE = 3 }; /* a field of a Txn's operation */
+enum { CONDITION_MODIFIED = 6 };   /* a field of a Txn's condition */
 
 /* ---- the selection ---- */
 
@@ -73,6 +74,14 @@ static struct key_write *write_of(struct later_writes *later, unsigned database,
     return write;
 }
 
+static uint64_t last_write(const struct later_writes *later, unsigned database,
+                           struct key_write write, uint64_t from)
+{
+    const bool was_deleted = write.index != 0 && write.index < from && write.expires_ms == 0;
+    return database >= DATABASES || was_deleted ? write.index
+                                                : larger(write.index, later->flushes[database]);
+}
+
 /* Notes a key that the entry has changed. Returns whether that counts as a write. */
 static bool note_change(struct later_writes *later, unsigned database, struct slice key)
 {
@@ -87,6 +96,13 @@ static bool note_change(struct later_writes *later, unsigned database, struct sl
         item == NULL && write->expires_ms != 0 && write->expires_ms <= kv_time_ms(later->kv);
     if (later->is_expiry || has_expired) {
         return false;
+    }
+    if (later->is_own && item != NULL && write->index != later->entry.index &&
+        (database == ETCD_KEYS_DATABASE || item->facts.modify == later->entry.index) &&
+        last_write(later, database, *write, 0) > later->mistake_end) {
+        buf_put_u8(&later->revived, (uint8_t)database);
+        buf_put_sized(&later->revived, key);
+        buf_put_u64(&later->revived, item->facts.modify);
     }
     later->entry.deleted += item == NULL && write->index != later->entry.index;
     *write = (struct key_write){later->entry.index, item == NULL ? 0 : item_earliest(item)};
@@ -121,6 +137,44 @@ static void note_deletes(struct later_writes *later, unsigned database, struct s
     }
 }
 
+/* ---- undo's own writes ---- */
+
+bool revived_key_next(struct reader *keys, struct revived_key *ret_key)
+{
+    if (keys->left == 0) {
+        return false;
+    }
+    ret_key->database = reader_u8(keys);
+    ret_key->name = reader_sized(keys);
+    ret_key->revision = reader_u64(keys);
+    return true;
+}
+
+static bool is_own_session(const struct later_writes *later, uint64_t session)
+{
+    for (size_t at = 0; at < later->own_sessions.size; at += sizeof session) {
+        if (get_u64(later->own_sessions.data + at) == session) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void later_writes_own_session(struct later_writes *later, uint64_t session)
+{
+    if (later->mistake_end != 0 && session != 0 && !is_own_session(later, session)) {
+        buf_put_u64(&later->own_sessions, session);
+    }
+}
+
+static bool has_own_session(const struct later_writes *later, const struct entry *entry)
+{
+    struct command command;
+    return later->own_sessions.size > 0 &&
+           command_decode(entry_command(entry->kind, entry->payload), &command) == 0 &&
+           is_own_session(later, command.session);
+}
+
 /* ---- what an entry asks for ---- */
 
 static void add_delete(struct later_writes *later, unsigned database, struct slice key,
@@ -151,6 +205,9 @@ static void add_etcd_call(struct later_writes *later, const struct command *call
         for (struct slice operation; next_repeated(&fields, TXN_SUCCESS, &operation);) {
             add_etcd_delete(later, protobuf_bytes(operation, REQUEST_DELETE_RANGE));
         }
+    } else if (is_txn && later->mistake_end != 0) {
+        const struct slice condition = protobuf_bytes(request, TXN_COMPARE);
+        later->is_own = protobuf_number(condition, CONDITION_MODIFIED) == OWN_TXN_MARK;
     }
 }
 
@@ -253,6 +310,7 @@ static bool is_purge(const struct entry *entry)
 void later_writes_add(struct later_writes *later, const struct entry *entry, bool is_void)
 {
     later->is_expiry = is_void || is_purge(entry);
+    later->is_own = has_own_session(later, entry);
     if (!is_void) {
         logged_writes_add(&later->logged, entry);
     }
@@ -283,10 +341,7 @@ uint64_t later_writes_last(const struct later_writes *later, const struct key_wa
 {
     const struct key_write *writes = later->keys[walk->database];
     const struct key_write write = writes == NULL ? (struct key_write){0} : writes[walk->rank];
-    const bool was_deleted = write.index != 0 && write.index < from && write.expires_ms == 0;
-    return walk->database >= DATABASES || was_deleted
-               ? write.index
-               : larger(write.index, later->flushes[walk->database]);
+    return last_write(later, walk->database, write, from);
 }
 
 void later_writes_init(struct later_writes *later, struct kv *kv,
@@ -314,5 +369,7 @@ void later_writes_done(struct later_writes *later)
     }
     logged_writes_done(&later->logged);
     buf_done(&later->deletes);
+    buf_done(&later->own_sessions);
+    buf_done(&later->revived);
     kv_free(later->past);
 }

@@ -68,7 +68,30 @@ struct later_writes {
     uint32_t flushed;   /* a bit for each database that it has flushed */
     bool is_expiry;     /* The server has logged it to expire keys or leases. */
     struct notable_write entry;
+
+    /* While undo writes: */
+    uint64_t mistake_end;    /* the mistake's last entry; 0: do not collect `revived` */
+    struct buf own_sessions; /* u64 each */
+    bool is_own;             /* Undo has sent the entry. */
+    struct buf revived;      /* for revived_key_next; the caller clears it */
 };
+
+/* etcd has no sessions, so undo marks each Txn with the condition that a key does not have this
+ * modify revision. */
+#define OWN_TXN_MARK UINT64_C(0x7fffffff756e646f)
+
+/* A key that undo has restored although the application had written it after the mistake. */
+struct revived_key {
+    unsigned database;
+    struct slice name;
+    uint64_t revision; /* of undo's write */
+};
+
+/* Returns false after the last key. */
+bool revived_key_next(struct reader *keys, struct revived_key *ret_key);
+
+/* Declares that the writes of this session are undo's own. Ignores 0 and repetitions. */
+void later_writes_own_session(struct later_writes *later, uint64_t session);
 
 /* `kv` has the state of the moment. It and `selection` must outlive `later`. */
 void later_writes_init(struct later_writes *later, struct kv *kv,

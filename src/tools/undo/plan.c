@@ -114,7 +114,7 @@ static enum outcome decide(const struct plan *plan, const struct key_walk *walk,
 static bool check_in(struct plan *plan)
 {
     if (progress_is_due(&plan->progress)) {
-        uint64_t count = plan->restored;
+        uint64_t count = minus(plan->restored, plan->revived);
         for (size_t i = 0; i < OUTCOMES; i++) {
             count += plan->tally.counts[i];
         }
@@ -128,7 +128,8 @@ bool plan_next(struct plan *plan, struct key_walk *walk, struct planned_key *ret
     walk->selection = plan->later->selection;
     walk->map = kv_map(plan->later->past);
     for (const struct item *item; (item = key_walk_next(walk)) != NULL;) {
-        if (walk->rank % KEYS_PER_CHECK == 0 && !check_in(plan)) {
+        if ((walk->rank % KEYS_PER_CHECK == 0 && !check_in(plan)) ||
+            (plan->before_key != NULL && !plan->before_key(plan))) {
             return false;
         }
         if (map_is_expired(walk->map, item)) {

@@ -26,7 +26,7 @@ struct tally {
 };
 
 struct plan {
-    const struct later_writes *later;
+    struct later_writes *later;
     uint64_t first; /* The mistake has the entries from `first` to `last`; 0: there is none. */
     uint64_t last;
     uint64_t mistake_ms; /* when it began; without one, the time of the moment */
@@ -39,6 +39,8 @@ struct plan {
     struct progress progress;
     struct tally tally;
     uint64_t restored; /* keys that a writer has restored; they are not in the tally */
+    uint64_t revived;  /* those of them that had been deleted meanwhile; they are in the tally */
+    bool (*before_key)(struct plan *plan); /* may advance `later`; false ends the plan; or NULL */
 };
 
 /* A key to restore. */
@@ -52,7 +54,7 @@ struct planned_key {
 };
 
 /* Returns the next key to restore, which the caller counts, and counts the keys that it skips.
- * Returns false at the end, or after Ctrl-C. `walk` starts zeroed. */
+ * Returns false at the end, or when it is stopped. `walk` starts zeroed. */
 bool plan_next(struct plan *plan, struct key_walk *walk, struct planned_key *ret_key);
 
 /* Counts a key. */

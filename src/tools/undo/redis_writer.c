@@ -7,6 +7,12 @@
 #include "tools/common/interrupt.h"
 #include "tools/transfer/import_keys.h"
 
+enum {
+    DELETES_SIZE_MAX = 64 * 1024, /* of one batch */
+    LAST_REPLIES_MS = 10000,      /* after Ctrl-C or an error */
+    WAIT_MS = 100,
+};
+
 struct redis_writer {
     struct import_keys keys;
     struct plan *plan;
@@ -26,9 +32,11 @@ static void on_left_out(struct import_keys *keys, enum import_result result,
     }
 }
 
-static void on_waiting(struct import_keys *keys)
+/* The client opens a new session if the cluster has lost the old one. */
+static void note_session(struct import_keys *keys)
 {
-    (void)keys; /* plan_next shows the progress. */
+    struct redis_writer *writer = CONTAINER_OF(keys, struct redis_writer, keys);
+    later_writes_own_session(writer->plan->later, keys->client->session.id);
 }
 
 static bool write_key(struct redis_writer *writer, const struct planned_key *planned)
@@ -58,6 +66,16 @@ static bool write_key(struct redis_writer *writer, const struct planned_key *pla
            import_fail(&writer->keys, "a value cannot be copied: %s", input.error);
 }
 
+/* A write that is abandoned could be applied after the follower's last look at the log. */
+static void await_last_replies(struct import_keys *keys)
+{
+    const uint64_t until_ns = clock_now_ns() + LAST_REPLIES_MS * 1000000ULL;
+    kvapp_client_interrupt_when(keys->client, NULL, NULL);
+    while (keys->in_flight > 0 && clock_now_ns() < until_ns) {
+        (void)kvapp_client_run(keys->client, WAIT_MS);
+    }
+}
+
 bool write_redis_keys(struct plan *plan, struct kvapp_client *client, uint32_t timeout_ms,
                       char *error, size_t error_size)
 {
@@ -66,22 +84,48 @@ bool write_redis_keys(struct plan *plan, struct kvapp_client *client, uint32_t t
                                            .timeout_ms = timeout_ms,
                                            .now_ms = plan->now_ms,
                                            .left_out = on_left_out,
-                                           .waiting = on_waiting},
+                                           .waiting = note_session},
                                   .plan = plan};
     struct import_keys *keys = &writer.keys;
     struct key_walk walk = {0};
     kvapp_client_interrupt_when(client, import_gives_up, keys);
     for (struct planned_key key; plan_next(plan, &walk, &key) && write_key(&writer, &key);) {
         plan->restored = keys->counts[IMPORT_DONE];
+        note_session(keys);
     }
     if (interrupt_pending()) {
         (void)import_fail(keys, "interrupted");
     }
     const bool is_finished = import_finish(keys);
+    await_last_replies(keys);
+    note_session(keys);
     plan->restored = keys->counts[IMPORT_DONE];
     text_copy(error, error_size, slice_of_string(is_finished ? keys->refusal : keys->error));
     kvapp_client_free(client); /* Requests in flight refer to `keys`. */
     import_keys_done(keys);
     buf_done(&writer.dump);
     return is_finished;
+}
+
+int delete_redis_keys(struct slice keys, struct kvapp_client *client)
+{
+    struct buf commands = {0};
+    struct reader rest = reader_of(keys);
+    int status = 0;
+    for (struct revived_key key; status == 0 && revived_key_next(&rest, &key);) {
+        const struct command remove = {.operation = OPERATION_DELETE,
+                                       .database = (uint8_t)key.database,
+                                       .key = key.name,
+                                       .has_expected = true,
+                                       .expected_revision = key.revision};
+        command_encode_into_batch(&remove, &commands);
+        if (rest.left == 0 || commands.size >= DELETES_SIZE_MAX) {
+            const struct command batch = command_batch(buf_slice(&commands), true);
+            struct kvapp_reply reply;
+            status = client_call(client, &batch, NULL, &reply);
+            buf_clear(&commands);
+        }
+    }
+    buf_done(&commands);
+    return status;
 }

@@ -1,5 +1,6 @@
 #include "tools/undo/report.h"
 
+#include "base/amounts.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 
@@ -55,19 +56,15 @@ void report_plan(const struct plan *plan, const struct notable_write *mistake, c
     (void)fflush(stdout);
 }
 
-/* Returns the number of keys. */
-static uint64_t print_counts(const struct tally *tally)
+static void print_counts(const struct tally *tally)
 {
-    uint64_t total = 0;
     for (size_t i = 0; i < OUTCOMES; i++) {
-        total += tally->counts[i];
         if (tally->counts[i] > 0) {
             printf("%10" PRIu64 "  %s: %.*s%s\n", tally->counts[i], outcome_texts[i],
                    SLICE_ARGS(buf_slice(&tally->samples[i])),
                    tally->counts[i] > SAMPLES_MAX ? ", ..." : "");
         }
     }
-    return total;
 }
 
 static void print_ttls(const struct plan *plan)
@@ -99,6 +96,7 @@ static void print_advice(const struct plan *plan)
                "latest values, use --to-revision %" PRIu64 ".\n",
                plan->first - 1);
     }
+    printf("Keys that did not exist at the moment stay, even if the mistake created them.\n");
     print_ttls(plan);
 }
 
@@ -106,11 +104,7 @@ void report_preview(const struct plan *plan, const struct options *options)
 {
     const uint64_t *counts = plan->tally.counts;
     printf("\n");
-    if (print_counts(&plan->tally) == 0) {
-        printf("No %s key matched at that moment.\n",
-               key_selection_is_etcd(plan->later->selection) ? "etcd" : "Redis");
-        return;
-    }
+    print_counts(&plan->tally);
     printf("\n");
     print_advice(plan);
     if (counts[OUTCOME_MISSING] + counts[OUTCOME_OVERWRITTEN] == 0) {
@@ -123,8 +117,8 @@ void report_preview(const struct plan *plan, const struct options *options)
 
 void report_result(const struct plan *plan)
 {
-    printf("\n%10" PRIu64 "  restored\n", plan->restored);
-    (void)print_counts(&plan->tally);
+    printf("\n%10" PRIu64 "  restored\n", minus(plan->restored, plan->revived));
+    print_counts(&plan->tally);
     (void)fflush(stdout);
 }
 

@@ -16,6 +16,7 @@
 #include "tools/common/time_text.h"
 #include "tools/recovery/log_replay.h"
 #include "tools/rewind/history_place.h"
+#include "tools/undo/log_follower.h"
 #include "tools/undo/report.h"
 #include "tools/undo/writers.h"
 
@@ -39,6 +40,7 @@ struct undo {
     struct log_fetch fetch;
     struct later_writes later;
     struct plan plan;
+    struct log_follower follower;
     char error[2 * HISTORY_ERROR_SIZE];
 };
 
@@ -179,26 +181,78 @@ static const struct notable_write *choose_mistake(struct undo *undo)
     return mistake;
 }
 
+static bool follow(struct plan *plan)
+{
+    return log_follower_poll(&CONTAINER_OF(plan, struct undo, plan)->follower);
+}
+
 static int write_keys(struct undo *undo)
 {
     struct plan *plan = &undo->plan;
-    struct kvapp_client *client = undo->client;
-    undo->client = NULL;
+    struct kvapp_client *client;
     interrupt_hold_all();
+    if (kvapp_client_new(&undo->connection.options, &client) != 0) {
+        return tool_error("undo", EXIT_NO_ANSWER, "%s", undo->connection.reason);
+    }
+    const bool follows = plan->is_current && !plan->replaces && plan->first != 0;
+    if (follows) {
+        undo->replay.progress.is_wanted = false;
+        undo->follower = (struct log_follower){.plan = plan,
+                                               .fetch = &undo->fetch,
+                                               .options = &undo->connection.options,
+                                               .client = undo->client};
+        log_follower_begin(&undo->follower);
+        plan->before_key = follow;
+    }
     const bool is_finished =
         (key_selection_is_etcd(&undo->selection) ? write_etcd_keys : write_redis_keys)(
             plan, client, undo->connection.options.timeout_ms, undo->error, sizeof undo->error);
+    const bool has_followed = !follows || log_follower_finish(&undo->follower);
     progress_end(&plan->progress);
     report_result(plan);
+    if (!has_followed) {
+        (void)tool_error("undo", EXIT_NO_ANSWER,
+                         "cannot follow the cluster's log (%s), so keys that the application "
+                         "deleted in the last seconds may have come back",
+                         undo->follower.error);
+    }
     if (!is_finished) {
         (void)tool_error("undo", EXIT_NO_ANSWER, "%s", undo->error);
-        (void)fputs("Some keys are not restored yet. It is safe to continue with:\n\n", stderr);
+    }
+    if (!is_finished || !has_followed) {
+        (void)fputs("Some keys may not be restored yet. It is safe to continue with:\n\n", stderr);
         report_command(plan, undo->options, stderr);
         return EXIT_NO_ANSWER;
     }
     return plan->tally.counts[OUTCOME_REFUSED] == 0
                ? EXIT_DONE
                : tool_error("undo", EXIT_FAILED, "some keys were refused: %s", undo->error);
+}
+
+static bool has_keys(const struct key_selection *selection, const struct map *map)
+{
+    struct key_walk walk = {.selection = selection, .map = map};
+    const struct item *item = key_walk_next(&walk);
+    while (item != NULL && map_is_expired(map, item)) {
+        item = key_walk_next(&walk);
+    }
+    return item != NULL;
+}
+
+static int fail_without_keys(const struct undo *undo)
+{
+    const struct kv *past = undo->later.past;
+    const bool is_etcd = key_selection_is_etcd(&undo->selection);
+    struct key_selection etcd = undo->selection;
+    etcd.first_database = ETCD_KEYS_DATABASE;
+    etcd.end_database = ETCD_KEYS_DATABASE + 1;
+    return tool_error("undo", EXIT_FAILED, "no %s key matches '%s' at revision %" PRIu64 "; %s",
+                      is_etcd ? "etcd" : "Redis",
+                      options_string(undo->options, is_etcd ? OPTION_ETCD_PREFIX : OPTION_PATTERN),
+                      kv_applied_index(past),
+                      has_keys(&etcd, kv_map(past))
+                          ? "etcd keys do, so use --etcd-prefix instead of --pattern"
+                          : "undo only restores keys that existed at that moment");
 }
 
 static int carry_out(struct undo *undo)
@@ -211,6 +265,13 @@ static int carry_out(struct undo *undo)
                           "--mistake must be after the moment, revision %" PRIu64
                           ", and end by the last known revision, %" PRIu64,
                           moment, end);
+    }
+    if (undo->until_ms != 0 && undo->until_ms < kv_time_ms(undo->later.past)) {
+        return tool_error("undo", EXIT_USAGE, "--until must be after the moment, %s",
+                          time_text_local(kv_time_ms(undo->later.past)).text);
+    }
+    if (!has_keys(&undo->selection, kv_map(undo->later.past))) {
+        return fail_without_keys(undo);
     }
     plan->later = &undo->later;
     plan->now_ms = time_text_now_ms();
@@ -275,6 +336,10 @@ static const char *read_options(struct undo *undo)
     plan->replaces = options_number(options, OPTION_REPLACE_KEYS) != 0;
     plan->shifts_ttls = options_number(options, OPTION_SHIFT_TTLS) != 0;
     plan->is_foreign = options_number(options, OPTION_OTHER_CLUSTER) != 0;
+    if (options->argument_count > 1 && options_given(options, OPTION_PATTERN)) {
+        return "name one data directory or archive, and quote the pattern so that the shell does "
+               "not expand it: --pattern '*'";
+    }
     if (options->argument_count != 1) {
         return "name one data directory or archive, a moment and the keys: "
                "kvapp undo PLACE --to-time '10m ago' --pattern 'user:*'";
@@ -326,6 +391,11 @@ int undo_main(const struct options *options)
         (options_given(options, OPTION_UNTIL) &&
          !history_option_time(options, OPTION_UNTIL, "undo", stdout, &undo.until_ms))) {
         return EXIT_USAGE;
+    }
+    if (options_given(options, OPTION_UNTIL) && undo.target.kind == MOMENT_TIME &&
+        undo.until_ms <= undo.target.value) {
+        (void)fflush(stdout);
+        return tool_error("undo", EXIT_USAGE, "--until must be after --to-time");
     }
     undo.selection = selection_of(options);
     const int exit_status = run(&undo, place);

@@ -14,6 +14,11 @@ bool write_redis_keys(struct plan *plan, struct kvapp_client *client, uint32_t t
 bool write_etcd_keys(struct plan *plan, struct kvapp_client *client, uint32_t timeout_ms,
                      char *error, size_t error_size);
 
+/* Delete each of the keys (revived_key_next) if it still has its revision. They return 0 or an
+ * error of `client`. */
+int delete_redis_keys(struct slice keys, struct kvapp_client *client);
+int delete_etcd_keys(struct slice keys, struct kvapp_client *client, uint32_t timeout_ms);
+
 /* Asks the cluster for its id as an etcd client. Returns 0 or an error of `client`. */
 int read_etcd_cluster_id(struct kvapp_client *client, uint64_t *ret_id);
 

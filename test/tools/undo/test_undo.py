@@ -173,6 +173,107 @@ def later_writes_and_deletes_are_kept_even_after_the_end_of_the_history(env: Env
     expect_equal(site.ask("MGET", *users[:3]), [b"old 0", b"old 1", b"old 2"], "replaced values")
 
 
+@case(timeout=120)
+def deletes_during_the_undo_hold(env: Environment) -> None:
+    site = Site(env)
+    large = os.urandom(1200 * 1024)
+    fill_users(site.cluster, 6)
+    ask(site.cluster, ("SET", "large", large), ("RPUSH", "long", *[large[:500000]] * 4),
+        ("SELECT", 5), ("SET", "five", 5))
+    line = "kvapp undo data --to-revision %d --pattern '[^m]*' --yes" % site.revision()
+    site.ask("FLUSHALL")
+    with site.shell.held(line) as undo:
+        ask(site.cluster, ("DEL", "user:0", "large", "long"), ("SET", "user:1", "new"),
+            ("DEL", "user:1"), ("SET", "user:2", "new", "PX", 1), ("DEL", "user:3"),
+            ("SET", "user:3", "old 3"), ("SELECT", 5), ("UNLINK", "five"))
+        wait_until(lambda: site.ask("EXISTS", "user:2") == 0, 30, "the key expires")
+        expect_equal(counts(undo.finish()), {"restored": 2, DELETED: 6, RACED: 1}, "the outcomes")
+    expect_equal(sorted(site.ask("KEYS", "*")), [b"user:3", b"user:4", b"user:5"], "the keys")
+    expect_equal(ask(site.cluster, ("SELECT", 5), ("DBSIZE",))[1], 0, "the keys of database 5")
+
+
+@case(timeout=120)
+def a_second_flush_during_the_undo_holds_even_after_an_interruption(env: Environment) -> None:
+    site = Site(env)
+    for is_interrupted in (False, True):
+        fill_users(site.cluster, 10000)
+        line = "kvapp undo data --to-revision %d --pattern '*' --yes" % site.revision()
+        site.ask("FLUSHALL")
+        with site.shell.held(line) as undo:
+            ask(site.cluster, ("FLUSHALL",), ("SET", "user:1", "new"))
+            undo.release()
+            if is_interrupted:
+                wait_until(lambda: site.ask("DBSIZE") > 1 or undo.process.poll() is not None, 60,
+                           "the first keys")
+                undo.process.send_signal(signal.SIGINT)
+            output = undo.finish()
+        expect_equal((site.ask("KEYS", "*"), counts(output)["restored"]), ([b"user:1"], 0), output)
+
+
+@case(timeout=60)
+def etcd_deletes_during_the_undo_hold(env: Environment) -> None:
+    site = Site(env, "--etcd-max-txn-ops", "4")
+    for name in b"abcdefgh":
+        site.etcd("kv/put", key=b"%c" % name, value=b"old")
+    site.etcd("kv/deleterange", key=b"a", range_end=b"z")
+    with site.shell.held(suggested(site.shell.run("kvapp inspect data --command del"))
+                         + " --yes") as undo:
+        site.etcd("kv/deleterange", key=b"a", range_end=b"g")
+        site.etcd("kv/put", key=b"b", value=b"old")
+        site.etcd("lease/grant", ID=7, TTL=5000)
+        site.etcd("kv/put", key=b"g", value=b"new", lease=7)
+        site.etcd("lease/revoke", ID=7)
+        expect_equal(counts(undo.finish()), {"restored": 1, DELETED: 6, RACED: 1}, "the outcomes")
+    expect_equal(site.etcd_keys(), {b"b": (b"old", 0), b"h": (b"old", 0)}, "the keys")
+
+
+@case(timeout=60)
+def inspect_suggests_the_range_and_the_keys_of_the_search(env: Environment) -> None:
+    site = Site(env)
+    keys = ("cfg:1", "cfg:2", "cfg:3", "-[a]*", "other")
+    site.ask("MSET", *[word for key in keys for word in (key, "old")])
+    time.sleep(0.01)
+    since = "kvapp inspect data --since @%.3f" % time.time()
+    time.sleep(0.01)
+    ask(site.cluster, ("SET", "cfg:3", "bad"), ("DEL", "cfg:1", "cfg:2"), ("DEL", "-[a]*", "other"),
+        ("SET", "cfg:2", "bad"), ("SET", "cfg:4", "bad"))
+    site.shell.run("kvapp client backup one.backup")
+    expect("KV.BACKUP" not in site.shell.run(since), "internal writes are hidden")
+    found = site.shell.run(since + " --command kv.backup")
+    expect("KV.BACKUP" in found and "kvapp undo" not in found, "they are listed on request", found)
+    found = site.shell.run(since + " --key cfg:1")
+    expect("DEL cfg:1  (one of several" in found, "the request had more keys", found)
+    preview = site.shell.run(suggested(site.shell.run(since + " --until now --pattern 'cfg:*'")))
+    expect("even if the mistake created them" in preview, "created keys are mentioned", preview)
+    site.shell.run(suggested(preview))
+    site.shell.undo(suggested(site.shell.run(since + " --key='-[a]*'")))
+    expect_equal(site.ask("MGET", *keys), [b"old"] * 4 + [None], "the values")
+
+
+@case(timeout=60)
+def common_slips_are_explained(env: Environment) -> None:
+    site = Site(env)
+    site.etcd("kv/put", key=b"/app/a", value=b"old")
+    moment = " --to-revision %d " % site.revision()
+    site.shell.run("mkdir empty data/inner")
+    undo = "kvapp undo data" + moment
+    for line, status, text in (
+        ("kvapp undo data --pattern '*' --to-time '1m ago' --until '2m ago'", 2,
+         "--until must be after --to-time"),
+        (undo + "--pattern '*' --until '1h ago'", 2, "--until must be after the moment"),
+        (undo + "--pattern 'usr:*' --yes", 1, "no Redis key matches 'usr:*'"),
+        (undo + "--pattern '/app/*'", 1, "use --etcd-prefix"),
+        (undo + "--etcd-prefix /b", 1, "no etcd key matches '/b'"),
+        (undo + "--pattern *", 2, "quote the pattern"),
+        ("kvapp inspect data --pattern *", 2, "quote the pattern"),
+        ("kvapp undo empty --pattern a" + moment, 2, "not an archive or a data directory"),
+        ("kvapp rewind data/inner --output x" + moment, 2, "which is a data directory"),
+        ("kvapp rewind data --output x" + moment, 0, "restore it on each one"),
+    ):
+        output = site.shell.run(line, status)
+        expect(text in output, "%s says %s" % (line, text), output)
+
+
 @case(timeout=60)
 def a_time_finds_the_flush_or_spans_a_bad_deployment(env: Environment) -> None:
     site = Site(env)

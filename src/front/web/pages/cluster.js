@@ -71,12 +71,12 @@ function drawBackup(backup, problems) {
 }
 
 function drawArchive(archive, problems) {
-    const dateOf = (time) => new Date(time).toLocaleString();
+    const dateOf = (time) => new Date(time).toLocaleString(undefined, { timeZoneName: 'short' });
     const isLate = problems.some(({ problem }) => problem.startsWith('archive_'));
     const range = archive.last_revision === 0 ? 'no base backup yet'
         : `${dateOf(archive.first_time_ms)} to ${dateOf(archive.last_time_ms)}`;
     return drawTotal('Restorable range', range,
-        `in ${archive.place}, reported complete ${formatAge(archive.lag_ms)} ago`,
+        `in ${archive.place}, last updated ${formatAge(archive.lag_ms)} ago`,
         `${isLate ? 'warning' : 'plain'} archive`);
 }
 
