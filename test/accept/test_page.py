@@ -20,6 +20,7 @@ import resp
 from browser import ENTER, ESCAPE, RIGHT, TAB
 from cluster import Environment, die_with_parent
 from features import SECRET, SOURCE, break_migration, features_in_use, start_migration
+from regular_backups import RegularBackups
 from tap import Skip, case, expect, expect_equal, run, wait_until
 from web_pages import HAS_TEXT, SCREENS, opened, take_pictures
 
@@ -436,6 +437,19 @@ def the_newest_backup_is_on_the_page(env):
         done = env.client(cluster, "backup", os.path.join(env.folder, "first.backup"))
         expect_equal(done.returncode, 0, "backup: %r" % done.stderr)
         browser.wait(HAS_TEXT, "#totals", "seconds old\nby ")
+
+
+@case(timeout=60)
+def the_restorable_range_has_a_time_zone(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    archive = os.path.join(env.folder, "archive")
+    os.mkdir(archive)
+    with RegularBackups(env, cluster, "--every", "1h", "--log-every", "300ms", archive), \
+            opened(env, "http://%s/" % cluster.wait_leader().http_address) as browser:
+        browser.wait(HAS_TEXT, "#totals", ", last updated ")
+        zone = browser.run("return new Intl.DateTimeFormat(undefined, {timeZoneName: 'short'})"
+                           ".formatToParts().find((part) => part.type === 'timeZoneName').value")
+        browser.wait(HAS_TEXT, "#totals", zone + " to ")
 
 
 @case(timeout=60)

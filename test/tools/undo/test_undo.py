@@ -195,7 +195,8 @@ def deletes_during_the_undo_hold(env: Environment) -> None:
 @case(timeout=120)
 def a_second_flush_during_the_undo_holds_even_after_an_interruption(env: Environment) -> None:
     site = Site(env)
-    for is_interrupted in (False, True):
+
+    def check(is_interrupted: bool) -> None:
         fill_users(site.cluster, 10000)
         line = "kvapp undo data --to-revision %d --pattern '*' --yes" % site.revision()
         site.ask("FLUSHALL")
@@ -208,6 +209,9 @@ def a_second_flush_during_the_undo_holds_even_after_an_interruption(env: Environ
                 undo.process.send_signal(signal.SIGINT)
             output = undo.finish()
         expect_equal((site.ask("KEYS", "*"), counts(output)["restored"]), ([b"user:1"], 0), output)
+
+    check(is_interrupted=False)
+    check(is_interrupted=True)
 
 
 @case(timeout=60)
