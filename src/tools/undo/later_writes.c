@@ -340,8 +340,8 @@ uint64_t later_writes_last(const struct later_writes *later, const struct key_wa
                            uint64_t from)
 {
     const struct key_write *writes = later->keys[walk->database];
-    const struct key_write write = writes == NULL ? (struct key_write){0} : writes[walk->rank];
-    return last_write(later, walk->database, write, from);
+    const struct key_write none = {0};
+    return last_write(later, walk->database, writes == NULL ? none : writes[walk->rank], from);
 }
 
 void later_writes_init(struct later_writes *later, struct kv *kv,
