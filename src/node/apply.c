@@ -307,6 +307,16 @@ static bool go_on(struct kvapp_node *node)
     return true;
 }
 
+/* Returns the count that executing a script's entry would reply with. A follower learns from it
+ * that the script has changed something. */
+static uint64_t count_changes(const struct entry *entry)
+{
+    struct command command;
+    CHECK(command_decode(entry_command(entry->kind, entry->payload), &command) == 0);
+    return operation_is_batch(command.operation) ? reader_count_sized(reader_of(command.commands))
+                                                 : 0;
+}
+
 /* Applies the next entries without executing them, if they are those of scripts whose result this
  * server has kept. */
 static bool adopt_entries(struct kvapp_node *node, struct script_results *results)
@@ -324,7 +334,8 @@ static bool adopt_entries(struct kvapp_node *node, struct script_results *result
         struct slice encoded;
         CHECK(storage_get(node->core.storage, index, &encoded) == 0);
         CHECK(entry_decode(encoded, &node->apply.entry, &node->apply.entry_size) == 0);
-        end_entry(node, (struct reply){.revision = kv_revision(kv) - (last - index)});
+        end_entry(node, (struct reply){.revision = kv_revision(kv) - (last - index),
+                                       .count = count_changes(&node->apply.entry)});
     }
     return true;
 }
