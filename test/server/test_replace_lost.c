@@ -227,7 +227,7 @@ static void a_cluster_with_data_starts_without_all_servers(void **state)
     }
     start(&cluster, 1);
     start(&cluster, 2);
-    run_until(&cluster, leads);
+    run_until(&cluster, all_are_known); /* `leads` also holds with the commit index from before. */
     assert_string_equal(voters(&cluster), "1 2 3");
     end(&cluster);
 }

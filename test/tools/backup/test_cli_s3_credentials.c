@@ -40,13 +40,25 @@ static void set(const char *name, const char *value)
     assert_int_equal(setenv(name, value, 1), 0);
 }
 
+/* clearenv would also remove the variable that selects cmocka's output format. */
+static void unset_settings(void)
+{
+    for (size_t i = 0; environ[i] != NULL;) {
+        char *name = strndup(environ[i], strcspn(environ[i], "="));
+        if (strncmp(name, "CMOCKA_", strlen("CMOCKA_")) == 0 || unsetenv(name) != 0) {
+            i++;
+        }
+        free(name);
+    }
+}
+
 static int set_up(void **state)
 {
     (void)state;
     (void)snprintf(directory, sizeof directory, "/tmp/kvapp-s3-XXXXXX");
     assert_non_null(mkdtemp(directory));
     assert_int_equal(chdir(directory), 0);
-    assert_int_equal(clearenv(), 0);
+    unset_settings();
     set("AWS_CONFIG_FILE", "config");
     set("AWS_SHARED_CREDENTIALS_FILE", "credentials");
     write_file("config", "");
