@@ -29,7 +29,7 @@ def panel(left: int, title: str, peer: str, ratios: list[float], more_is_better:
 def draw(peer: str, titles: list[str], throughput: list[float], cpu: list[float]) -> str:
     width, height = LABEL_WIDTH + 2 * PANEL_WIDTH, TOP + len(titles) * ROW_HEIGHT + 8
     return "\n".join([
-        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
+        f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}"',
         f'viewBox="0 0 {width} {height}" font-family="sans-serif" font-size="13" fill="{INK}">',
         f'<rect width="{width}" height="{height}" fill="white"/>',
         *(text(LABEL_WIDTH - 10, TOP + row * ROW_HEIGHT + 14, title, ' text-anchor="end"')
