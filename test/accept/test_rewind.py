@@ -179,9 +179,10 @@ def cause_faults(load: Load, archiver: Any, archive: Directory | Minio,
         time.sleep(max(0, start + due_s - time.monotonic()))
         expect(load.is_alive(), "the load has not failed")
         fault()
-        if archiver.process.poll() is not None:  # It refuses to start without its directory.
-            expect(not os.path.exists(archive.place), "the archiver runs", archiver.output())
-        if fault == archive.start and archiver.process.poll() is not None:
+        # The archiver refuses to start without its directory. A service manager would retry.
+        if archiver.process.poll() is not None:
+            expect("is not a folder" in archiver.output().splitlines()[-1], "the archiver runs",
+                   archiver.output())
             archiver.start()
 
 
