@@ -5,6 +5,9 @@
  * A member is caught up when it has everything that was committed one heartbeat ago. Newer entries
  * may still be on their way.
  *
+ * A stopping server tries each member once. A member that returns the leadership is probably
+ * stopping too, and the two would otherwise pass it back and forth until they exit.
+ *
  * After a transfer, a stopping server stays for LEAVE_MS. Followers that do not know the new leader
  * yet then learn immediately that their forwarded writes were not accepted.
  */
@@ -63,6 +66,16 @@ static bool is_better(const struct kvapp_node *node, uint64_t id, uint64_t than)
                                                          raft_match_index(node->core.raft, than));
 }
 
+static bool may_try(const struct leadership_transfer *transfer, uint64_t id)
+{
+    for (size_t i = 0; i < transfer->tried_count; i++) {
+        if (transfer->tried[i] == id) {
+            return false;
+        }
+    }
+    return transfer->tried_count < MEMBERS_MAX;
+}
+
 /* Returns the voter that should lead next: the one with the highest priority, then with the longest
  * log. Returns 0 if no other voter is ready. */
 static uint64_t successor(const struct kvapp_node *node)
@@ -73,6 +86,7 @@ static uint64_t successor(const struct kvapp_node *node)
         const struct raft_member *member = &membership->members[i];
         if (member->voter && member->id != node->config.id && peer_is_reachable(node, member->id) &&
             leadership_transfer_is_caught_up(node, member->id) &&
+            may_try(&node->transfer, member->id) &&
             (best == 0 || is_better(node, member->id, best))) {
             best = member->id;
         }
@@ -80,11 +94,13 @@ static uint64_t successor(const struct kvapp_node *node)
     return best;
 }
 
-/* The transfer fails if this server has just found that it does not lead any more. */
-static void start_transfer(struct kvapp_node *node, uint64_t to)
+/* The transfer fails if this server has just found that it does not lead any more. Returns false
+ * if there was no memory. */
+static bool start_transfer(struct kvapp_node *node, uint64_t to)
 {
     int err = step_transfer(node, to);
     CHECK(err == 0 || err == KV_ERR_NOT_LEADER || err == KV_ERR_NO_MEMORY);
+    return err != KV_ERR_NO_MEMORY;
 }
 
 static void transfer_to_higher_priority(struct kvapp_node *node)
@@ -103,7 +119,7 @@ static void transfer_to_higher_priority(struct kvapp_node *node)
               ", not %" PRIu32,
               to, peer_priority(&node->shared, to), node->options.priority);
         node->transfer.retry_ms = now_ms + RETRY_MS;
-        start_transfer(node, to);
+        (void)start_transfer(node, to);
     }
 }
 
@@ -144,27 +160,30 @@ void leadership_transfer_step(struct kvapp_node *node)
         return;
     }
     uint64_t to = successor(node);
-    if (to != 0) {
-        node->transfer.begun = true;
-        start_transfer(node, to);
+    if (to != 0 && start_transfer(node, to)) {
+        node->transfer.tried[node->transfer.tried_count++] = to;
     }
 }
 
 bool leadership_transfer_is_over(const struct kvapp_node *node)
 {
     if (node->core.role == RAFT_LEADER) {
-        return raft_transfer_target(node->core.raft) == 0 && successor(node) == 0;
+        /* If the leadership has just come back, no member counts as caught up yet. */
+        const uint64_t led_ms = shared_now_ms(&node->shared) - node->membership.led_since_ms;
+        const bool is_back =
+            node->transfer.tried_count > 0 && led_ms < node->config.timing.heartbeat_ms;
+        return raft_transfer_target(node->core.raft) == 0 && successor(node) == 0 && !is_back;
     }
     /* Servers that do not know the new leader yet still forward writes here. While this server
      * runs, it rejects them, and they can go to the new leader. A closed connection would leave
      * their outcome unknown. */
-    return !node->transfer.begun ||
+    return node->transfer.tried_count == 0 ||
            (node->core.leader != 0 && shared_now_ms(&node->shared) >= node->transfer.leave_ms);
 }
 
 uint64_t leadership_transfer_wake_us(const struct kvapp_node *node)
 {
-    bool leaves = node->transfer.begun && node->core.role != RAFT_LEADER;
+    bool leaves = node->transfer.tried_count > 0 && node->core.role != RAFT_LEADER;
     return leaves && shared_now_ms(&node->shared) < node->transfer.leave_ms
                ? node->transfer.leave_ms * 1000
                : UINT64_MAX;

@@ -2,6 +2,8 @@
 #ifndef NODE_LEADERSHIP_TRANSFER_H
 #define NODE_LEADERSHIP_TRANSFER_H
 
+#include "base/limits.h"
+
 struct kvapp_node;
 struct shared;
 
@@ -13,7 +15,8 @@ struct leadership_transfer {
     /* the previous mark_index: a member whose log reaches it is caught up */
     uint64_t caught_up_index;
     uint64_t retry_ms; /* the earliest time of a transfer to a member with a higher priority */
-    bool begun;        /* A transfer has begun since this node was told to stop. */
+    uint64_t tried[MEMBERS_MAX]; /* the targets of transfers since this server was told to stop */
+    size_t tried_count;
     uint64_t leave_ms; /* By then every other server knows the new leader. */
 };
 

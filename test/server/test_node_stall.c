@@ -327,6 +327,41 @@ static void a_leader_that_transfers_leadership_answers_committed_writes(void **s
     scene_done(&scene);
 }
 
+/* A server that is not stopping leads, and knows that both followers have its whole log. */
+static bool serving_leader_is_settled(struct scene *scene)
+{
+    const struct server *leader = leader_of(scene);
+    bool is_so = leader != NULL && leader->node->shared.state == NODE_SERVING;
+    for (uint64_t id = 1; is_so && id <= SERVERS; id++) {
+        is_so = id == leader->node->config.id || raft_match_index(leader->node->core.raft, id) ==
+                                                     kvapp_node_last_index(leader->node);
+    }
+    return is_so;
+}
+
+static void two_stopping_servers_transfer_leadership_to_the_third(void **state)
+{
+    (void)state;
+    struct scene scene = {.world = NULL};
+    begin(&scene);
+    const uint64_t term = kvapp_node_term(leader_of(&scene)->node);
+    /* The last follower always replies later than the two others, which are stopped. */
+    const size_t slow = leader_of(&scene) == &scene.servers[2] ? 1 : 2;
+    const struct sim_link link = {
+        .delay_min_us = 3000, .delay_mean_us = 3000, .delay_max_us = 3000};
+    sim_link_set(scene.servers[slow].host, scene.servers[(slow + 1) % SERVERS].host, &link);
+    sim_link_set(scene.servers[slow].host, scene.servers[(slow + 2) % SERVERS].host, &link);
+    for (int stopped = 0; stopped < 2; stopped++) {
+        struct server *leader = leader_of(&scene);
+        kvapp_node_stop(leader->node);
+        sim_host_wake(leader->host);
+        assert_true(run_until(&scene, serving_leader_is_settled));
+    }
+    /* The second server cannot know that the first is stopping, and may try it once. */
+    assert_in_range(kvapp_node_term(leader_of(&scene)->node), term + 2, term + 3);
+    scene_done(&scene);
+}
+
 static bool log_is_on_the_disk(struct scene *scene)
 {
     const struct kvapp_node *node = scene->unreadable->node;
@@ -457,7 +492,7 @@ static void a_leader_keeps_its_role_during_a_long_command(void **state)
     scene_done(&scene);
 }
 
-static bool another_leads(struct scene *scene)
+static bool anserving_leader_is_settled(struct scene *scene)
 {
     const struct server *leader = leader_of(scene);
     return leader != NULL && !state_machine_lacks_memory(&leader->node->machine);
@@ -477,7 +512,7 @@ static void a_leader_without_memory_transfers_leadership_and_applies_later(void 
     assert_int_equal(kvapp_node_propose(full->node, bytes.data, bytes.size, &proposal), 0);
     sim_host_wake(full->host);
     assert_true(run_until(&scene, put_is_answered));
-    assert_true(run_until(&scene, another_leads));
+    assert_true(run_until(&scene, anserving_leader_is_settled));
     assert_ptr_not_equal(leader_of(&scene), full);
     put_something(&scene);
     assert_true(state_machine_lacks_memory(&full->node->machine));
@@ -504,6 +539,7 @@ int main(void)
         cmocka_unit_test(a_leader_steps_down_when_the_transfer_fails),
         cmocka_unit_test(a_member_that_lacks_entries_is_not_caught_up_with_a_new_leader),
         cmocka_unit_test(a_leader_that_transfers_leadership_answers_committed_writes),
+        cmocka_unit_test(two_stopping_servers_transfer_leadership_to_the_third),
         cmocka_unit_test(a_leader_that_cannot_read_uncommitted_entries_steps_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
