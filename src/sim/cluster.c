@@ -41,7 +41,6 @@ static void count_branch(struct simulation *simulation, const char *line)
         {"leader -> follower: no quorum", REACHED_QUORUM_LOST},
         {"leader -> follower: the disk has not", REACHED_DISK_LOST},
         {"so that it reconnects", REACHED_SILENT},
-        {"transfers leadership to", REACHED_TRANSFERRED},
         {"keys loaded from the snapshot", REACHED_RESTORED},
         {"a crash left an incomplete write", REACHED_TORN_TAIL},
         {"is not kept any longer for node", REACHED_LOG_GIVEN_UP},

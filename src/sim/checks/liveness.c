@@ -22,6 +22,7 @@ enum {
     READING_US = 10 * 1000 * 1000,
     QUIET_US_MAX = 20 * 1000 * 1000, /* longer than the timeout of any client */
     TERMS_MAX = 3,
+    TRANSFERS_MAX = 6,               /* for each server; more do not excuse new terms */
     FULL_PAUSE_US = 5 * 1000 * 1000, /* the longest pause between two attempts to write to a full
                                         disk: src/storage/segment_prealloc.h */
 };
@@ -353,7 +354,7 @@ void liveness_check(struct simulation *simulation)
     struct workload *workload = simulation->workload;
     uint64_t election_us = cluster_election_us(cluster);
     uint64_t term = simulation->reference_log->term_max;
-    uint64_t hand_overs = simulation->result->reached[REACHED_TRANSFERRED];
+    uint64_t transfers_before = simulation->result->reached[REACHED_TRANSFERRED];
     /* Removing a leader, or a leadership transfer, may start additional terms. */
     uint64_t terms_max = operator_is_idle(simulation->operators) ? TERMS_MAX : 2 * TERMS_MAX;
     uint64_t full_us = full_disks_us(cluster);
@@ -397,7 +398,8 @@ void liveness_check(struct simulation *simulation)
     if (has_leader(simulation)) {
         clocks_check_end(simulation->clocks, cluster_leader(cluster));
     }
-    terms_max += 2 * (simulation->result->reached[REACHED_TRANSFERRED] - hand_overs);
+    const uint64_t transfers = simulation->result->reached[REACHED_TRANSFERRED] - transfers_before;
+    terms_max += 2 * least(transfers, TRANSFERS_MAX * cluster->count);
     /* If every remaining vote is needed, split votes are more likely. */
     terms_max += (uint64_t)__builtin_popcount(quorums_broken_disks(cluster));
     if (!simulation_failed(simulation) && simulation->reference_log->term_max > term + terms_max) {

@@ -496,6 +496,16 @@ static void check_branches(struct simulation *simulation, const struct server *s
     }
 }
 
+/* The liveness check needs this count. Log lines would not do: repeated ones are suppressed. */
+static void count_transfer(struct simulation *simulation, struct server *server)
+{
+    const struct raft *raft = server->node->core.raft;
+    if (raft_transfer_target(raft) != 0 && server->view.transfer_term != raft_term(raft)) {
+        server->view.transfer_term = raft_term(raft);
+        simulation_reached(simulation, REACHED_TRANSFERRED);
+    }
+}
+
 void server_checks_after_turn(struct simulation *simulation, struct server *server)
 {
     struct kvapp_node *node = server->node;
@@ -522,5 +532,6 @@ void server_checks_after_turn(struct simulation *simulation, struct server *serv
         check_restart(simulation, server);
         catch_up_check(simulation, server);
         check_branches(simulation, server);
+        count_transfer(simulation, server);
     }
 }

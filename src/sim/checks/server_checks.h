@@ -54,9 +54,10 @@ struct view {
      * repaired. */
     const struct record **lost;
     uint64_t lost_count;
-    uint64_t led_term; /* the last term in which the server was leader */
-    uint64_t base;     /* the last entry that compaction has removed */
-    uint64_t given_up; /* how often the server compacted entries that a member still needed */
+    uint64_t led_term;      /* the last term in which the server was leader */
+    uint64_t transfer_term; /* the last term in which it began to transfer the leadership */
+    uint64_t base;          /* the last entry that compaction has removed */
+    uint64_t given_up;      /* how often the server compacted entries that a member still needed */
 };
 
 void view_done(struct view *view);
