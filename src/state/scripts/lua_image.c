@@ -5,7 +5,11 @@
  * of functions, and the optional libraries that it uses. Their pointers stay valid
  * because the arena keeps its address. An image is
  *
- *     bytes that Lua uses u64 │ padding │ the used part of the arena │ padding
+ *     bytes that Lua uses u64 │ code begin u32 │ code end u32 │ padding │ used arena │ padding
+ *
+ * The code is the part of the arena with the script's bytecode and constants: most of the image of
+ * a long script. Only the collector and the growth of the string table write to it. Short runs need
+ * neither, so the next run of the same script does not copy the code again.
  */
 #include "state/scripts/lua_internal.h"
 
@@ -19,7 +23,9 @@ enum {
     IMAGES_SIZE_MIN = 8 * 1024 * 1024,
     IMAGES_SIZE_MAX = 256 * 1024 * 1024,
     CACHE_LINE_SIZE = 64,
-    IMAGE_OVERHEAD = sizeof(uint64_t) + CACHE_LINE_SIZE,
+    CODE_BEGIN_OFFSET = 8,
+    CODE_END_OFFSET = 12,
+    IMAGE_OVERHEAD = 16 + CACHE_LINE_SIZE,
     /* Bytecode repeats the name of an upvalue in each function, so it can be huge. */
     BYTECODE_SIZE_MAX = 2 * 1024 * 1024,
     LOADED_CHUNK_SIZE = 4096, /* bytes of bytecode between two pause points */
@@ -40,14 +46,36 @@ static size_t content_offset(const uint8_t *image)
 static void save_image(const struct run *run, uint8_t *image)
 {
     put_u64(image, run->memory.used);
+    put_u32(image + CODE_BEGIN_OFFSET, run->interpreter->code.begin);
+    put_u32(image + CODE_END_OFFSET, run->interpreter->code.end);
     memcpy(image + content_offset(image), run->interpreter->arena, run->memory.top);
+}
+
+static struct global_state *global_of(const struct run *run)
+{
+    return ((struct thread *)run->interpreter->lua)->global;
 }
 
 static void restore_image(struct run *run, struct slice image)
 {
     const size_t top = image.size - IMAGE_OVERHEAD;
-    memcpy(run->interpreter->arena, image.data + content_offset(image.data), top);
-    lua_memory_begin(&run->memory, run->interpreter->arena, top, get_u64(image.data));
+    const uint8_t *content = image.data + content_offset(image.data);
+    uint8_t *arena = run->interpreter->arena;
+    struct resident_code *code = &run->interpreter->code;
+    if (code->image == image.data && code->chain_count == global_of(run)->chain_count) {
+        memcpy(arena, content, code->begin);
+        memcpy(arena + code->end, content + code->end, top - code->end);
+#ifndef NDEBUG
+        CHECK(memcmp(arena, content, top) == 0);
+#endif
+    } else {
+        memcpy(arena, content, top);
+        *code = (struct resident_code){.image = image.data,
+                                       .begin = get_u32(image.data + CODE_BEGIN_OFFSET),
+                                       .end = get_u32(image.data + CODE_END_OFFSET),
+                                       .chain_count = global_of(run)->chain_count};
+    }
+    lua_memory_begin(&run->memory, arena, top, get_u64(image.data));
     lua_setallocf(run->interpreter->lua, run_allocate, run);
 }
 
@@ -104,15 +132,52 @@ static int dump_protected(lua_State *lua)
     return 0;
 }
 
+/* Moves the string table to the end of the arena, and keeps later blocks out of the gaps before it.
+ * Returns false if there is no memory. */
+static bool seal_code(struct run *run)
+{
+    struct global_state *global = global_of(run);
+    const size_t size = (size_t)global->chain_count * sizeof(struct string *);
+    lua_memory_forget_gaps(&run->memory);
+    struct string **moved = lua_memory_resize(&run->memory, NULL, 0, size);
+    if (moved == NULL) {
+        return false;
+    }
+    memcpy(moved, global->chains, size);
+    (void)lua_memory_resize(&run->memory, global->chains, size, 0);
+    global->chains = moved;
+    lua_memory_forget_gaps(&run->memory);
+    return true;
+}
+
+/* Pushes the function, and notes where its code is. Returns false if it cannot be loaded. */
+static bool load_bytecode(lua_State *lua, struct reader bytecode)
+{
+    struct run *run = run_of(lua);
+    const struct thread *thread = (struct thread *)lua;
+    const void *stack = thread->base;
+    const size_t begin = run->memory.top;
+    if (bytecode.left == 0 || lua_load(lua, read_bytecode, &bytecode, "") != 0) {
+        return false;
+    }
+    /* Runs write to the stack and to the string table, which may have grown into the code. Only
+     * code within the first step is sure to keep its pages, and to load without a collection. */
+    const size_t end = run->memory.top;
+    if (thread->base == stack && end <= ARENA_STEP && seal_code(run)) {
+        run->interpreter->code =
+            (struct resident_code){.begin = (uint32_t)begin, .end = (uint32_t)end};
+    }
+    return true;
+}
+
 /* Leaves the script's function in the registry, or those of a library. Compiles the
  * text if there is no bytecode. */
 static int load_protected(lua_State *lua)
 {
     struct run *run = run_of(lua);
-    struct reader bytecode = reader_of(buf_slice(lua_touserdata(lua, 1)));
+    const struct reader bytecode = reader_of(buf_slice(lua_touserdata(lua, 1)));
     open_optional_libraries(lua, run->script->text);
-    const bool is_loaded = bytecode.left > 0 && lua_load(lua, read_bytecode, &bytecode, "") == 0;
-    if (!is_loaded && compile(lua) != 0) {
+    if (!load_bytecode(lua, bytecode) && compile(lua) != 0) {
         return lua_error(lua);
     }
     if (run->script->function.size > 0) {

@@ -9,6 +9,14 @@
 #include "state/scripts/lru_cache.h"
 #include "state/scripts/script_state.h"
 
+/* The part of the arena that still equals the image of the last run: see lua_image.c. */
+struct resident_code {
+    const uint8_t *image; /* NULL: none, or it is being created */
+    uint32_t begin;
+    uint32_t end;
+    int chain_count; /* of the string table in the image */
+};
+
 /* Memory that successive runs reuse. May be zero-initialised. */
 struct lua_interpreter {
     uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
@@ -17,14 +25,15 @@ struct lua_interpreter {
     uint8_t *arena;            /* see lua_memory.h */
     struct buf image;          /* of the arena with a new state; empty: there is none */
     struct lru_cache images;   /* with a compiled script or a loaded library, by its text */
-    struct lua_State *lua;     /* the state in the image */
-    struct buf scratch;        /* a string that a library puts together */
-    struct buf arguments; /* arguments (struct slice) of the request that the script is making */
-    struct buf reply;     /* the reply to that request */
-    struct buf functions; /* what a library registers when it is loaded for a call */
-    uint64_t load_count;  /* calls of lua_interpreter_load */
-    bool has_met_limit;   /* A script or library was refused for its size, memory or time. */
-    bool stops_loading;   /* A pauser may set it. Then loading fails with a timeout. */
+    struct resident_code code;
+    struct lua_State *lua; /* the state in the image */
+    struct buf scratch;    /* a string that a library puts together */
+    struct buf arguments;  /* arguments (struct slice) of the request that the script is making */
+    struct buf reply;      /* the reply to that request */
+    struct buf functions;  /* what a library registers when it is loaded for a call */
+    uint64_t load_count;   /* calls of lua_interpreter_load */
+    bool has_met_limit;    /* A script or library was refused for its size, memory or time. */
+    bool stops_loading;    /* A pauser may set it. Then loading fails with a timeout. */
 };
 
 void lua_interpreter_done(struct lua_interpreter *interpreter);

@@ -210,6 +210,11 @@ void lua_memory_begin_run(struct lua_memory *memory)
     memory->quick_end = least(memory->top + QUICK_SIZE, memory->open_size);
 }
 
+void lua_memory_forget_gaps(struct lua_memory *memory)
+{
+    memset(memory->free_blocks, 0, sizeof memory->free_blocks);
+}
+
 void lua_memory_done(struct lua_memory *memory)
 {
     const size_t count = memory->overhead / BLOCK_OVERHEAD;

@@ -60,6 +60,9 @@ void *lua_memory_resize(struct lua_memory *memory, void *block, size_t old_size,
  * small to matter for the memory limit or for the collector. */
 void lua_memory_begin_run(struct lua_memory *memory);
 
+/* Ensures that the blocks which are free now are never allocated again. */
+void lua_memory_forget_gaps(struct lua_memory *memory);
+
 /* Whether lua_memory_take_quick may allocate a block of this size, which is not 0. */
 static inline bool lua_memory_is_quick(const struct lua_memory *memory, size_t size)
 {

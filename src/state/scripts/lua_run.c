@@ -156,6 +156,7 @@ void run_end_request(lua_State *lua)
 static void ask_for_collection(struct run *run)
 {
     if (lua_memory_take_due(&run->memory)) {
+        run->interpreter->code = (struct resident_code){0}; /* The collector writes to it. */
         (void)lua_gc(run->interpreter->lua, LUA_GCRESTART, 0);
     }
 }
@@ -201,6 +202,7 @@ void run_collect(lua_State *lua)
 {
     struct run *run = run_of(lua);
     run->steps += run->memory.used / COLLECTED_PER_STEP;
+    run->interpreter->code = (struct resident_code){0};
     (void)lua_gc(lua, LUA_GCSTEP, 0); /* a whole cycle, which can pause: lua_hooks.c */
 }
 

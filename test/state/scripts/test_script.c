@@ -75,7 +75,7 @@ static void run(struct world *world, struct slice request_bytes)
 }
 
 /* `words`: the number of keys, the keys, and the arguments, with blanks between them. */
-static const char *eval_with(struct world *world, struct slice program, const char *words)
+static const char *eval_accepted(struct world *world, struct slice program, const char *words)
 {
     struct slice split[16];
     size_t count = 0;
@@ -86,8 +86,7 @@ static const char *eval_with(struct world *world, struct slice program, const ch
     const struct resp_writer writer = {.out = &world->answer, .version = 2};
     struct buf request = {0};
     buf_clear(&world->answer);
-    if (script_check(&world->interpreter, program, &writer) &&
-        script_translate(program, split, count, &(struct script_caller){0}, &writer, &request)) {
+    if (script_translate(program, split, count, &(struct script_caller){0}, &writer, &request)) {
         const bool alone = !world->in_round;
         if (alone) {
             begin_round(world);
@@ -98,6 +97,17 @@ static const char *eval_with(struct world *world, struct slice program, const ch
         }
     }
     buf_done(&request);
+    buf_put_u8(&world->answer, 0);
+    return (const char *)world->answer.data;
+}
+
+static const char *eval_with(struct world *world, struct slice program, const char *words)
+{
+    const struct resp_writer writer = {.out = &world->answer, .version = 2};
+    buf_clear(&world->answer);
+    if (script_check(&world->interpreter, program, &writer)) {
+        return eval_accepted(world, program, words);
+    }
     buf_put_u8(&world->answer, 0);
     return (const char *)world->answer.data;
 }
@@ -605,6 +615,30 @@ static void memory_that_a_script_no_longer_uses_does_not_count(void **state)
     }
 }
 
+/* Successive runs of a script share its code. Each kind of run is followed by a plain one. */
+static void a_run_leaves_the_code_of_its_script_intact(void **state)
+{
+    static const char *const kinds[] = {"plain", "collect", "garbage", "strings", "compile"};
+    struct world *world = *state;
+    struct buf program = {0};
+    world->interpreter.steps_max = 50 * 1000 * 1000;
+    buf_print(&program,
+              "local kind, t = ARGV[1], {} if kind == 'collect' then collectgarbage() end "
+              "if kind == 'garbage' then for i = 1, 3 do t.x = ('x'):rep(1e6) .. i end end "
+              "if kind == 'strings' then for i = 1, 5000 do t.x = 'new' .. i end end "
+              "if kind == 'compile' then loadstring('local name1, name2 = 1')() end ");
+    for (int i = 0; i < 1000; i++) {
+        buf_print(&program, "t.name%d = function() return %d end ", i, i);
+    }
+    buf_print(&program, "local n = 0 for i = 0, 999 do n = n + t['name' .. i]() end return n");
+    for (size_t i = 0; i < 3 * sizeof kinds / sizeof kinds[0]; i++) {
+        char words[32];
+        (void)snprintf(words, sizeof words, "0 %s", kinds[i % 3 == 1 ? i / 3 : 0]);
+        assert_string_equal(eval_accepted(world, buf_slice(&program), words), ":499500\r\n");
+    }
+    buf_done(&program);
+}
+
 static void a_script_that_holds_too_much_is_stopped(void **state)
 {
     static const char *const programs[] = {
@@ -975,6 +1009,7 @@ int main(void)
         TEST(only_the_holder_can_release_a_lock),
         TEST(an_endless_script_is_stopped_and_changes_nothing),
         TEST(memory_that_a_script_no_longer_uses_does_not_count),
+        TEST(a_run_leaves_the_code_of_its_script_intact),
         TEST(a_script_that_holds_too_much_is_stopped),
         TEST(similar_texts_take_no_longer_than_others),
         TEST(replies_may_be_as_large_as_outside_of_scripts),
