@@ -25,7 +25,7 @@ static void print_comment(FILE *out, const char *text)
 
 void config_example_print(FILE *out)
 {
-    (void)fputs("# The options of `kvapp server`: kvapp.conf(5). The comments show the defaults.\n"
+    (void)fputs("# Options for `kvapp server`; see kvapp.conf(5). The comments show the defaults.\n"
                 "# After editing this file, validate it with `kvapp config check FILE`.\n",
                 out);
     for (size_t i = 0; i < OPTION_COUNT; i++) {

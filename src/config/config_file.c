@@ -106,11 +106,10 @@ static void reject_name(struct config_parser *parser, const struct config_line *
     escape_text(slice_of(line->name.data, line->name.size > 100 ? 100 : line->name.size), &shown);
     buf_put_u8(&shown, 0);
     if (nearest != NULL) {
-        reject(parser, line->number, "%s: there is no such option; did you mean %s?",
+        reject(parser, line->number, "%s: unknown option; did you mean %s?",
                (const char *)shown.data, nearest->name);
     } else {
-        reject(parser, line->number,
-               "%s: there is no such option; `kvapp server --help` lists them",
+        reject(parser, line->number, "%s: unknown option; `kvapp server --help` lists the options",
                (const char *)shown.data);
     }
     buf_done(&shown);
@@ -119,12 +118,13 @@ static void reject_name(struct config_parser *parser, const struct config_line *
 static void reject_option(struct config_parser *parser, size_t line, const struct option *option)
 {
     if (option->type == OPTION_SHORT_FORM) {
-        reject(parser, line, "%s: is only for the command line; write \"%s = %s\"", option->name,
-               option_table[option->means].name, option->choices);
+        reject(parser, line, "%s: only allowed on the command line; write \"%s = %s\"",
+               option->name, option_table[option->means].name, option->choices);
     } else if ((option->owners & OWNER_SERVER) != 0) {
-        reject(parser, line, "%s: is only for the command line; delete this line", option->name);
+        reject(parser, line, "%s: only allowed on the command line; delete this line",
+               option->name);
     } else {
-        reject(parser, line, "%s: is not an option of the server; delete this line", option->name);
+        reject(parser, line, "%s: not a server option; delete this line", option->name);
     }
 }
 
@@ -187,7 +187,7 @@ static void take_setting(struct config_parser *parser, const struct config_line 
     }
     const struct config_setting *setting = &parser->file->settings[option - option_table];
     if (setting->line != 0) {
-        reject(parser, line->number, "%s: line %zu sets this, too; delete one of the two lines",
+        reject(parser, line->number, "%s: already set on line %zu; delete one of the two lines",
                option->name, setting->line);
         return;
     }
@@ -280,15 +280,14 @@ size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn
     struct config_parser parser = {.mistake = mistake, .context = context};
     *ret_file = NULL;
     if (bytes.size > CONFIG_FILE_SIZE_MAX) {
-        reject(&parser, 0, "the file is larger than 1 MiB, so it cannot be a configuration file");
+        reject(&parser, 0, "the file is larger than 1 MiB, the limit for a configuration file");
         return parser.mistake_count;
     }
     struct buf text = {0};
     size_t mark_size = 0;
     const char *wrong = text_decode(bytes, &text);
     if (wrong == NULL && text.size > 0 && memchr(text.data, 0, text.size) != NULL) {
-        wrong = "this is not a text file, as it contains zero bytes; save the options as text in "
-                "UTF-8";
+        wrong = "the file contains NUL bytes; save it as UTF-8 text";
     }
     struct buf translation = {0};
     if (wrong == NULL && redis_conf_translate(buf_slice(&text), &translation)) {
@@ -365,20 +364,17 @@ static void explain_owner(const char *path, char *sentence, size_t size)
     if (is_known && user != NULL && about.st_uid != geteuid() && about.st_uid != 0) {
         /* The file belongs to a service, which must still be able to read it. */
         (void)snprintf(sentence, size,
-                       "the file belongs to %s, and the user %s may not read it: run this as %s or "
-                       "as root",
+                       "the file is owned by %s and not readable by user %s: run this command as "
+                       "%s or as root",
                        owner, user->pw_name, owner);
     } else if (is_known && user != NULL && about.st_uid != geteuid()) {
         (void)snprintf(
             sentence, size,
-            "the file belongs to %s, and the user %s may not read it: `chown %s: %.200s`, as root, "
-            "mends that",
+            "the file is owned by %s and not readable by user %s: run `chown %s: %.200s` as root",
             owner, user->pw_name, user->pw_name, path);
     } else {
-        (void)snprintf(
-            sentence, size,
-            "this user may not read the file; change the permissions of the file and its "
-            "directory");
+        (void)snprintf(sentence, size,
+                       "permission denied; check the permissions of the file and its directory");
     }
 }
 
@@ -386,10 +382,9 @@ static const char *describe_error(int number)
 {
     switch (number) {
     case EISDIR:
-        return "this is a directory; name the file in it";
+        return "is a directory; specify the path of the configuration file";
     case ENOENT:
-        return "there is no such file; check the path, which begins at the current directory "
-               "unless it begins with /";
+        return "no such file; check the path (a relative path starts at the current directory)";
     default:
         return strerror(number);
     }

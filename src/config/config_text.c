@@ -57,15 +57,15 @@ static const char *read_quoted(struct slice text, enum config_place place, struc
 {
     const uint8_t *end = memchr(text.data + 1, text.data[0], text.size - 1);
     if (end == NULL) {
-        return "the quote at the beginning of the value is not closed";
+        return "the value has no closing quote";
     }
     const struct slice value = slice_of(text.data + 1, (size_t)(end - text.data) - 1);
     const struct slice rest = trim(slice_of(end + 1, text.size - value.size - 2), place);
     if (rest.size > 0 && (place == CONFIG_IN_ENVIRONMENT || !begins_comment(rest.data[0]))) {
-        return place != CONFIG_IN_ENVIRONMENT
-                   ? "text follows the closing quote: put the whole value into quotes, and # "
-                     "before a comment"
-                   : "text follows the closing quote: remove it, as there are no comments here";
+        return place != CONFIG_IN_ENVIRONMENT ? "unexpected text after the closing quote: quote "
+                                                "the whole value, or start a comment with #"
+                                              : "unexpected text after the closing quote: remove "
+                                                "it (environment variables cannot have comments)";
     }
     *ret_value = value;
     return NULL;
@@ -78,7 +78,7 @@ const char *config_value_read(struct slice raw, enum config_place place, struct 
         return read_quoted(text, place, ret_value);
     }
     if (has_typographic_quote(text)) {
-        return "the value begins with a typographic quote: write \" or ' instead, or no quotes";
+        return "the value begins with a typographic quote: use \" or ' instead, or no quotes";
     }
     if (place != CONFIG_IN_ENVIRONMENT) {
         text = trim(slice_of(text.data, find_comment(text, place)), place);
@@ -118,16 +118,16 @@ static struct slice take_line(struct config_text *text)
 static const char *read_setting(struct slice text, struct config_line *line)
 {
     if (text.data[0] == '[') {
-        return "there are no sections: delete this line";
+        return "sections are not supported: delete this line";
     }
     const uint8_t *equals = memchr(text.data, '=', text.size);
     if (equals == NULL) {
-        return "there is no \"=\": write \"name = value\", such as \"verbose = yes\"";
+        return "missing \"=\": write \"name = value\", such as \"verbose = yes\"";
     }
     const size_t name_size = (size_t)(equals - text.data);
     line->name = lookalike_trim(slice_of(text.data, name_size));
     if (line->name.size == 0) {
-        return "there is no name before the \"=\": write \"name = value\"";
+        return "missing option name before \"=\": write \"name = value\"";
     }
     const uint8_t *end = slice_end(line->whole);
     line->raw = slice_of(equals + 1, (size_t)(end - equals) - 1);
@@ -135,7 +135,7 @@ static const char *read_setting(struct slice text, struct config_line *line)
     const bool is_quoted = mistake == NULL && line->value.data > line->raw.data &&
                            (line->value.data[-1] == '"' || line->value.data[-1] == '\'');
     if (mistake == NULL && line->value.size == 0 && !is_quoted) {
-        return "there is no value: write one, or delete the line to use the default";
+        return "missing value: add one, or delete the line to use the default";
     }
     return mistake;
 }

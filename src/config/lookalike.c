@@ -127,8 +127,8 @@ bool lookalike_explain(struct slice text, char ret_clause[LOOKALIKE_SENTENCE_SIZ
         }
         const char *before = (const char *)text.data + at - shown;
         (void)snprintf(ret_clause, LOOKALIKE_SENTENCE_SIZE,
-                       at == 0 ? "it begins with %s%.*s; type it again"
-                               : "there is %s behind \"%.*s\"; type it again",
+                       at == 0 ? "it begins with %s%.*s; retype it"
+                               : "there is %s after \"%.*s\"; retype it",
                        lookalike.name, (int)shown, before);
         return true;
     }

@@ -111,12 +111,12 @@ static size_t find_first_word(const struct slice *words, size_t count)
 static int refuse_option(const struct parser *parser, const struct option *option)
 {
     if (parser->options->subcommand == NULL) {
-        return EXPLAINED(KV_ERR_INVALID, parser->error, parser->error_size,
-                         "--%s is not an option of this command%s", option->name,
-                         (option->owners & OWNER_CLIENT) == 0
-                             ? ""
-                             : ", but one of kvapp client outside the shell; write -- before words "
-                               "that begin with a dash");
+        return EXPLAINED(
+            KV_ERR_INVALID, parser->error, parser->error_size,
+            "--%s is not an option of this command%s", option->name,
+            (option->owners & OWNER_CLIENT) == 0
+                ? ""
+                : ", only of kvapp client itself; put -- before arguments that begin with a dash");
     }
     int used = snprintf(parser->error, parser->error_size, "--%s is an option of", option->name);
     const char *joint = "";
@@ -165,20 +165,20 @@ static void describe_unknown(const struct parser *parser, struct slice word)
         /* A value such as -a is more likely than a mistyped long option. */
         (void)snprintf(parser->error, parser->error_size, "unknown option %.*s; %s%s", shown(word),
                        (const char *)word.data, clause,
-                       word.size == 2 ? "; -- goes before words that begin with a dash" : "");
+                       word.size == 2 ? "; put -- before arguments that begin with a dash" : "");
     } else if (nearest != NULL) {
         (void)snprintf(parser->error, parser->error_size, "unknown option %.*s; did you mean --%s?",
                        shown(word), (const char *)word.data, nearest->name);
     } else if (subcommand == NULL) {
         (void)snprintf(parser->error, parser->error_size,
-                       "unknown option %.*s; write -- before words that begin with a dash",
+                       "unknown option %.*s; put -- before arguments that begin with a dash",
                        shown(word), (const char *)word.data);
     } else {
         (void)snprintf(
             parser->error, parser->error_size,
             "unknown option %.*s; \"kvapp %s --help\" lists the options%s", shown(word),
             (const char *)word.data, subcommand->name,
-            subcommand->takes_arguments ? ", and -- goes before words that begin with a dash" : "");
+            subcommand->takes_arguments ? "; put -- before arguments that begin with a dash" : "");
     }
 }
 
@@ -292,10 +292,9 @@ static int read_words(const struct parser *parser, const struct slice *words, si
         } else if (options->subcommand != NULL && !options->subcommand->takes_arguments) {
             const bool is_file = parser->owners == OWNER_SERVER &&
                                  strstr((const char *)words[i].data, ".conf") != NULL;
-            (void)snprintf(parser->error, parser->error_size,
-                           "takes options only, but was given \"%.*s\"%s", shown(words[i]),
-                           (const char *)words[i].data,
-                           is_file ? "; write --config before a configuration file" : "");
+            (void)snprintf(parser->error, parser->error_size, "unexpected argument \"%.*s\"%s",
+                           shown(words[i]), (const char *)words[i].data,
+                           is_file ? "; use --config to specify a configuration file" : "");
             explain_word(parser, words[i]);
             return KV_ERR_INVALID;
         } else {
@@ -350,10 +349,10 @@ static int check_port(const struct options *options, enum option_id id, const ch
     }
     char name[CONFIG_PLACE_SIZE];
     find_place(options, id, name);
-    return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                     "%s: the client port of %s would be above 65535, because it is its port plus "
-                     "--client-port-offset, which is %u",
-                     name, address, offset);
+    return EXPLAINED(
+        KV_ERR_INVALID, error, error_size,
+        "%s: the client port of %s (its port plus --client-port-offset %u) would exceed 65535",
+        name, address, offset);
 }
 
 int options_check_ports(const struct options *options, char *error, size_t error_size)
@@ -422,7 +421,7 @@ static int read_file(const struct parser *parser)
     const size_t used = strlen(parser->error);
     if (mistakes > 1) {
         (void)snprintf(parser->error + used, parser->error_size - used,
-                       " (`kvapp config check %.200s` lists all %zu mistakes)", path, mistakes);
+                       " (`kvapp config check %.200s` lists all %zu errors)", path, mistakes);
     }
     return KV_ERR_INVALID;
 }
@@ -447,16 +446,16 @@ void options_find_servers(struct options *options, const char *path)
         is_right = options_check_ports(options, error, sizeof error) == 0;
     }
     if (is_right) {
-        buf_print(&clause,
-                  "these are the servers of %s, since neither --cluster nor --config says "
-                  "where others are",
-                  path);
+        buf_print(
+            &clause,
+            "these addresses come from %s; use --cluster or --config to specify other servers",
+            path);
     } else {
         memcpy(options->values, before, sizeof before);
         options->file = NULL;
         config_file_free(file);
-        buf_print(&clause,
-                  "the configuration of this machine's server does not say where it is: %s", error);
+        buf_print(&clause, "cannot read the local server's address from its configuration: %s",
+                  error);
     }
     options->found = (const char *)option_texts_keep(&options->texts, buf_slice(&clause)).data;
     buf_done(&clause);

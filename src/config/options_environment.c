@@ -23,14 +23,13 @@ static void explain_path(const struct parser *parser, const struct option *optio
     if (strlen(text) != value.size) {
         option_texts_warn(
             &parser->options->texts,
-            "%s has quotes or blanks around its value, which do not belong to the path: using "
-            "%.*s",
+            "%s has quotes or spaces around its value, which are ignored: using the path %.*s",
             option->environment, shown(value), (const char *)value.data);
     } else if (strstr(text, " #") != NULL) {
-        option_texts_warn(
-            &parser->options->texts,
-            "%s contains \" #\", but the environment has no comments: using the path \"%s\"",
-            option->environment, text);
+        option_texts_warn(&parser->options->texts,
+                          "%s contains \" #\", which does not start a comment in the environment: "
+                          "using the path \"%s\"",
+                          option->environment, text);
     }
 }
 
@@ -85,11 +84,10 @@ static int read_variable(const struct parser *parser, const struct option *optio
         mistake = config_value_read(value, CONFIG_IN_ENVIRONMENT, &value);
     }
     if ((mistake != NULL || value.size != strlen(text)) && is_path && option_path_exists(text)) {
-        option_texts_warn(
-            &parser->options->texts,
-            "%s has quotes or blanks around its value, and there is a file or directory whose "
-            "name has them, too: using %s",
-            option->environment, text);
+        option_texts_warn(&parser->options->texts,
+                          "%s has quotes or spaces around its value, but a file or directory with "
+                          "that exact name exists: using %s",
+                          option->environment, text);
         return parser_set(parser, option, option->environment, slice_of_string(text),
                           OPTION_FROM_ENVIRONMENT);
     }
@@ -100,7 +98,7 @@ static int read_variable(const struct parser *parser, const struct option *optio
     /* Quotes tell an empty value, which turns a cluster-wide setting off, from a missing one. */
     if (value.size == 0 && !(option->is_cluster_wide && strpbrk(text, "\"'") != NULL)) {
         parser->options->has_empty_variable[option - option_table] = true;
-        option_texts_warn(&parser->options->texts, "%s is empty, which counts as not set",
+        option_texts_warn(&parser->options->texts, "%s is empty and is ignored",
                           option->environment);
         return 0;
     }

@@ -84,7 +84,7 @@ static void print_option(FILE *out, const struct option *option, enum option_own
 
 static void print_time_format(FILE *out)
 {
-    (void)fputs("\nMS is a number of milliseconds, or one with a unit: 250ms, 60s, 5m, 2h.\n", out);
+    (void)fputs("\nMS is a duration in milliseconds, or with a unit: 250ms, 60s, 5m, 2h.\n", out);
 }
 
 void options_print_list(FILE *out, enum option_owner owner)
@@ -111,7 +111,7 @@ const char *option_group_title(enum option_group group)
         [GROUP_MEMORY] = "Memory and cache",
         [GROUP_REDIS] = "Redis clients",
         [GROUP_ETCD] = "etcd clients",
-        [GROUP_MONITORING] = "Web page, monitoring and logs",
+        [GROUP_MONITORING] = "Web console, monitoring and logs",
         [GROUP_STORAGE] = "Storage",
         [GROUP_TIMING] = "Timing",
     };

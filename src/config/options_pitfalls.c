@@ -25,10 +25,10 @@ static void warn_of_switch(const struct option *option, const char *name, struct
 {
     const bool is_audit = option == &option_table[OPTION_AUDIT];
     if (is_switch(text) || (is_audit && is_one_of(text, "0|1|stdout|stderr|journald"))) {
-        option_texts_warn(
-            texts, "%s: \"%s\" is taken as the name of a file: leave the option out, or give %s",
-            name, (const char *)text.data,
-            is_audit ? "a file, - for standard output, journal or syslog" : "a path");
+        option_texts_warn(texts,
+                          "%s: \"%s\" is treated as a file name: omit the option, or specify %s",
+                          name, (const char *)text.data,
+                          is_audit ? "a file, - for standard output, journal or syslog" : "a path");
     }
 }
 
@@ -46,7 +46,7 @@ static void warn_of_client_timeout(const char *name, struct slice text, struct o
     uint64_t number = 0;
     if (number_parse_digits(text, &number) && number % SECOND_MS != 0 && number <= DAY_S) {
         option_texts_warn(texts,
-                          "%s: %s means milliseconds here, and seconds in Redis: write %ss or %sms",
+                          "%s: %s means milliseconds here, but seconds in Redis: write %ss or %sms",
                           name, digits, digits, digits);
     }
 }
@@ -77,10 +77,11 @@ void option_warn_of_pitfalls(const struct option *option, const char *name, stru
     if (option->type == OPTION_PATH) {
         warn_of_switch(option, name, text, texts);
     } else if (is_http_host && options_is_no_host(string)) {
-        option_texts_warn(texts,
-                          "%s: \"%s\" is not a host, so there is no HTTP port: give an address "
-                          "without a port, such as 0.0.0.0, or turn HTTP off with --http-port 0",
-                          name, string);
+        option_texts_warn(
+            texts,
+            "%s: \"%s\" is not a host, so the HTTP port is disabled: specify an address without a "
+            "port, such as 0.0.0.0, or disable HTTP with --http-port 0",
+            name, string);
     } else if (option->type == OPTION_ADDRESS || is_http_host) {
         warn_of_address(name, string, texts);
     } else if (option->type == OPTION_MEMBERS) {
@@ -91,6 +92,7 @@ void option_warn_of_pitfalls(const struct option *option, const char *name, stru
         option_texts_warn(texts, "%s: only keys that begin with \"%s\" are recorded; * means all",
                           name, string);
     } else if (option == &option_table[OPTION_REQUIREPASS] && is_switch(text)) {
-        option_texts_warn(texts, "%s: the value is the password itself, and not a switch", name);
+        option_texts_warn(
+            texts, "%s: this option is not a switch: its value is used as the password", name);
     }
 }

@@ -127,21 +127,20 @@ static void warn_of_path(const char *name, const char *path, struct option_texts
     char clause[LOOKALIKE_SENTENCE_SIZE];
     const char *dollar = strchr(path, '$');
     if (lookalike_explain(slice_of_string(path), clause)) {
-        option_texts_warn(texts, "%s: the path \"%s\" is new, and %s if that is a mistake", name,
-                          path, clause);
+        option_texts_warn(texts,
+                          "%s: the path \"%s\" does not exist yet, and %s if that is a mistake",
+                          name, path, clause);
     } else if (!utf8_is_valid(slice_of_string(path))) {
-        option_texts_warn(
-            texts,
-            "%s: the path \"%s\" is new, and is not in UTF-8: was the file saved in an "
-            "old encoding of Windows?",
-            name, path);
+        option_texts_warn(texts,
+                          "%s: the path \"%s\" does not exist yet, and is not valid UTF-8: was the "
+                          "file saved in a legacy Windows encoding?",
+                          name, path);
     } else if (path[0] == '~' ||
                (dollar != NULL && (dollar[1] == '{' || isalpha(dollar[1]) != 0))) {
-        option_texts_warn(
-            texts,
-            "%s: the path \"%s\" is used as it is: only shells replace variables, and "
-            "there is no home directory for it",
-            name, path);
+        option_texts_warn(texts,
+                          "%s: the path \"%s\" is used literally: only $HOME and the ~ of an "
+                          "existing user are expanded, at the start of a path",
+                          name, path);
     }
 }
 
@@ -151,8 +150,7 @@ static struct slice read_path(const char *name, struct slice text, struct option
     if (option_path_exists(literal)) {
         if (literal[0] == '~' || literal[0] == '$' || trim_path(text).size != text.size) {
             option_texts_warn(
-                texts,
-                "%s: there is a file or directory with the literal name \"%s\": using that one",
+                texts, "%s: a file or directory named \"%s\" exists, so the path is used literally",
                 name, literal);
         }
         return text;

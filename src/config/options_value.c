@@ -28,7 +28,7 @@ static int refuse_number(const struct option *option, const char *name, struct s
 {
     const bool has_comma = text.size > 0 && memchr(text.data, ',', text.size) != NULL;
     const char *unit = option->type == OPTION_MS      ? " ms; a unit is allowed, as in 60s or 5m"
-                       : option->type == OPTION_BYTES ? "; write it in bytes or as 512M"
+                       : option->type == OPTION_BYTES ? "; use bytes, or a unit as in 512M"
                                                       : "";
     char min[NUMBER_TEXT_SIZE];
     char max[NUMBER_TEXT_SIZE];
@@ -65,10 +65,9 @@ static int check_address(const char *name, struct slice text, char *error, size_
         return 0;
     }
     text = address_without_login(text);
-    return EXPLAINED(
-        KV_ERR_INVALID, error, error_size,
-        "%s: \"%.*s\" is not an address: host:port with a port in 1..65535 is needed%s", name,
-        shown(text), (const char *)text.data, address_advice(text));
+    return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                     "%s: \"%.*s\" is not an address: expected host:port with a port in 1..65535%s",
+                     name, shown(text), (const char *)text.data, address_advice(text));
 }
 
 static int check_members(const char *name, struct slice text, char *error, size_t error_size)
@@ -104,8 +103,8 @@ int option_check(const struct option *option, const char *name, struct slice tex
     }
     if (option->owners != OWNER_RANGE && secret_is_in(text)) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "%s: this is the text of a key or certificate: write it into a file, and "
-                         "the path of the file here",
+                         "%s: expected a path, not the contents of a key or certificate: save it "
+                         "to a file and specify that file",
                          name);
     }
     switch (option->type) {
@@ -128,8 +127,8 @@ int option_check(const struct option *option, const char *name, struct slice tex
     case OPTION_TEXT:
         if (text.size == 0 && (option->owners & OWNER_RANGE) == 0 &&
             option != &option_table[OPTION_ETCD_PREFIX]) {
-            return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                             "%s: an empty text is of no use here", name);
+            return EXPLAINED(KV_ERR_INVALID, error, error_size, "%s: the value must not be empty",
+                             name);
         }
         return 0;
     case OPTION_SHORT_FORM:

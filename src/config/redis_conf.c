@@ -20,11 +20,11 @@ enum {
 static const char durable[] =
     "every acknowledged write is on disk, and `kvapp import` loads an RDB "
     "file";
-static const char replicated[] = "the option cluster lists all servers, which elect their leader";
+static const char replicated[] = "the cluster option lists all servers, which elect their leader";
 static const char users[] = "`kvapp client acl setuser` stores users and their permissions";
 static const char foreground[] = "the server runs in the foreground and logs to standard error";
-static const char ports[] = "clients connect to the port of the option bind plus 1000, so "
-                            "127.0.0.1:5379 serves them at 6379";
+static const char ports[] =
+    "clients connect to the bind port plus 1000, so 127.0.0.1:5379 serves them at 6379";
 
 /* Directives that have another name in kvapp, or no option at all. */
 static const struct directive {
@@ -51,7 +51,7 @@ static const struct directive {
     {"replicaof|slaveof|cluster-enabled|masterauth", .advice = replicated},
     {"user|aclfile|rename-command|protected-mode", .advice = users},
     {"daemonize|supervised|pidfile|logfile", .advice = foreground},
-    {"databases", .advice = "there always are 16 databases"},
+    {"databases", .advice = "there are always 16 databases"},
     {"include", .advice = "run `kvapp config check` on the included file, too"},
 };
 
@@ -165,7 +165,7 @@ bool redis_conf_explain(struct slice name, const char *dashes, char ret_clause[R
         return false;
     }
     const bool has_option = directive->option != NULL;
-    (void)snprintf(ret_clause, REDIS_CLAUSE_SIZE, "%s%.*s is a directive of Redis: %s%s%s", dashes,
+    (void)snprintf(ret_clause, REDIS_CLAUSE_SIZE, "%s%.*s is a Redis directive: %s%s%s", dashes,
                    (int)name.size, (const char *)name.data, has_option ? "use " : "",
                    has_option ? dashes : "", has_option ? directive->option : directive->advice);
     return true;
@@ -182,7 +182,7 @@ bool redis_conf_explain_line(struct slice text, char ret_clause[REDIS_CLAUSE_SIZ
     }
     struct buf equivalent = {0};
     put_equivalent(&line, &equivalent);
-    (void)snprintf(ret_clause, REDIS_CLAUSE_SIZE, "there is no \"=\": write \"%.*s\"",
+    (void)snprintf(ret_clause, REDIS_CLAUSE_SIZE, "missing \"=\": write \"%.*s\"",
                    (int)equivalent.size, (const char *)equivalent.data);
     buf_done(&equivalent);
     return true;
@@ -244,7 +244,7 @@ static void put_address(const struct translation *translation, struct buf *out)
 
 static void put_translation(const struct translation *translation, struct buf *out)
 {
-    buf_print(out, "this file has the form of a redis.conf; the equivalent lines for kvapp are:");
+    buf_print(out, "this file looks like a redis.conf; the equivalent lines for kvapp are:");
     if (translation->host.size > 0 || translation->port != 0) {
         put_address(translation, out);
     }

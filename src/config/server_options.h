@@ -56,10 +56,10 @@ SERVER_OPTION(LISTEN, "listen", OPTION_ADDRESS, "HOST:PORT", GROUP_CLUSTER,
 
 SHARED_OPTION(CLUSTER, "cluster", OPTION_MEMBERS, "LIST", GROUP_COMMON,
     OWNERS_CONNECTED | OWNER_RESTORE | OWNER_CERT,
-    .help = "The addresses of all members, the same list for servers and clients. Either A,B,C "
-            "for the node ids 1, 2 and 3, or 1=A,2=B,3=C. Without it, a server starts a "
-            "single-node cluster, and `kvapp client` checks /etc/kvapp/kvapp.conf and then "
-            "connects to the server at 127.0.0.1:8080.",
+    .help = "The addresses of all members, the same list for servers and clients. Either A,B,C for "
+            "node ids 1, 2 and 3, or 1=A,2=B,3=C. Without it, a server starts a single-node "
+            "cluster, and `kvapp client` checks /etc/kvapp/kvapp.conf and then connects to the "
+            "server at 127.0.0.1:8080.",
     .other_owners = OWNER_CERT,
     .other_help = "The servers, as for `kvapp server`. Each host gets a certificate. Defaults to "
                   "127.0.0.1.")
@@ -148,10 +148,10 @@ SERVER_OPTION(COMMAND_TIME_LIMIT, "command-time-limit", OPTION_MS, "MS", GROUP_C
 SHARED_OPTION(WATCHDOG, "watchdog", OPTION_MS, "MS", GROUP_MONITORING,
     OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND | OWNER_UNDO,
     FIELD(watchdog_ms), RANGE(0, YEAR_MS), .initial = "60000",
-    .help = "The server aborts when one command has used this much more CPU time than its work "
-            "explains, or a sixth of it without a pause, so that the command is quarantined. A "
-            "value below both the default and the initial --command-time-limit applies to all CPU "
-            "time. 0: never.",
+    .help = "Abort the server, and so quarantine the command, when one command exceeds its "
+            "estimated CPU time by this much, or runs for a sixth of this without yielding. A "
+            "value below both the default and the initial --command-time-limit limits the "
+            "command's total CPU time. 0: never.",
     .other_owners = OWNER_VERIFY | OWNER_RECOVER | OWNER_REWIND | OWNER_UNDO,
     .other_help = "An entry that uses this much CPU time is treated as an infinite loop. 0: no "
                   "limit.")
@@ -175,8 +175,8 @@ SERVER_OPTION(SCRIPT_TIME_LIMIT, "script-time-limit", OPTION_MS, "MS", GROUP_RED
     FIELD(script_time_limit_ms), RANGE(0, MS_MAX), .initial = "5000", .at_run_time = true,
     .is_new = true,
     .help = "A script, a function or a transaction that calls one is stopped without any effect "
-            "after this much CPU time. Other writes wait meanwhile. The leader's value applies. "
-            "0: no limit.")
+            "after this much CPU time. Other writes wait while it runs. The leader's value "
+            "applies. 0: no limit.")
 
 SERVER_OPTION(REDIS_WRITES, "redis-writes", OPTION_ENUM, "HOW", GROUP_REDIS,
     FIELD(redis_writes), .initial = "forward", .choices = "forward|moved|refuse",
@@ -204,7 +204,7 @@ SERVER_OPTION(REDIS_VERSION, "redis-version", OPTION_TEXT, "X.Y.Z", GROUP_REDIS,
 
 SERVER_OPTION(ENABLE_DEBUG_COMMAND, "enable-debug-command", OPTION_ENUM, "WHO", GROUP_SECURITY,
     FIELD(debug_command), .initial = "no", .choices = "no|yes|local",
-    .help = "Who may run DEBUG, which application tests use to stall a server or fill it with "
+    .help = "Who can run DEBUG, which application tests use to stall a server or fill it with "
             "keys: nobody, any client with the ACL permission, or only such clients on this "
             "machine (local).")
 
@@ -228,9 +228,9 @@ SERVER_OPTION(CACHE_SIZE, "cache-size", OPTION_BYTES, "BYTES", GROUP_STORAGE,
 
 SERVER_OPTION(MEMORY_MAX, "memory-max", OPTION_BYTES, "BYTES", GROUP_MEMORY,
     FIELD(memory_max), RANGE(1 * MIB, 1024 * 1024 * GIB), .off = "0", .at_run_time = true,
-    .help = "The cluster rejects puts while this server uses more memory than this, such as 512M. "
-            "If unset or 0, the cluster rejects puts while less than a tenth of the memory of the "
-            "server's machine or cgroup is free.")
+    .help = "The cluster rejects writes that need memory while this server uses more memory than "
+            "this, such as 512M. If unset or 0, it rejects them while less than a tenth of the "
+            "memory of the server's machine or cgroup is free.")
 
 SERVER_OPTION(MAXMEMORY, "maxmemory", OPTION_TEXT, "BYTES", GROUP_COMMON,
     CLUSTER_WIDE, .initial = "0",
@@ -293,9 +293,9 @@ SERVER_OPTION(SNAPSHOT_ENTRIES, "snapshot-entries", OPTION_U64, "N", GROUP_STORA
 
 SERVER_OPTION(SNAPSHOT_BYTES, "snapshot-bytes", OPTION_BYTES, "BYTES", GROUP_STORAGE,
     FIELD(snapshot_bytes), RANGE(1, 1024 * GIB), .initial = "64M", .at_run_time = true,
-    .help = "Also take a snapshot after this many bytes of entries, once these are as large as "
-            "the data in memory was at its largest since the older of the two snapshots. If a "
-            "quarter of the bytes that the log has written to disk is larger, that figure is used.")
+    .help = "Also take a snapshot when the log has grown by this much, and by at least the peak "
+            "size of the data in memory since the older of the two snapshots. Growth is the size "
+            "of the new entries, or a quarter of the bytes written to disk if that is larger.")
 
 SERVER_OPTION(ARCHIVE_RETENTION, "archive-retention", OPTION_BYTES, "BYTES", GROUP_STORAGE,
     FIELD(archive_retention), RANGE(0, 1024 * 1024 * GIB), .initial = "4G", .at_run_time = true,
@@ -321,10 +321,10 @@ SERVER_OPTION(HTTP_HOST, "http-host", OPTION_TEXT, "HOST", GROUP_MONITORING,
 
 SERVER_OPTION(HTTP_PORT, "http-port", OPTION_U64, "N", GROUP_MONITORING,
     FIELD(http_port), RANGE(0, 65535),
-    .help = "The HTTP port for the web page with its key browser, and for monitoring: /metrics, "
-            "/health/live, /health/ready, /health/leader and /status. 0: disabled. Defaults to "
-            "the --bind port plus 2000, if that is free. Browsers block some ports, such as "
-            "10080; then the port 1000 higher serves the same pages.")
+    .help = "The HTTP port for the web console, and for monitoring: /metrics, /health/live, "
+            "/health/ready, /health/leader and /status. 0: disabled. Defaults to the --bind port "
+            "plus 2000, if that is free. Browsers block some ports, such as 10080; then the port "
+            "1000 higher serves the same pages.")
 
 SERVER_OPTION(HTTP_URL, "http-url", OPTION_TEXT, "URL", GROUP_MONITORING,
     FIELD(http_url),
@@ -351,13 +351,13 @@ SERVER_OPTION(ETCD_PORT, "etcd-port", OPTION_U64, "N", GROUP_COMMON,
 
 SERVER_OPTION(ETCD_PROGRESS_INTERVAL, "etcd-progress-interval", OPTION_MS, "MS", GROUP_ETCD,
     FIELD(etcd_progress_interval_ms), RANGE(100, YEAR_MS), .initial = "600000",
-    .help = "How often an idle etcd watch gets a progress notification, if it requested them, "
-            "such as 5s or 10m.")
+    .help = "How often an idle etcd watch gets a progress notification, if it requested "
+            "notifications, such as 5s or 10m.")
 
 SERVER_OPTION(ETCD_HISTORY, "etcd-history", OPTION_MS, "MS", GROUP_ETCD,
     FIELD(etcd_history_ms), RANGE(0, YEAR_MS), .initial = "3600000",
     .help = "The leader compacts etcd history that is older than this, such as 5m or 24h, once "
-            "history takes --etcd-history-percent of the memory. 0: only clients compact.")
+            "history uses --etcd-history-percent of the memory. 0: only clients compact.")
 
 SERVER_OPTION(ETCD_HISTORY_PERCENT, "etcd-history-percent", OPTION_U64, "N", GROUP_ETCD,
     FIELD(etcd_history_percent), RANGE(0, 100), .initial = "10",
@@ -388,7 +388,7 @@ SHARED_OPTION(TLS, "tls", OPTION_ENUM, "MODE", GROUP_SECURITY, OWNERS_CONNECTED,
 SHARED_OPTION(TLS_CERT, "tls-cert", OPTION_PATH, "FILE", GROUP_SECURITY, OWNERS_CONNECTED,
     .at_run_time = true,
     .help = "The server certificate, in PEM format. It must name the host in --bind. The server "
-            "reloads this file and the next two when they change.",
+            "reloads this file, --tls-key and --tls-ca when they change.",
     .other_owners = OWNERS_CONNECTED,
     .other_help = "The client certificate, in PEM format, if the servers require one. `kvapp cert "
                   "--user NAME` creates it.")

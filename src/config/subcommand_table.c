@@ -9,7 +9,7 @@ const struct subcommand subcommand_table[] = {
         .summary = "run one server of a cluster",
         .about =
             "Runs one server until it receives SIGTERM or SIGINT, and logs to standard error.\n"
-            "Redis, etcd and native clients connect to the port of --bind plus 1000.\n"
+            "Redis, etcd and native clients connect to the --bind port plus 1000.\n"
             "SIGHUP makes it reload its configuration file, if it has one (--config). It ignores\n"
             "SIGUSR1 and SIGUSR2, and keeps running when its terminal closes.\n"
             "\n"
@@ -37,7 +37,7 @@ const struct subcommand subcommand_table[] = {
             "the client reports whether it may have been applied.\n"
             "\n"
             "Exit status: 0 success; 1 the key does not exist, the condition was not met, or the\n"
-            "value is not a number; 2 wrong usage; 3 no reply. A shell that reads a file or a "
+            "value is not a number; 2 usage error; 3 no reply. A shell that reads a file or a "
             "pipe\n"
             "exits with the highest status of its commands.\n",
         .takes_arguments = true,
@@ -64,7 +64,7 @@ const struct subcommand subcommand_table[] = {
             "`kvapp config reload PID` makes the server with this process id reload its file,\n"
             "and fails if the server has not applied the change.\n"
             "\n"
-            "Exit status: 0 the file is valid; 1 it has errors; 2 wrong usage.\n",
+            "Exit status: 0 the file is valid; 1 it has errors; 2 usage error.\n",
         .takes_arguments = true,
     },
     {
@@ -85,7 +85,7 @@ const struct subcommand subcommand_table[] = {
             "servers reload it automatically.\n"
             "\n"
             "Exit status: 0 success; 1 a file cannot be read or written, or does not match the\n"
-            "other files; 2 wrong usage.\n",
+            "other files; 2 usage error.\n",
     },
     {
         .owner = OWNER_MIGRATE,
@@ -103,8 +103,8 @@ const struct subcommand subcommand_table[] = {
             "    kvapp migrate redis://old:6379 --verify     # in another terminal\n"
             "    kvapp migrate redis://old:6379 --cut-over\n"
             "\n"
-            "Exit status: 0 success; 1 a failure, or --check or --verify found a problem; 2 wrong\n"
-            "usage.\n",
+            "Exit status: 0 success; 1 a failure, or --check or --verify found a problem; 2 usage\n"
+            "error.\n",
         .takes_arguments = true,
     },
     {
@@ -123,8 +123,8 @@ const struct subcommand subcommand_table[] = {
             "Existing keys are left unchanged unless --replace is given. Skipped data is listed\n"
             "and counted. An interrupted import can be run again.\n"
             "\n"
-            "Exit status: 0 all unexpired keys were imported; 1 some were skipped; 2 wrong\n"
-            "usage, or the file cannot be read; 3 the cluster did not accept a key.\n",
+            "Exit status: 0 all unexpired keys were imported; 1 some were skipped; 2 usage\n"
+            "error, or the file cannot be read; 3 the cluster did not accept a key.\n",
         .takes_arguments = true,
     },
     {
@@ -145,7 +145,7 @@ const struct subcommand subcommand_table[] = {
             "\n"
             "    sudo chown redis: dump.rdb\n"
             "\n"
-            "Exit status: 0 success; 1 the file could not be written; 2 wrong usage; 3 no reply.\n",
+            "Exit status: 0 success; 1 the file could not be written; 2 usage error; 3 no reply.\n",
         .takes_arguments = true,
     },
     {
@@ -158,7 +158,7 @@ const struct subcommand subcommand_table[] = {
             "It overwrites keys that begin with key- and leaves them in the cluster. To delete\n"
             "them, and all other keys with that prefix: `kvapp client delete-range key-`.\n"
             "\n"
-            "Exit status: 0 success; 1 a reply was wrong or missing; 2 wrong usage; 3 no reply.\n",
+            "Exit status: 0 success; 1 a reply was wrong or missing; 2 usage error; 3 no reply.\n",
         .takes_arguments = true,
     },
     {
@@ -174,13 +174,13 @@ const struct subcommand subcommand_table[] = {
             "that every reply is correct. Without --seed, --seeds and --for, it runs random seeds\n"
             "for ten seconds. The manual is docs/architecture/simulator.md.\n"
             "\n"
-            "Exit status: 0 no check failed; 1 a check failed; 2 wrong usage.\n",
+            "Exit status: 0 no check failed; 1 a check failed; 2 usage error.\n",
     },
     {
         .owner = OWNER_INSPECT,
         .name = "inspect",
         .usage = " PLACE",
-        .summary = "show a data directory or an archive, and search its writes",
+        .summary = "describe a data directory or an archive, and search its writes",
         .about =
             "PLACE is a server's data directory, or an archive in a directory or a bucket. Shows\n"
             "the times and revisions that `kvapp rewind` can restore from there. For a data\n"
@@ -195,15 +195,15 @@ const struct subcommand subcommand_table[] = {
             "    kvapp inspect data --command flush\n"
             "    kvapp inspect s3://backups/kvapp --key user:42 --since '2h ago'\n"
             "\n"
-            "Exit status: 0 everything that was read is intact; 1 something is damaged; 2 wrong\n"
-            "usage, PLACE cannot be read, or the output could not be written.\n",
+            "Exit status: 0 everything that was read is intact; 1 something is damaged; 2 usage\n"
+            "error, PLACE cannot be read, or the output could not be written.\n",
         .takes_arguments = true,
     },
     {
         .owner = OWNER_VERIFY,
         .name = "verify",
         .usage = " DIR|FILE",
-        .summary = "check every byte of a server's data directory, or of a backup",
+        .summary = "check a server's data directory or a backup for corruption",
         .about =
             "Reads all files of a data directory and checks every checksum and the order of the\n"
             "entries. For each corruption, it reports what a server would do at startup.\n"
@@ -215,7 +215,7 @@ const struct subcommand subcommand_table[] = {
             "would.\n"
             "\n"
             "Exit status: 0 everything is intact; 1 something is damaged, which includes an\n"
-            "incomplete last write, or an entry cannot be applied; 2 wrong usage, neither a data\n"
+            "incomplete last write, or an entry cannot be applied; 2 usage error, neither a data\n"
             "directory nor a backup, or the output could not be written.\n",
         .takes_arguments = true,
     },
@@ -236,7 +236,7 @@ const struct subcommand subcommand_table[] = {
             "Given a directory of scheduled backups, restore also uses the newest one.\n"
             "\"kvapp client backup --help\" lists the environment variables for S3.\n"
             "\n"
-            "Exit status: 0 success; 1 failure; 2 wrong usage.\n",
+            "Exit status: 0 success; 1 failure; 2 usage error.\n",
         .takes_arguments = true,
     },
     {
@@ -245,27 +245,27 @@ const struct subcommand subcommand_table[] = {
         .usage = " PLACE",
         .summary = "restore deleted or overwritten keys in a running cluster",
         .about =
-            "Copies the keys that a mistake has deleted or overwritten from a past moment into\n"
-            "the running cluster, as new writes. Keys that were written or deleted after the\n"
-            "mistake stay as they are. Without --yes, it only shows a preview. It is safe to run\n"
-            "it again after an interruption.\n"
+            "Restores keys that were deleted or overwritten by mistake: it copies their earlier\n"
+            "values into the running cluster, as new writes. Keys that were written or deleted\n"
+            "after the mistake are left unchanged. Without --yes, it only shows a preview. It is\n"
+            "safe to run it again after an interruption.\n"
             "\n"
             "    kvapp undo data --to-time '10m ago' --pattern 'user:*'\n"
             "    kvapp undo s3://backups/kvapp --to-etcd-revision 4711 --etcd-prefix /app/\n"
             "\n"
-            "PLACE and the forms of a time are as for `kvapp rewind`. `kvapp inspect PLACE\n"
+            "PLACE and the time formats are as for `kvapp rewind`. `kvapp inspect PLACE\n"
             "--command flush` finds a mistake, and suggests the undo command.\n"
             "\n"
-            "Exit status: 0 success; 1 the moment cannot be restored, PLACE belongs to another\n"
-            "cluster, or keys were refused; 2 wrong usage, or PLACE cannot be read; 3 the cluster\n"
-            "did not accept the writes or did not reply.\n",
+            "Exit status: 0 success; 1 the point in time cannot be restored, PLACE belongs to\n"
+            "another cluster, or keys were refused; 2 usage error, or PLACE cannot be read; 3 the\n"
+            "cluster did not accept the writes or did not reply.\n",
         .takes_arguments = true,
     },
     {
         .owner = OWNER_REWIND,
         .name = "rewind",
         .usage = " PLACE",
-        .summary = "write a backup of a past moment (point-in-time recovery)",
+        .summary = "write a backup of an earlier state (point-in-time recovery)",
         .about =
             "Replays the log up to a time or a revision, and writes that state as an ordinary\n"
             "backup, with both keyspaces, users and functions. PLACE is an archive in a directory\n"
@@ -275,7 +275,7 @@ const struct subcommand subcommand_table[] = {
             "    kvapp rewind data --to-time '10m ago' --output before.backup\n"
             "    kvapp rewind s3://backups/kvapp --to-revision 4711 --output before.backup\n"
             "\n"
-            "A time has one of these forms. Without a zone it is local time, and without a date\n"
+            "A time has one of these formats. Without a zone it is local time, and without a date\n"
             "it is within the last 24 hours:\n"
             "\n"
             "    '10m ago'   '1h30m ago'   14:05   'yesterday 2:05pm'   @1798463100\n"
@@ -283,8 +283,8 @@ const struct subcommand subcommand_table[] = {
             "\n"
             "`kvapp inspect PLACE` shows what can be restored, and finds the revision of a write.\n"
             "\n"
-            "Exit status: 0 success; 1 the moment cannot be restored, or the file could not be\n"
-            "written; 2 wrong usage, or PLACE cannot be read.\n",
+            "Exit status: 0 success; 1 the point in time cannot be restored, or the file could\n"
+            "not be written; 2 usage error, or PLACE cannot be read.\n",
         .takes_arguments = true,
     },
     {
@@ -300,7 +300,7 @@ const struct subcommand subcommand_table[] = {
             "and add others, with empty data directories, as new members. The old files stay in\n"
             "DIR/before-recovery. If recover is interrupted, run it again.\n"
             "\n"
-            "Exit status: 0 success; 1 a directory cannot be used; 2 wrong usage.\n",
+            "Exit status: 0 success; 1 a directory cannot be used; 2 usage error.\n",
         .takes_arguments = true,
     },
     {0},

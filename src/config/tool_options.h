@@ -14,9 +14,9 @@
 
 OPTION(TIMEOUT, "timeout", OPTION_MS, "MS", OWNERS_CONNECTED,
     .environment = "KVAPP_TIMEOUT", RANGE(1, MS_MAX), .initial = "5000", .tells_default = true,
-    .help = "How long to try before a request fails: 5000 by default.",
+    .help = "The request timeout, including retries. Defaults to 5000.",
     .other_owners = OWNER_IMPORT | OWNER_UNDO,
-    .other_help = "How long to try before a request fails: 60000 by default.")
+    .other_help = "The request timeout, including retries. Defaults to 60000.")
 
 OPTION(JSON, "json", OPTION_FLAG, NULL, OWNER_CLIENT | OWNER_BENCH | OWNER_INSPECT,
     .environment = "KVAPP_JSON",
@@ -96,12 +96,12 @@ OPTION(KEEP, "keep", OPTION_U64, "N", OWNER_BACKUP,
 OPTION(LOG_EVERY, "log-every", OPTION_MS, "TIME", OWNER_BACKUP,
     RANGE(0, 3600 * 1000),
     .help = "With --every, also archive the log at this interval, such as 10s, so that `kvapp "
-            "rewind` can restore any moment. 0 turns archiving off.")
+            "rewind` can restore any point in time. 0 turns archiving off.")
 
 OPTION(EVERY_BYTES, "every-bytes", OPTION_BYTES, "BYTES", OWNER_BACKUP,
     RANGE(MIB, INT64_MAX), .initial = "1G",
     .help = "With --log-every, take an extra backup when the log archived since the last one is "
-            "larger than this and than that backup. This limits how long a rewind takes.")
+            "larger than both this size and that backup. This limits how long a rewind takes.")
 
 OPTION(ONCE, "once", OPTION_FLAG, NULL, OWNER_TOP,
     .help = "Print one report after a second, then exit.")
@@ -244,7 +244,7 @@ OPTION(SEEDS, "seeds", OPTION_TEXT, "A..B", OWNER_SIM,
 
 OPTION(FOR, "for", OPTION_U64, "SECONDS", OWNER_SIM,
     RANGE(1, 10000000),
-    .help = "Run random seeds for this long, or with --seeds, the seeds from A on.")
+    .help = "Run random seeds for this long, or with --seeds, consecutive seeds starting at A.")
 
 OPTION(NODES, "nodes", OPTION_U64, "N", OWNER_SIM,
     RANGE(1, 5),
@@ -307,7 +307,7 @@ OPTION(ENTRIES, "entries", OPTION_FLAG, NULL, OWNER_INSPECT,
 
 OPTION(FROM, "from", OPTION_U64, "INDEX", OWNER_INSPECT | OWNER_WATCH,
     RANGE(1, INT64_MAX),
-    .help = "Show the entries from this index on.",
+    .help = "Show the entries starting at this index.",
     .other_owners = OWNER_WATCH,
     .other_help = "Start at this revision instead of with the next change.")
 
@@ -325,17 +325,17 @@ OPTION(PATTERN, "pattern", OPTION_TEXT, "GLOB", OWNER_INSPECT | OWNER_UNDO,
 
 OPTION(COMMAND, "command", OPTION_TEXT, "NAME", OWNER_INSPECT,
     .help = "List the writes of this command, such as flushall, del, hset, put or txn, also in "
-            "transactions and scripts. Any other word is a part of a name, such as flush.")
+            "transactions and scripts. Any other word matches part of a name, such as flush.")
 
 OPTION(SINCE, "since", OPTION_TEXT, "TIME", OWNER_INSPECT,
-    .help = "List the writes from this time on, such as '10m ago'. `kvapp rewind --help` shows "
-            "the forms of a time.")
+    .help = "List the writes since this time, such as '10m ago'. `kvapp rewind --help` shows the "
+            "time formats.")
 
 OPTION(UNTIL, "until", OPTION_TEXT, "TIME", OWNER_INSPECT | OWNER_UNDO,
     .help = "List the writes up to this time.",
     .other_owners = OWNER_UNDO,
-    .other_help = "Treat all writes from the moment up to this time as the mistake, such as those "
-                  "of a bad deployment.")
+    .other_help = "Treat all writes from the restore point up to this time as the mistake, such as "
+                  "those of a bad deployment.")
 
 OPTION(TO_TIME, "to-time", OPTION_TEXT, "TIME", OWNER_REWIND | OWNER_UNDO,
     .help = "Include the writes up to this time.")
@@ -360,12 +360,13 @@ OPTION(DATABASE, "database", OPTION_U64, "N", OWNER_UNDO,
 
 OPTION(MISTAKE, "mistake", OPTION_TEXT, "N[-M]", OWNER_UNDO,
     .help = "The revision of the mistake, or its first and last revision. By default, it is the "
-            "first write to a matching key after the moment; with --to-time, the largest mass "
-            "deletion if there is one.")
+            "first write to a matching key after the restore point; with --to-time, the largest "
+            "mass deletion if there is one.")
 
 OPTION(SHIFT_TTLS, "shift-ttls", OPTION_FLAG, NULL, OWNER_UNDO,
-    .help = "Give keys and hash fields the TTL that they had left at the mistake, and grant ended "
-            "etcd leases again. By default, keys whose TTL or lease has ended are skipped.")
+    .help = "Give keys and hash fields the TTL that they had left at the mistake, and grant "
+            "expired or revoked etcd leases again. By default, keys whose TTL or lease has ended "
+            "are skipped.")
 
 OPTION(OTHER_CLUSTER, "other-cluster", OPTION_FLAG, NULL, OWNER_UNDO,
     .help = "Accept the history of another cluster, and copy all matching keys that are missing.")

@@ -117,13 +117,12 @@ static void signs_that_nobody_sees_are_named(void **state)
                       &mistakes));
     assert_string_equal(
         mistakes.text,
-        "1: bind: \"10.0.0.1-8080\" is not an address: host:port with a port in 1..65535 is "
-        "needed; there is a typographic dash behind \"10.0.0.1\"; type it again\n"
-        "2: io: the value begins with a typographic quote: write \" or ' instead, or no quotes\n"
-        "3: memory-max: \"1,5G\" is not a size in 0, 1M..1048576G; write it in bytes or as 512M, "
-        "without a comma\n"
-        "4: listen: \"-\" is not an address: host:port with a port in 1..65535 is needed; it "
-        "begins with a typographic dash; type it again\n");
+        "1: bind: \"10.0.0.1-8080\" is not an address: expected host:port with a port in 1..65535; "
+        "there is a typographic dash after \"10.0.0.1\"; retype it\n2: io: the value begins with a "
+        "typographic quote: use \" or ' instead, or no quotes\n3: memory-max: \"1,5G\" is not a "
+        "size in 0, 1M..1048576G; use bytes, or a unit as in 512M, without a comma\n4: listen: "
+        "\"-\" is not an address: expected host:port with a port in 1..65535; it begins with a "
+        "typographic dash; retype it\n");
 }
 
 /* Windows once saved texts so. The path is another one than its user sees. */
@@ -197,22 +196,17 @@ static void every_mistake_is_reported_with_its_line_and_cure(void **state)
                       &mistakes));
     assert_string_equal(
         mistakes.text,
-        "2: there are no sections: delete this line\n"
-        "3: data-dri: there is no such option; did you mean data-dir?\n"
-        "4: there is no \"=\": write \"name = value\", such as \"verbose = yes\"\n"
-        "5: verbose: \"maybe\" is not one of yes, no\n"
-        "6: bind: line 1 sets this, too; delete one of the two lines\n"
-        "7: debug-mode: is only for the command line; write \"timing-mode = debug\"\n"
-        "8: heartbeat-interval: there is no value: write one, or delete the line to use the "
-        "default\n"
-        "9: data-dir: the quote at the beginning of the value is not closed\n"
-        "10: data-dir: the value begins with a typographic quote: write \" or ' instead, or no "
-        "quotes\n"
-        "11: colour: there is no such option; `kvapp server --help` lists them\n"
-        "12: timeout: is not an option of the server; delete this line\n"
-        "13: there is no name before the \"=\": write \"name = value\"\n"
-        "14: data-dir: text follows the closing quote: put the whole value into quotes, and # "
-        "before a comment\n");
+        "2: sections are not supported: delete this line\n3: data-dri: unknown option; did you "
+        "mean data-dir?\n4: missing \"=\": write \"name = value\", such as \"verbose = yes\"\n5: "
+        "verbose: \"maybe\" is not one of yes, no\n6: bind: already set on line 1; delete one of "
+        "the two lines\n7: debug-mode: only allowed on the command line; write \"timing-mode = "
+        "debug\"\n8: heartbeat-interval: missing value: add one, or delete the line to use the "
+        "default\n9: data-dir: the value has no closing quote\n10: data-dir: the value begins with "
+        "a typographic quote: use \" or ' instead, or no quotes\n11: colour: unknown option; "
+        "`kvapp server --help` lists the options\n12: timeout: not a server option; delete this "
+        "line\n13: missing option name before \"=\": write \"name = value\"\n14: data-dir: "
+        "unexpected text after the closing quote: quote the whole value, or start a comment with "
+        "#\n");
 }
 
 static void files_that_are_not_text_are_explained(void **state)
@@ -226,9 +220,7 @@ static void files_that_are_not_text_are_explained(void **state)
         {"a\0=\0b\0", 6, "0: this looks like UTF-16 or UTF-32 text; save the file as UTF-8\n"},
         {"\xff\xfe\0\0a\0\0\0", 8,
          "0: this looks like UTF-16 or UTF-32 text; save the file as UTF-8\n"},
-        {"verbose = yes\0", 14,
-         "0: this is not a text file, as it contains zero bytes; save the options as text in "
-         "UTF-8\n"},
+        {"verbose = yes\0", 14, "0: the file contains NUL bytes; save it as UTF-8 text\n"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct mistakes mistakes;

@@ -165,7 +165,7 @@ static void quotes_around_a_variable_do_not_belong_to_its_value(void **state)
     assert_string_equal(options_string(&parsed.options, OPTION_BIND), "a:1");
     assert_false(options_given(&parsed.options, OPTION_LISTEN));
     const struct option_text *warning = parsed.options.texts.warnings;
-    assert_string_equal(warning->text, "KVAPP_LISTEN is empty, which counts as not set");
+    assert_string_equal(warning->text, "KVAPP_LISTEN is empty and is ignored");
     assert_non_null(strstr(warning->next->text, "KVAPP_DATA_DIR has quotes"));
     assert_null(warning->next->next);
     options_done(&parsed.options);
@@ -229,10 +229,10 @@ static void a_client_finds_the_servers_of_this_machine(void **state)
         const char *cluster;
         const char *found; /* NULL: it does not look */
     } cases[] = {
-        {"client get k", "cluster = a:1,b:2\n", "a:1,b:2", "these are the servers of "},
-        {"client get k", "bind = a:1\n", NULL, "these are the servers of "},
+        {"client get k", "cluster = a:1,b:2\n", "a:1,b:2", "these addresses come from "},
+        {"client get k", "bind = a:1\n", NULL, "these addresses come from "},
         {"client get k", "cluster = a:1,b\n", NULL, ":1: cluster: \"b\" is not an address"},
-        {"client get k", "cluster = a:65000\n", NULL, "above 65535"},
+        {"client get k", "cluster = a:65000\n", NULL, "exceed 65535"},
         {"client get k --cluster c:3", "cluster = a:1\n", "c:3", NULL},
         {"server", "cluster = a:1\n", NULL, NULL},
         {"bench put", "cluster = a:1\n", NULL, NULL},
@@ -392,29 +392,29 @@ static void every_mistake_has_its_own_message(void **state)
                                           "1..3600000 ms; a unit is allowed, as in 60s or 5m"},
         {"server --network-delay 3600001", "--network-delay: \"3600001\" is not a number in "
                                            "0..3600000 ms; a unit is allowed, as in 60s or 5m"},
-        {"server --segment-size 1M", "--segment-size: \"1M\" is not a size in "
-                                     "4M..4G; write it in bytes or as 512M"},
+        {"server --segment-size 1M",
+         "--segment-size: \"1M\" is not a size in 4M..4G; use bytes, or a unit as in 512M"},
         {"server --segment-size 20000000000000000G",
-         "--segment-size: \"20000000000000000G\" is not a size in 4M..4G; write it in "
-         "bytes or as 512M"},
+         "--segment-size: \"20000000000000000G\" is not a size in 4M..4G; use bytes, or a unit as "
+         "in 512M"},
         {"server --io epoll", "--io: \"epoll\" is not one of auto, uring, portable"},
         {"server --timing-mode slow", "--timing-mode: \"slow\" is not one of fast, debug, demo"},
-        {"server --bind localhost", "--bind: \"localhost\" is not an address: host:port with a "
-                                    "port in 1..65535 is needed"},
-        {"server --bind a:0", "--bind: \"a:0\" is not an address: host:port with a port in "
-                              "1..65535 is needed"},
+        {"server --bind localhost",
+         "--bind: \"localhost\" is not an address: expected host:port with a port in 1..65535"},
+        {"server --bind a:0",
+         "--bind: \"a:0\" is not an address: expected host:port with a port in 1..65535"},
         {"server --cluster a:1,,b:2", "--cluster: the list of members \"a:1,,b:2\" has an empty "
                                       "part"},
         {"server --cluster a:1,a:1", "--cluster: address a:1 is given twice"},
-        {"server --data-dir=", "--data-dir: an empty text is of no use here"},
+        {"server --data-dir=", "--data-dir: the value must not be empty"},
         {"server --data-dir", "--data-dir needs a value: --data-dir PATH"},
         {"server --verbose=yes", "--verbose takes no value, but was given \"yes\""},
         {"server --demo-mode=1", "--demo-mode takes no value, but was given \"1\""},
         {"server --heartbeat 3", "unknown option --heartbeat; did you mean --heartbeat-interval?"},
         {"server --data-dri=3", "unknown option --data-dri=3; did you mean --data-dir?"},
         {"server --loud", "unknown option --loud; \"kvapp server --help\" lists the options"},
-        {"client get -z", "unknown option -z; \"kvapp client --help\" lists the options, and -- "
-                          "goes before words that begin with a dash"},
+        {"client get -z", "unknown option -z; \"kvapp client --help\" lists the options; put -- "
+                          "before arguments that begin with a dash"},
         {"client --key k", "unknown option --key; --tls-cert FILE and --tls-key FILE specify the "
                            "client certificate"},
         {"server --json",
@@ -424,24 +424,21 @@ static void every_mistake_has_its_own_message(void **state)
                             "bench"},
         {"client --cache-size 4M",
          "--cache-size is an option of kvapp server, not of kvapp client"},
-        {"server now", "takes options only, but was given \"now\""},
+        {"server now", "unexpected argument \"now\""},
         {"server \u2013bind a:1",
-         "takes options only, but was given \"\u2013bind\"; it begins with a "
-         "typographic dash; type it again"},
+         "unexpected argument \"\u2013bind\"; it begins with a typographic dash; retype it"},
         {"server --node-id\u00a07", "unknown option --node-id\u00a07; did you mean --node-id?; "
-                                    "there is a no-break space behind "
-                                    "\"--node-id\"; type it again"},
-        {"server --bind a:65000",
-         "--bind: the client port of a:65000 would be above 65535, "
-         "because it is its port plus --client-port-offset, which is 1000"},
+                                    "there is a no-break space after \"--node-id\"; retype it"},
+        {"server --bind a:65000", "--bind: the client port of a:65000 (its port plus "
+                                  "--client-port-offset 1000) would exceed 65535"},
         {"client --cluster a:1,b:60000 --client-port-offset 5536 get k",
-         "--cluster: the client port of b:60000 would be above 65535, because it is its port "
-         "plus --client-port-offset, which is 5536"},
+         "--cluster: the client port of b:60000 (its port plus --client-port-offset 5536) would "
+         "exceed 65535"},
         {"client --client-port-offset 65535",
          "--client-port-offset: \"65535\" is not a number in 1..65534"},
         {"bench --clients 0 put", "--clients: \"0\" is not a number in 1..10000"},
         {"bench --value-size 2M put",
-         "--value-size: \"2M\" is not a size in 0..1M; write it in bytes or as 512M"},
+         "--value-size: \"2M\" is not a size in 0..1M; use bytes, or a unit as in 512M"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct parsed parsed;
@@ -549,15 +546,14 @@ static void a_command_in_the_shell_accepts_only_its_own_options(void **state)
     assert_int_equal(
         options_parse_words(OWNER_RANGE | OWNER_LIST, &foreign, 1, &options, error, sizeof error),
         KV_ERR_INVALID);
-    assert_string_equal(error,
-                        "--cluster is not an option of this command, but one of kvapp client "
-                        "outside the shell; write -- before words that begin with a dash");
+    assert_string_equal(error, "--cluster is not an option of this command, only of kvapp client "
+                               "itself; put -- before arguments that begin with a dash");
     struct slice unknown = slice_of_string("--lim");
     assert_int_equal(
         options_parse_words(OWNER_RANGE | OWNER_LIST, &unknown, 1, &options, error, sizeof error),
         KV_ERR_INVALID);
     assert_string_equal(error,
-                        "unknown option --lim; write -- before words that begin with a dash");
+                        "unknown option --lim; put -- before arguments that begin with a dash");
 }
 
 static char *help_of(void (*print)(FILE *out, const struct subcommand *subcommand),

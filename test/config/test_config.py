@@ -120,7 +120,7 @@ def the_check_and_a_server_find_the_same_mistake(env):
         path = write(env, "wrong.conf", text)
         done = env.run("config", "check", path)
         expect_equal(done.returncode, 1, "status for %r" % text)
-        sentence = re.sub(r".*so there is no HTTP port.*\n", "", done.stderr.decode())  # a warning
+        sentence = re.sub(r".*HTTP port is disabled.*\n", "", done.stderr.decode())  # a warning
         expect_equal(sentence.count("\n"), 1, "one mistake, one line: " + sentence)
         expect(sentence.startswith("%s:%d: " % (path, line)) and cause in sentence,
                "line %d: %s" % (line, cause), sentence)
@@ -135,7 +135,7 @@ def doubtful_values_of_released_versions_get_a_warning(env):
                           ("bind = 127.0.0.001:8080", b"without leading zeros"),
                           ("client-timeout = 300", b"300s or 300ms"),
                           ("audit = yes", b"journal or syslog"),
-                          ("data-dir = Off", b"leave the option out"),
+                          ("data-dir = Off", b"omit the option"),
                           ("http-host = no", b"--http-port 0"),
                           ("http-host = 0.0.0.0:80", b"without a port"),
                           ("bind = 127.0.0.010:8080", b"octal"),
@@ -247,7 +247,7 @@ def sighup_reads_the_file_again(env):
     expect_equal(options_of(env, server)["memory-max"], "700M", "the new value")
     write(env, path, start + "nonsense = 1\nmemory-max = 800M\n")
     reload(server, "nothing changes until the file is right")
-    expect("nonsense: there is no such option" in server.log(), "it says why")
+    expect("nonsense: unknown option" in server.log(), "it says why")
     expect_equal(options_of(env, server)["memory-max"], "700M", "the value stays")
     os.unlink(path)
     reload(server, "nothing changes until the file is right")

@@ -184,7 +184,7 @@ def a_redis_conf_is_translated(env: Any) -> None:
     done = env.run("config", "check", write(env, "kvapp.conf", "\n".join(lines)))
     expect_equal((done.returncode, done.stderr), (0, b""), "the check of the listed lines")
     done = env.run("config", "check", write(env, "mixed.conf", "io = auto\nmaxclients 5\n"))
-    expect(b'mixed.conf:2: there is no "=": write "clients-max = 5"' in done.stderr, "a line", done)
+    expect(b'mixed.conf:2: missing "=": write "clients-max = 5"' in done.stderr, "a line", done)
 
 
 @case()

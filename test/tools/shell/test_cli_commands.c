@@ -139,8 +139,8 @@ static void wrong_usage_is_explained(void **state)
         {"put a b --ttl 10x", "Error: --ttl: \"10x\" is not a number in 1..9223372036854775807 ms; "
                               "a unit is allowed, as "
                               "in 60s or 5m\n"},
-        {"put a b --loud", "Error: unknown option --loud; write -- before words that begin with a "
-                           "dash\n"},
+        {"put a b --loud",
+         "Error: unknown option --loud; put -- before arguments that begin with a dash\n"},
         {"cas a 1 b --if-absent", "Error: --if-absent is not an option of this command\n"},
         {"incr", "Usage: incr <key> [number]\n"},
         {"incr a 1.5", "Error: the number: \"1.5\" is not a number in "
@@ -167,9 +167,8 @@ static void wrong_usage_is_explained(void **state)
         {"help frob", "Unknown command: frob. Type 'help' for available commands.\n"},
         {"\"\\x1b[2J\"", "Unknown command: \\x1b[2J. Type 'help' for available commands.\n"},
         {"list --limit 0", "Error: --limit: \"0\" is not a number in 1..9223372036854775807\n"},
-        {"list --cluster a:1",
-         "Error: --cluster is not an option of this command, but one of "
-         "kvapp client outside the shell; write -- before words that begin with a dash\n"},
+        {"list --cluster a:1", "Error: --cluster is not an option of this command, only of kvapp "
+                               "client itself; put -- before arguments that begin with a dash\n"},
         {"cas a one b", "Error: the revision: \"one\" is not a number in "
                         "0..9223372036854775807\n"},
     };
@@ -740,10 +739,9 @@ static void options_of_other_tools_are_explained(void **state)
                                "their values; delete-range deletes them\n"},
         {"put k v --EX=10",
          "Error: unknown option --EX=10; 'put KEY VALUE --ttl 60s' stores a key that expires\n"},
-        {"put k -a",
-         "Error: unknown option -a; --user NAME logs in; the password comes from --password-file, "
-         "from KVAPP_PASSWORD, or from the terminal; -- goes before words that begin with a "
-         "dash\n"},
+        {"put k -a", "Error: unknown option -a; --user NAME logs in; the password comes from "
+                     "--password-file, from KVAPP_PASSWORD, or from the terminal; put -- before "
+                     "arguments that begin with a dash\n"},
         {"put k v -ttl 5", "Error: unknown option -ttl; did you mean --ttl?\n"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
