@@ -328,7 +328,7 @@ static void put_error(struct buf *record, struct slice error)
 {
     static const char quoted[] = "ERR Error in ACL SETUSER modifier '!";
     if (slice_has_prefix(error, slice_of_string(quoted))) {
-        error = slice_of_string("ERR the user does not have the password that was to be removed");
+        error = slice_of_string("ERR the password to remove is not one of the user's passwords");
     }
     audit_text(record, "error", error);
 }

@@ -111,8 +111,8 @@ void client_buffers_evict(struct client_connection *connection)
     char own[SIZE_TEXT];
     char all[SIZE_TEXT];
     TRACE(front->trace, TRACE_WARN,
-          "closing the connection of %s, which holds %s of requests and unread replies: memory is "
-          "short, and clients take %s; fix that client or add memory",
+          "disconnecting client %s, which holds %s of requests and unread replies: memory is low, "
+          "and all clients use %s; fix that client or add memory",
           connection_peer(connection).text,
           number_describe_size(client_buffers_of(connection), own),
           number_describe_size(front->memory->clients.buffers, all));

@@ -210,7 +210,7 @@ static bool take_bytes(struct client_connection *connection, struct slice bytes)
 
 static void refuse(struct client_connection *connection, const char *sentence)
 {
-    TRACE(connection->front->trace, TRACE_WARN, "refused the client %s: %s",
+    TRACE(connection->front->trace, TRACE_WARN, "refused client %s: %s",
           connection_peer(connection).text, sentence);
     connection->protocol->refuse(connection, sentence);
 }
@@ -267,7 +267,8 @@ static bool begin(struct client_connection *connection, struct slice bytes)
         return false;
     }
     if (is_plain && wants_tls) {
-        refuse(connection, "this server does not speak TLS, as it has no certificate (--tls-cert)");
+        refuse(connection,
+               "this server does not speak TLS because it has no certificate (--tls-cert)");
         return false;
     }
     if (is_plain && tls->mode == KVAPP_TLS_REQUIRE) {
@@ -283,7 +284,7 @@ static bool begin(struct client_connection *connection, struct slice bytes)
 static void receive_failed(struct client_connection *connection, int64_t result)
 {
     if (result == IO_ERR_TLS) {
-        TRACE(connection->front->trace, TRACE_WARN, "TLS with the client %s failed: %s",
+        TRACE(connection->front->trace, TRACE_WARN, "TLS error with client %s: %s",
               connection_peer(connection).text, io_tls_error(connection->stream));
     }
     connection_abort(connection);
@@ -499,7 +500,8 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
     }
     const bool is_full = port_client_count(port) >= port->count_max;
     if (is_full && port->is_http && !make_room(port)) {
-        TRACE(front->trace, TRACE_WARN, "rejected a client: %zu are connected", port->count);
+        TRACE(front->trace, TRACE_WARN, "rejected a client: too many HTTP connections (%zu)",
+              port->count);
         port->counts.rejected++;
         io_stream_close(front->io, stream, NULL);
         return;

@@ -95,12 +95,12 @@ void spare_lost(struct client_connection *connection)
     port->counts.rejected++;
     if (spare->cause == SPARE_TOO_MANY) {
         TRACE(port->front->trace, TRACE_WARN,
-              "rejected a client: %zu are connected; raise --clients-max and `ulimit -n`",
+              "rejected a client: too many connections (%zu); raise --clients-max and `ulimit -n`",
               port_client_count(port));
     } else {
         TRACE(port->front->trace, TRACE_WARN,
-              "rejected a client: there is no memory for more than %zu connections; use fewer, or "
-              "add memory",
+              "rejected a client: not enough memory for more than %zu connections; use fewer "
+              "connections or add memory",
               port_client_count(port));
     }
 }

@@ -119,7 +119,7 @@ def plain_connections_are_refused_with_the_reason(env):
                      (400, b"this server requires TLS (--tls require)\n"), "HTTP")
     done = env.client(cluster, "--timeout", "1000", "get", "a")
     expect(done.returncode != 0, "the native protocol", done)
-    wait_for_line(server, "refused the client 127.0.0.1:")
+    wait_for_line(server, "refused client 127.0.0.1:")
 
 
 @case()
@@ -129,7 +129,7 @@ def a_server_without_a_certificate_says_so_to_tls_clients(env):
     for address in (server.client_address, server.http_address):
         printed = s_client(address)
         expect("wrong version number" in printed or "http request" in printed, "client", printed)
-    wait_for_line(server, "does not speak TLS, as it has no certificate")
+    wait_for_line(server, "does not speak TLS because it has no certificate")
     expect_equal(ask(server, "PING"), b"PONG", "it goes on")
 
 

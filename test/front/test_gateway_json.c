@@ -83,7 +83,7 @@ static void bytes_may_have_either_alphabet_and_lack_their_padding(void **state)
     (void)state;
     expect_message("/v3/kv/put", "{\"key\":\"+\\/8=\",\"value\":\"-_8\"}",
                    BYTES("\x0a\2\xfb\xff\x12\2\xfb\xff"));
-    expect_refusal("/v3/kv/put", "{\"key\":\"a=bc\"}", "\"key\" takes a string in base64");
+    expect_refusal("/v3/kv/put", "{\"key\":\"a=bc\"}", "\"key\" must be a base64 string");
     expect_refusal("/v3/kv/put", "{\"key\":\"hello\"}", "base64");
     expect_refusal("/v3/kv/put", "{\"key\":1234}", "base64");
 }
@@ -98,10 +98,10 @@ static void numbers_keep_all_their_bits(void **state)
     expect_message("/v3/cluster/member/remove", "{\"ID\":\"18446744073709551615\"}",
                    BYTES("\x08\xff\xff\xff\xff\xff\xff\xff\xff\xff\1"));
     expect_message("/v3/lease/grant", "{\"TTL\":1.0e+1}", BYTES("\x08\x0a"));
-    expect_refusal("/v3/lease/revoke", "{\"ID\":9223372036854775808}", "whole number");
-    expect_refusal("/v3/lease/revoke", "{\"ID\":7.5876e+18}", "whole number");
-    expect_refusal("/v3/lease/grant", "{\"TTL\":1.5}", "whole number");
-    expect_refusal("/v3/cluster/member/remove", "{\"ID\":-1}", "from 0 on");
+    expect_refusal("/v3/lease/revoke", "{\"ID\":9223372036854775808}", "an integer");
+    expect_refusal("/v3/lease/revoke", "{\"ID\":7.5876e+18}", "an integer");
+    expect_refusal("/v3/lease/grant", "{\"TTL\":1.5}", "an integer");
+    expect_refusal("/v3/cluster/member/remove", "{\"ID\":-1}", "non-negative");
 }
 
 static void enums_are_names_or_numbers_and_empty_messages_are_kept(void **state)

@@ -69,7 +69,7 @@ static void finish_stream(const struct transport *transport, void *stream,
     char longer[256];
     if (method->is_login && code == CALL_UNAVAILABLE &&
         strcmp(text, etcd_error_text(ETCD_ERR_NO_LEADER)) != 0) {
-        (void)snprintf(longer, sizeof longer, "%s; try to log in again", text);
+        (void)snprintf(longer, sizeof longer, "%s; retry the login", text);
         text = longer;
     }
     transport->finish(stream, code, text);
@@ -226,8 +226,9 @@ void etcd_call_send(struct etcd_call *call, struct slice message)
 void etcd_call_send_begin(struct etcd_call *call, size_t size)
 {
     if (size > INT32_MAX) {
-        etcd_call_finish(call, CALL_RESOURCE_EXHAUSTED,
-                         "the response has more than the 2 GiB that gRPC carries: set a limit");
+        etcd_call_finish(
+            call, CALL_RESOURCE_EXHAUSTED,
+            "the response exceeds gRPC's maximum of 2 GiB: set a limit in the request");
     }
     if (!call->is_over) {
         call->front->etcd->stats.sent_bytes += size;
@@ -325,7 +326,7 @@ void call_take_message(struct etcd_call *call, struct slice message)
 void call_take_end(struct etcd_call *call)
 {
     if (!call->method->takes_stream && !open_call_of(call)->has_message) {
-        etcd_call_finish(call, CALL_INTERNAL, "the call has no request");
+        etcd_call_finish(call, CALL_INTERNAL, "the call has no request message");
     } else if (call->method->on_last_message != NULL) {
         call->method->on_last_message(call);
     }

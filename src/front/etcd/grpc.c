@@ -109,7 +109,8 @@ static size_t take(struct http2_stream *http2, struct slice bytes)
 static void take_end(struct http2_stream *http2, struct slice rest)
 {
     if (rest.size > 0) {
-        etcd_call_finish(grpc_of(http2)->call, CALL_INTERNAL, "the request ends within a message");
+        etcd_call_finish(grpc_of(http2)->call, CALL_INTERNAL,
+                         "the request ends in the middle of a message");
     } else {
         call_take_end(grpc_of(http2)->call);
     }
@@ -277,9 +278,9 @@ void grpc_begin_call(struct http2_streams *streams, int32_t id, const struct htt
         .is_compressed = stream->uses_gzip,
     };
     if (headers->size > HTTP2_HEADERS_SIZE_MAX) {
-        finish(stream, CALL_RESOURCE_EXHAUSTED, "the metadata have more than 16 KiB");
+        finish(stream, CALL_RESOURCE_EXHAUSTED, "the metadata exceeds 16 KiB");
     } else if (headers->values[HEADER_ORIGIN].is_present) {
-        refuse(stream, CALL_PERMISSION_DENIED, "this server takes no calls of the web page ",
+        refuse(stream, CALL_PERMISSION_DENIED, "calls from web pages are not allowed: Origin ",
                http2_header(headers, HEADER_ORIGIN));
     } else if (head.method == NULL) {
         refuse(stream, CALL_UNIMPLEMENTED, "unknown method ", path);

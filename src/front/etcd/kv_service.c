@@ -34,7 +34,7 @@ static bool has_failed(struct etcd_call *call, struct etcd_progress progress)
     if (state->has_begun && progress.error != ETCD_OK) {
         /* The revision was there when the call began, so the client should repeat it. */
         etcd_call_finish(call, CALL_UNAVAILABLE,
-                         "the revision was compacted while the answer was sent");
+                         "the revision was compacted while the response was being sent");
         return true;
     }
     state->has_begun = true;
@@ -181,7 +181,7 @@ static void on_range(struct etcd_call *call, struct slice request)
     state->range = etcd_range_new(request);
     if (call->method->returns_stream && !etcd_range_is_plain(state->range)) {
         etcd_call_finish(call, CALL_UNIMPLEMENTED,
-                         "RangeStream neither sorts nor filters by revisions: use Range");
+                         "RangeStream does not support sorting or revision filters: use Range");
     } else if (!summary.is_serializable || !etcd_rights_allow_stale(call->front)) {
         etcd_await_present_users(call, begin_answer);
     } else {

@@ -94,7 +94,7 @@ static void leave(struct backup *backup)
 static void end(struct backup *backup, int err, const char *sentence)
 {
     if (err != KV_ERR_NOT_LEADER) {
-        TRACE(backup->front->trace, TRACE_INFO, "a backup has ended: %s", sentence);
+        TRACE(backup->front->trace, TRACE_INFO, "backup ended: %s", sentence);
     }
     while (backup->request_count > 0) {
         const struct request request =
@@ -134,7 +134,7 @@ static void on_file_done(struct snapshot_reader *source, int err, struct slice b
     }
     if (backup->state == BACKUP_OPENING) {
         TRACE(backup->front->trace, TRACE_INFO,
-              "a backup of the snapshot up to entry %" PRIu64 ", %" PRIu64 " bytes, begins",
+              "backup started: snapshot at entry %" PRIu64 ", %" PRIu64 " bytes",
               source->file.offer.index, source->file.offer.size);
         backup->state = BACKUP_READY;
     } else {
@@ -172,7 +172,7 @@ static void watch_time(struct backup *backup)
     if (now_us < due_us) {
         io_timer_set(backup->front->io, &backup->timer, due_us);
     } else if (idle) {
-        end(backup, KV_ERR_TIMEOUT, "nothing was asked of it for too long");
+        end(backup, KV_ERR_TIMEOUT, "the client was idle for too long");
     }
 }
 
@@ -218,7 +218,7 @@ static void push(struct backup *backup, const struct backup_request *request)
 {
     if (backup->request_count == BACKUP_WAITING_MAX) {
         refuse(backup->connection, request->request_id, KV_ERR_BUSY,
-               "too many requests of this backup wait for their answers");
+               "this backup has too many pending requests");
         return;
     }
     if (backup->request_count == 0) {
@@ -234,7 +234,7 @@ static void begin(struct client_connection *connection, const struct backup_requ
     struct front *front = connection->front;
     struct backup *backup = backup_of(front, connection);
     if (backup != NULL) {
-        end(backup, KV_ERR_INVALID, "another backup was begun on its connection");
+        end(backup, KV_ERR_INVALID, "the client started another backup on the same connection");
     }
     if (!view_is_leader(front->node)) {
         refuse(connection, request->request_id, KV_ERR_NOT_LEADER, NULL);
@@ -243,7 +243,7 @@ static void begin(struct client_connection *connection, const struct backup_requ
     backup = backup_of(front, NULL);
     if (backup == NULL) {
         refuse(connection, request->request_id, KV_ERR_BUSY,
-               "this server is giving as many backups as it may at a time; try again");
+               "too many backups are in progress on this server; try again later");
         return;
     }
     backup->connection = connection;
@@ -267,13 +267,13 @@ int backup_take(struct client_connection *connection, struct slice payload)
         begin(connection, &request);
     } else if (request.action == BACKUP_END) {
         if (backup != NULL) {
-            end(backup, KV_ERR_INVALID, "the client has all of it");
+            end(backup, KV_ERR_INVALID, "the transfer is complete");
         }
         const struct backup_response response = {.request_id = request.request_id};
         respond(connection, &response);
     } else if (backup == NULL) {
         refuse(connection, request.request_id, KV_ERR_INVALID,
-               "no backup was begun on this connection, or it was given up; begin anew");
+               "no backup is in progress on this connection; start a new backup");
     } else {
         push(backup, &request);
     }
@@ -286,7 +286,7 @@ void backup_lost(struct client_connection *connection)
 {
     struct backup *backup = backup_of(connection->front, connection);
     if (backup != NULL) {
-        end(backup, KV_ERR_CONNECTION, "its client is gone");
+        end(backup, KV_ERR_CONNECTION, "the client disconnected");
     }
 }
 

@@ -85,7 +85,7 @@ static int change_settings(const struct kvapp_settings *settings,
         err =
             settings->change(settings->context, changes, request->setting_count, error, ERROR_SIZE);
     } else {
-        (void)snprintf(error, ERROR_SIZE, "options contain no zero bytes");
+        (void)snprintf(error, ERROR_SIZE, "options must not contain NUL bytes");
     }
     for (size_t i = 0; i < 2 * request->setting_count; i++) {
         free(texts[i]);
@@ -118,7 +118,7 @@ int config_take(struct client_connection *connection, struct slice payload)
     if (settings == NULL) {
         response.status = KV_ERR_INVALID;
         (void)snprintf(error, sizeof error,
-                       "this server is part of another program, and has no options of its own");
+                       "this server is embedded in an application, which manages its options");
     } else if (request.verb == CONFIG_LIST || request.verb == CONFIG_LIST_ALL) {
         list_settings(settings, request.verb == CONFIG_LIST_ALL, &response, &texts);
     } else if (request.verb == CONFIG_CHANGE) {

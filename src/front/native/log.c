@@ -92,7 +92,7 @@ static void on_read(struct storage_read *read, int err, struct slice entries, ui
         return;
     }
     if (err != 0) {
-        TRACE(slot->connection->front->trace, TRACE_WARN, "cannot read the log for an archiver: %s",
+        TRACE(slot->connection->front->trace, TRACE_WARN, "cannot read the log for archiving: %s",
               sentence);
         fail(slot, err, sentence);
         return;
@@ -130,7 +130,7 @@ int log_slots_take(struct client_connection *connection, struct slice payload)
         at++;
     }
     if (at == LOG_SLOTS) {
-        request_fail(&request, KV_ERR_BUSY, "too many requests for the log are open: try again");
+        request_fail(&request, KV_ERR_BUSY, "too many log requests are pending: try again");
         return 0;
     }
     slots[at].connection = connection;

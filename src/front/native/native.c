@@ -41,10 +41,11 @@ static void put_redirect(const struct front *front, uint64_t request_id, struct 
         redirect.has_leader = true;
         redirect.leader_id = leader.id;
         redirect.address = slice_of_string(address);
-        (void)snprintf(text, sizeof text, "this server is not the leader; node %llu at %s is",
+        (void)snprintf(text, sizeof text,
+                       "this server is not the leader; the leader is node %llu at %s",
                        (unsigned long long)leader.id, address);
     } else {
-        (void)snprintf(text, sizeof text, "no leader is known; an election may be under way");
+        (void)snprintf(text, sizeof text, "no leader is known; an election may be in progress");
     }
     redirect.text = slice_of_string(text);
     leader_redirect_encode(&redirect, out);
@@ -119,7 +120,7 @@ static void reply(struct client_connection *connection, const struct request *re
 {
     static const struct result outdated = {
         .reply.status = KV_ERR_BUSY,
-        .sentence = "the rights of the user have just changed: try again",
+        .sentence = "the user's permissions changed during the request: try again",
     };
     /* A read has waited for all changes that were answered before, also for those of its user. */
     if (request->is_read && !is_failure(result->reply.status) &&

@@ -174,7 +174,7 @@ static const struct command_row rows[] = {
      .group = "cluster",
      .since = "7.2.0",
      .complexity = "O(1)",
-     .summary = "Returns the id of the one shard, which is the same on all servers",
+     .summary = "Returns the id of the only shard, which is the same on all servers",
      .redis = HANDLER(.execute = cmd_cluster_myshardid)},
     {.name = "cluster|nodes",
      .arity = 2,

@@ -201,7 +201,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "1.0.0",
      .complexity = "O(1)",
-     .summary = "Selects a database; the only one is 0",
+     .summary = "Selects a database, from 0 to 15",
      .syntax = "index",
      .redis = HANDLER(.execute = cmd_select, .id = REDIS_SELECT)},
 };

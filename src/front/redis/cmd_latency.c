@@ -22,21 +22,17 @@ struct event_kind {
 };
 
 static const struct event_kind kinds[LATENCY_EVENT_COUNT] = {
-    [LATENCY_COMMAND] = {"command",
-                         "SLOWLOG GET shows the requests that took long. The time of a write "
-                         "includes the disks and the network of a majority."},
-    [LATENCY_LOG_WRITE] = {"log-write",
-                           "The disk is slow to make writes durable. Use a local SSD, and move "
-                           "other programs that write much to another disk."},
-    [LATENCY_APPLY] = {"apply",
-                       "Some commands are large: values of many kilobytes, or commands that change "
-                       "or look at many keys. Split them."},
-    [LATENCY_SNAPSHOT] = {"snapshot",
-                          "The processor or the memory is too busy while this server writes "
-                          "snapshots. Give the machine less other work."},
+    [LATENCY_COMMAND] = {"command", "SLOWLOG GET lists the slow requests. Write latency includes "
+                                    "replication to a majority and their disk syncs."},
+    [LATENCY_LOG_WRITE] = {"log-write", "Disk syncs are slow. Use a local SSD, and move other "
+                                        "write-heavy programs to another disk."},
+    [LATENCY_APPLY] = {"apply", "Some commands are expensive: they have large values, or read or "
+                                "write many keys. Split them."},
+    [LATENCY_SNAPSHOT] = {"snapshot", "The machine is short of CPU or memory while this server "
+                                      "writes snapshots. Reduce its other load."},
     [LATENCY_ELECTION] = {"election",
-                          "This server had no leader for a while, so no request was answered. The "
-                          "log says when, and `kvapp client status` shows the members."},
+                          "This server had no leader for a while, so requests had to wait. The log "
+                          "shows when, and `kvapp client status` shows the members."},
 };
 
 /* ---- samples ---- */
@@ -250,15 +246,15 @@ static void cmd_latency_doctor(const struct handler_call *call)
     }
     struct buf text = {0};
     if (number > 0) {
-        buf_print(&text, "This server has seen events that took long:\n\n");
+        buf_print(&text, "This server has recorded latency spikes:\n\n");
         buf_append_slice(&text, buf_slice(&events));
-        buf_print(&text, "\nWhat may help:\n\n");
+        buf_print(&text, "\nAdvice:\n\n");
         buf_append_slice(&text, buf_slice(&advice));
     } else if (front->options->latency_monitor_ms == 0) {
         buf_print(&text, "Latency monitoring is disabled. Use \"CONFIG SET "
                          "latency-monitor-threshold <milliseconds>\" to enable it.\n");
     } else {
-        buf_print(&text, "No event of this server took %" PRIu32 " ms or longer.\n",
+        buf_print(&text, "No event on this server took %" PRIu32 " ms or longer.\n",
                   front->options->latency_monitor_ms);
     }
     put_text_and_free(call->writer, &text);

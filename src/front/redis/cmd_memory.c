@@ -74,8 +74,7 @@ static void cmd_memory_malloc_stats(const struct handler_call *call)
 #ifdef __GLIBC__
     const struct mallinfo2 info = mallinfo2();
     buf_print(&text,
-              "allocated: %zu\nfree, but kept: %zu\nheap: %zu\nown pages (mmap): %zu in %zu "
-              "pieces\n",
+              "allocated: %zu\nfree, not released: %zu\nheap: %zu\nmmap: %zu in %zu regions\n",
               info.uordblks + info.hblkhd, info.fordblks, info.arena, info.hblkhd, info.hblks);
 #else
     buf_print(&text, "Stats not supported for the current allocator");

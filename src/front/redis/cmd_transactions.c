@@ -29,7 +29,7 @@ enum {
     GRANTED_AHEAD = 64 * 1024,
 };
 
-#define TOO_LARGE "ERR the transaction is too large: it may have "
+#define TOO_LARGE "ERR the transaction is too large: the limit is "
 
 static struct redis_transaction *transaction_of(const struct client_connection *connection)
 {
@@ -152,7 +152,7 @@ static bool check_watched(const struct redis_connection *redis, size_t count,
         resp_error(writer, "ERR at most %d keys can be watched", LARGE_BATCH_COUNT_MAX);
     } else if (watched->size + redis->request_text.size + count * WATCHED_KEY_COST > size_max) {
         resp_error(writer,
-                   "ERR watched keys can take at most %zu bytes with this server's free memory: "
+                   "ERR watched keys can use at most %zu bytes with this server's free memory: "
                    "watch fewer keys",
                    size_max);
     } else {
@@ -363,8 +363,8 @@ static bool check_exec(const struct redis_connection *redis, const struct resp_w
                            "between the moment the transaction was accumulated and the EXEC call.");
     } else if (unsuited != NULL) {
         resp_error(writer,
-                   "EXECABORT Transaction discarded because '%s' cannot stand in one with a "
-                   "script: revisions are known only when the script is logged",
+                   "EXECABORT Transaction discarded because '%s' cannot be combined with a script: "
+                   "revisions are not known until the script's writes are logged",
                    unsuited->name);
     } else {
         return true;
@@ -514,7 +514,7 @@ static const struct command_row rows[] = {
      .group = "transactions",
      .since = "2.0.0",
      .complexity = "O(N), N commands in the transaction",
-     .summary = "Drops the transaction with its commands",
+     .summary = "Discards the transaction and its queued commands",
      .redis = HANDLER(.id = REDIS_DISCARD)},
     {.name = "exec",
      .arity = 1,
@@ -558,7 +558,7 @@ static const struct command_row rows[] = {
      .group = "transactions",
      .since = "2.2.0",
      .complexity = "O(N), N keys",
-     .summary = "Makes the next EXEC fail if one of the keys changes before it",
+     .summary = "Makes the next EXEC fail if one of the keys is modified",
      .syntax = "key...",
      .redis = HANDLER(.id = REDIS_WATCH)},
 };

@@ -129,7 +129,7 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
     redis_untranslate(redis_of(connection), batch, writer);
     record->form.flags = FORM_EXCEEDS_LIMIT;
     return WITH_ERROR(false, writer,
-                      "ERR the request is too large: it may have %d bytes of keys and values",
+                      "ERR the request is too large: the limit is %d bytes of keys and values",
                       LARGE_COMMANDS_SIZE_MAX);
 }
 
@@ -410,13 +410,13 @@ static void refuse_request(struct client_connection *connection, const struct re
         large_room_put_error(&writer);
     } else if (is_too_large && request->count == 0) {
         resp_error(&writer,
-                   "ERR the request is larger than %zu bytes or %zu arguments, which is the most "
-                   "that this server holds with its free memory: split it",
+                   "ERR the request is larger than %zu bytes or %zu arguments, the limit for this "
+                   "server's free memory: split it",
                    redis->decoder.size_max, redis->decoder.count_max);
     } else if (is_too_large) {
         resp_error(&writer,
-                   "ERR the request is larger than %zu bytes, which is the most that this server "
-                   "holds with its free memory: split it",
+                   "ERR the request is larger than %zu bytes, the limit for this server's free "
+                   "memory: split it",
                    redis->decoder.size_max);
     } else {
         resp_error(&writer, "ERR %s", redis->decoder.error);

@@ -420,7 +420,7 @@ static const struct command_row rows[] = {
      .group = "scripting",
      .since = "7.0.0",
      .complexity = "O(N), N libraries",
-     .summary = "Returns all libraries in Redis's serialised form",
+     .summary = "Returns all libraries in Redis's serialized format",
      .execute = execute_dump},
     {.name = "function|flush",
      .number = 2303,
@@ -463,7 +463,7 @@ static const struct command_row rows[] = {
      .group = "scripting",
      .since = "7.0.0",
      .complexity = "O(N), N bytes of the libraries",
-     .summary = "Stores the libraries that FUNCTION DUMP has returned",
+     .summary = "Restores libraries from the output of FUNCTION DUMP",
      .syntax = "serialized-value [FLUSH | APPEND | REPLACE]",
      .execute = execute_restore},
 };

@@ -94,11 +94,11 @@ static void describe_auth(const struct description *to, struct slice change)
         [AUTH_USER_DELETE] = "delete the user",
         [AUTH_USER_CHANGE_PASSWORD] = "change the password of",
         [AUTH_USER_GRANT_ROLE] = "grant a role to",
-        [AUTH_USER_REVOKE_ROLE] = "revoke a role of",
+        [AUTH_USER_REVOKE_ROLE] = "revoke a role from",
         [AUTH_ROLE_ADD] = "add the role",
         [AUTH_ROLE_DELETE] = "delete the role",
         [AUTH_ROLE_GRANT_PERMISSION] = "grant a permission to",
-        [AUTH_ROLE_REVOKE_PERMISSION] = "revoke a permission of",
+        [AUTH_ROLE_REVOKE_PERMISSION] = "revoke a permission from",
     };
     const uint64_t operation = protobuf_number(change, AUTH_CHANGE_OPERATION);
     const struct slice name = protobuf_bytes(change, AUTH_CHANGE_NAME);

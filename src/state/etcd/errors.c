@@ -26,7 +26,7 @@ static const struct {
     [ETCD_ERR_KEY_EMPTY] = {INVALID, "etcdserver: key is not provided"},
     [ETCD_ERR_KEY_TOO_LARGE] =
         {INVALID,
-         "etcdserver: key is too long: kvapp takes 4000 bytes, and counts each zero byte twice"},
+         "etcdserver: key is too long: the limit is 4000 bytes, counting each zero byte twice"},
     [ETCD_ERR_KEY_NOT_FOUND] = {INVALID, "etcdserver: key not found"},
     [ETCD_ERR_VALUE_PROVIDED] = {INVALID, "etcdserver: value is provided"},
     [ETCD_ERR_LEASE_PROVIDED] = {INVALID, "etcdserver: lease is provided"},
@@ -35,8 +35,8 @@ static const struct {
     [ETCD_ERR_SORT_OPTION] = {INVALID, "etcdserver: invalid sort option"},
     [ETCD_ERR_REQUEST_TOO_LARGE] = {INVALID, "etcdserver: request is too large"},
     [ETCD_ERR_RESPONSE_TOO_LARGE] =
-        {EXHAUSTED, "etcdserver: response is too large, and nothing was changed: kvapp answers a "
-                    "txn or a delete with at most 64 MiB; read with Range instead"},
+        {EXHAUSTED, "etcdserver: response is too large, and nothing was changed: the response to a "
+                    "txn or a delete is limited to 64 MiB; read with Range instead"},
     [ETCD_ERR_COMPACTED] = {OUT_OF_RANGE, "etcdserver: mvcc: required revision has been compacted"},
     [ETCD_ERR_FUTURE_REVISION] = {OUT_OF_RANGE,
                                   "etcdserver: mvcc: required revision is a future revision"},

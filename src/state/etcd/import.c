@@ -490,7 +490,7 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "0.5",
      .complexity = "O(N log N) for N keys, leases or users",
-     .summary = "Writes keys of etcd with their revisions, for kvapp migrate",
+     .summary = "Writes etcd keys with their revisions, for kvapp migrate",
      .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS | SEAL | COMPACT} revision:integer "
                "[chunk...]",
      .execute = execute_import},
@@ -512,7 +512,7 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "0.5",
      .complexity = "O(1) for each call, O(N) for a scan of N keys",
-     .summary = "Lists keys of etcd with their digests, for kvapp migrate",
+     .summary = "Lists etcd keys with their digests, for kvapp migrate",
      .syntax = "revision:integer after",
      .execute = execute_scan},
 };

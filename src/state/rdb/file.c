@@ -32,14 +32,16 @@ static uint64_t read_version(struct rdb_input *input)
     if (input->has_error || (!input->is_valkey && memcmp(magic, "REDIS", 5) != 0) ||
         !number_parse_digits(slice_of(magic + size, sizeof magic - size), &version)) {
         input->has_error = false;
-        rdb_cure(input, "let the old server write one with BGSAVE");
-        rdb_fail(input, magic[0] == '*' ? "this is an append-only file and no RDB file"
-                                        : "this is no RDB file, which begins with REDIS or VALKEY");
+        rdb_cure(input, "run BGSAVE on the source server to create one");
+        rdb_fail(input, magic[0] == '*'
+                            ? "this is an append-only file, not an RDB file"
+                            : "this is not an RDB file: it does not begin with REDIS or VALKEY");
         return 0;
     }
     if (version == 0 || version > RDB_VERSION_MAX) {
-        rdb_cure(input, "a newer kvapp may read it");
-        rdb_fail(input, "the file has version %llu, which this version of kvapp does not know",
+        rdb_cure(input, "a newer kvapp may be able to read it");
+        rdb_fail(input,
+                 "the file has RDB version %llu, which this version of kvapp does not support",
                  (unsigned long long)version);
     }
     return version;
@@ -83,8 +85,8 @@ static void skip_lengths(struct rdb_input *input, size_t count)
 static void skip_key_facts(struct rdb_input *input)
 {
     if (input->is_valkey) {
-        rdb_cure(input, "save it again when the slots have arrived");
-        rdb_fail(input, "the file was written while slots of a cluster were moved");
+        rdb_cure(input, "save it again when the slot migration has finished");
+        rdb_fail(input, "the file was written during a cluster slot migration");
     }
     uint64_t count = rdb_read_length(input);
     for (; count > 0 && !input->has_error; count--) {
@@ -96,8 +98,8 @@ static void skip_key_facts(struct rdb_input *input)
 static void read_template(struct rdb_input *input)
 {
     if (input->is_valkey) {
-        rdb_cure(input, "unless the file is damaged, a newer kvapp may read it");
-        rdb_fail(input, "the file contains a command of Valkey 9.2 in place of a value");
+        rdb_cure(input, "unless the file is damaged, a newer kvapp may be able to read it");
+        rdb_fail(input, "the file contains a Valkey 9.2 command instead of a value");
     } else {
         rdb_read_template(input);
     }
@@ -151,8 +153,9 @@ static bool read_record(struct file_reading *reading, uint8_t kind)
     case RDB_FUNCTION:
         return read_function(reading);
     case RDB_FUNCTION_EARLY:
-        rdb_cure(input, "delete them at the old server with FUNCTION FLUSH, and save it again");
-        rdb_fail(input, "the file has functions of a test version of Redis 7.0");
+        rdb_cure(input,
+                 "delete them on the source server with FUNCTION FLUSH, and save the file again");
+        rdb_fail(input, "the file contains functions from a Redis 7.0 prerelease");
         break;
     case RDB_KEY_FACTS:
         skip_key_facts(input);
@@ -161,7 +164,7 @@ static bool read_record(struct file_reading *reading, uint8_t kind)
         read_template(input);
         break;
     case RDB_NO_EVICTION:
-        rdb_cure(input, "remove these marks at the old server, and save it again");
+        rdb_cure(input, "remove these marks on the source server, and save the file again");
         rdb_fail(input, "a key is marked NO-EVICT by Redis 8.12, which kvapp does not support");
         break;
     default:
@@ -178,7 +181,7 @@ static void check_end(struct rdb_input *input, uint64_t version)
     }
     const uint64_t checksum = rdb_read_u64(input);
     if (!input->has_error && checksum != 0 && checksum != expected) {
-        rdb_fail(input, "the checksum of the file is wrong: some of its bytes have changed");
+        rdb_fail(input, "the file's checksum does not match");
     }
 }
 

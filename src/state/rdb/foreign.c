@@ -47,8 +47,8 @@ static void skip_array(struct rdb_input *input)
 const struct rdb_foreign *rdb_foreign_of(const struct rdb_input *input, uint8_t type)
 {
     static const struct rdb_foreign rows[] = {
-        {RDB_VALKEY_PATH_HASH, true, "a path hash of Valkey", skip_path_hash},
-        {RDB_VALKEY_SET_EXPIRING, true, "a set of Valkey whose members expire", skip_expiring_set},
+        {RDB_VALKEY_PATH_HASH, true, "a Valkey path hash", skip_path_hash},
+        {RDB_VALKEY_SET_EXPIRING, true, "a Valkey set with expiring members", skip_expiring_set},
         {RDB_ARRAY, false, "an array of Redis", skip_array},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -64,12 +64,12 @@ const char *rdb_unreadable_name(const struct rdb_input *input, uint8_t type)
     enum { BITMAP = 33, SET_LISTPACK_EXPIRING = 34, SET_EXPIRING = 35, RATE_LIMITER = 36 };
     switch (input->is_valkey ? 0 : type) {
     case BITMAP:
-        return "a compressed bitmap of Redis 8.12";
+        return "a Redis 8.12 compressed bitmap";
     case SET_LISTPACK_EXPIRING:
     case SET_EXPIRING:
-        return "a set of Redis 8.12 whose members expire";
+        return "a Redis 8.12 set with expiring members";
     case RATE_LIMITER:
-        return "a rate limiter of Redis 8.12";
+        return "a Redis 8.12 rate limiter";
     default:
         return NULL;
     }

@@ -77,7 +77,7 @@ static struct slice take(struct rdb_input *input, uint64_t size)
         input->position += input->window.size;
     }
     if (input->window.size == 0 && size > 0) {
-        rdb_fail(input, "the data end too early");
+        rdb_fail(input, "unexpected end of data");
         return slice_of(NULL, 0);
     }
     const size_t taken = size < input->window.size ? (size_t)size : input->window.size;
@@ -158,7 +158,7 @@ static bool read_length(struct rdb_input *input, uint64_t *ret_length)
         rdb_read(input, &length, sizeof length);
         length = be64toh(length);
     } else if (first >> 6 == 2) {
-        rdb_fail(input, "a size begins with the unknown byte 0x%02x", first);
+        rdb_fail(input, "unknown length encoding 0x%02x", first);
     }
     *ret_length = input->has_error ? 0 : length;
     return first >> 6 == 3;
@@ -168,7 +168,7 @@ uint64_t rdb_read_length(struct rdb_input *input)
 {
     uint64_t length;
     if (read_length(input, &length)) {
-        rdb_fail(input, "a string stands where a size is expected");
+        rdb_fail(input, "expected a length, but found a string");
         return 0;
     }
     return length;
@@ -194,7 +194,7 @@ static bool is_too_long(struct rdb_input *input, uint64_t size, uint64_t size_ma
         return false;
     }
     if (is_packed) {
-        rdb_fail(input, "a value of %" PRIu64 " bytes is larger than can be read", size);
+        rdb_fail(input, "a value of %" PRIu64 " bytes is too large to read", size);
     }
     input->skipped = size > input->skipped ? size : input->skipped;
     return true;
@@ -216,7 +216,7 @@ static struct slice read_compressed(struct rdb_input *input, uint64_t size_max, 
             rdb_fail(input, "a compressed string is damaged");
         }
     } else {
-        rdb_fail(input, "a compressed string of %" PRIu64 " bytes cannot become %" PRIu64,
+        rdb_fail(input, "a compressed string of %" PRIu64 " bytes cannot expand to %" PRIu64,
                  compressed, size);
     }
     buf_done(&bytes);
@@ -230,7 +230,7 @@ static struct slice read_string(struct rdb_input *input, uint64_t size_max, bool
     buf_clear(room);
     if (read_length(input, &size)) {
         if (size > STRING_COMPRESSED) {
-            rdb_fail(input, "a string is of the unknown kind %" PRIu64, size);
+            rdb_fail(input, "unknown string encoding %" PRIu64, size);
         }
         return size == STRING_COMPRESSED ? read_compressed(input, size_max, is_packed, room)
                                          : read_number(input, input->has_error ? 0 : size, room);
@@ -242,7 +242,7 @@ static struct slice read_string(struct rdb_input *input, uint64_t size_max, bool
     if (input->more == NULL) {
         const struct slice bytes = take(input, size);
         if (bytes.size < size) {
-            rdb_fail(input, "the data end too early");
+            rdb_fail(input, "unexpected end of data");
         }
         return input->has_error ? slice_of(NULL, 0) : bytes;
     }
@@ -272,6 +272,6 @@ void rdb_skip_string(struct rdb_input *input)
     } else if (size < STRING_COMPRESSED) {
         skip(input, UINT64_C(1) << size);
     } else {
-        rdb_fail(input, "a string is of the unknown kind %" PRIu64, size);
+        rdb_fail(input, "unknown string encoding %" PRIu64, size);
     }
 }

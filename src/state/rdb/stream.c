@@ -201,7 +201,7 @@ static bool read_facts(struct stream_reading *reading)
         reading->added = rdb_read_length(input);
     }
     if (length != reading->length || (length > 0 && compare(last, reading->last) < 0)) {
-        rdb_fail(input, "the facts about a stream contradict its entries");
+        rdb_fail(input, "a stream's metadata does not match its entries");
     }
     reading->last = last;
     begin_part(reading, STREAM_PART_FACTS);
@@ -236,7 +236,7 @@ static void read_all_pending(struct rdb_input *input, struct buf *out)
         pending.delivered_ms = rdb_read_u64(input);
         pending.deliveries = rdb_read_length(input);
         if (out->size > 0 && compare_pending(&before, &pending) >= 0) {
-            rdb_fail(input, "the pending entries of a group have no order");
+            rdb_fail(input, "the pending entries of a group are out of order");
         }
         buf_append(out, &pending, sizeof pending);
         before = pending;

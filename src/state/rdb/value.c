@@ -67,16 +67,18 @@ enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type)
     }
     const char *unreadable = rdb_unreadable_name(input, type);
     if (unreadable != NULL) {
-        rdb_cure(input, "delete such keys at the old server, and save it again");
+        rdb_cure(input, "delete such keys on the source server, and save the file again");
         rdb_fail(input, "a value is %s, which kvapp can neither store nor skip", unreadable);
     } else if (type == RDB_MODULE_OLD) {
-        rdb_cure(input, "delete the keys of that module at the old server, and save it again");
-        rdb_fail(input, "a value belongs to a module of a test version of Redis 4.0, which only "
-                        "that module can read");
+        rdb_cure(input,
+                 "delete the keys of that module on the source server, and save the file again");
+        rdb_fail(input, "a value has the module format of a Redis 4.0 prerelease, which only its "
+                        "module can read");
     } else if (type >= RDB_TYPES || !types[type].is_known || is_only_redis) {
-        rdb_cure(input, "unless the file is damaged, a newer kvapp may read it; or delete the keys "
-                        "of new types at the old server, and save it again");
-        rdb_fail(input, "a value has the type %u, which this version of kvapp does not know", type);
+        rdb_cure(input,
+                 "unless the file is damaged, a newer kvapp may be able to read it; or delete the "
+                 "keys of new types on the source server, and save the file again");
+        rdb_fail(input, "a value has type %u, which this version of kvapp does not support", type);
     }
     return input->has_error ? RDB_KIND_STRING : types[type].kind;
 }
@@ -240,7 +242,7 @@ static bool read_packed_lists(struct rdb_input *input, uint8_t type, struct rdb_
             const struct slice string = rdb_read_packed(input, &room);
             goes_on = !input->has_error && take_packed(input, string, &types[type], sink);
         } else {
-            rdb_fail(input, "a part of a list is of an unknown kind");
+            rdb_fail(input, "a list node has an unknown encoding");
         }
     }
     buf_done(&room);
@@ -276,7 +278,7 @@ void rdb_skip_module_data(struct rdb_input *input)
         } else if (kind == STRING) {
             rdb_skip_string(input);
         } else {
-            rdb_fail(input, "the data of a module are damaged");
+            rdb_fail(input, "the data of a module is damaged");
         }
     }
 }

@@ -24,7 +24,7 @@ static const struct command_row rows[] = {
     CONTAINER_ROW("cluster", .group = "cluster", .since = "3.0.0",
                   .summary = "Groups the subcommands for the cluster"),
     CONTAINER_ROW("config", .group = "server", .since = "2.0.0",
-                  .summary = "Groups the subcommands for the server's settings"),
+                  .summary = "Groups the subcommands for server settings"),
     CONTAINER_ROW("function", .group = "scripting", .since = "7.0.0",
                   .summary = "Groups the subcommands for function libraries"),
     CONTAINER_ROW("latency", .group = "server", .since = "2.8.13",

@@ -4,9 +4,9 @@
 
 #define REFUSED(...) HANDLER(.refusal = __VA_ARGS__)
 #define HAS_NO_MASTER                                                                              \
-    "kvapp's servers elect their leader and connect to no address that a client names. FAILOVER "  \
-    "changes the leader, `kvapp client member` the members, and `kvapp import` reads Redis's data"
-#define HAS_NO_MODULES "kvapp has no modules. Scripts and functions can add commands"
+    "kvapp servers elect their leader. Use FAILOVER to change the leader, `kvapp client member` "  \
+    "to change the members, or `kvapp migrate` to copy data from Redis"
+#define HAS_NO_MODULES "kvapp does not load modules. Use scripts or functions instead"
 
 static const struct command_row rows[] = {
     {.name = "kv.etcd",
@@ -16,8 +16,7 @@ static const struct command_row rows[] = {
      .since = "0.4",
      .complexity = "O(1)",
      .summary = "Not callable: its name is the ACL permission for the etcd API",
-     .redis =
-         REFUSED("the rule +kv.etcd lets a user log in with a client of etcd, such as etcdctl")},
+     .redis = REFUSED("the rule +kv.etcd lets a user log in with an etcd client, such as etcdctl")},
     {.name = "migrate",
      .arity = -6,
      .flags = ROW_WRITES | ROW_MOVABLE_KEYS,
@@ -27,8 +26,8 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Not supported: use DUMP and RESTORE to copy keys to another server",
      .categories = "keyspace dangerous",
-     .redis = REFUSED("kvapp connects to no address that a client names. Read the keys with DUMP, "
-                      "and write them to the other server with RESTORE")},
+     .redis = REFUSED("kvapp does not connect to addresses that clients specify. Read the keys "
+                      "with DUMP, and write them to the other server with RESTORE")},
     {.name = "module|load",
      .arity = -3,
      .flags = ROW_ADMIN | ROW_NOSCRIPT,

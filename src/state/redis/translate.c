@@ -280,10 +280,10 @@ static const char *error_of_command(int status)
     case KV_ERR_REPLY_TOO_LARGE:
         return "ERR the reply would be too large";
     case KV_ERR_TOO_MUCH_WORK:
-        return "ERR too much work for one transaction, split it or raise command-time-limit "
-               "(with scripts: script-time-limit)";
+        return "ERR too much work for one transaction: split it or raise command-time-limit (with "
+               "scripts: script-time-limit)";
     case KV_ERR_REFUSED:
-        return "ERR a script of this transaction was stopped, so nothing of it was done";
+        return "ERR a script in this transaction was stopped, so the transaction had no effect";
     default:
         return NULL;
     }

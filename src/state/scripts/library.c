@@ -163,8 +163,7 @@ bool library_load_dump(struct lua_interpreter *interpreter, struct slice dump, s
         if (libraries->size > size_max) {
             return WITH_ERROR(
                 false, writer,
-                "ERR the libraries are too large together: %zu bytes are possible on this server",
-                size_max);
+                "ERR the libraries are too large: this server allows %zu bytes in total", size_max);
         }
         if (input.window.size == 0) {
             return true;

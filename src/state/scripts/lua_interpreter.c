@@ -101,7 +101,7 @@ static int run_protected(lua_State *lua)
         if (script->function.size == 0) {
             return accept_protected(lua); /* It does not compile, and this says why. */
         }
-        resp_error(run->writer, "ERR the library of the function cannot be loaded any more");
+        resp_error(run->writer, "ERR the function's library can no longer be loaded");
         return 0;
     }
     run->version = 2;

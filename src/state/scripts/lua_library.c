@@ -269,10 +269,10 @@ bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text
     if (is_late) {
         resp_error(writer, "ERR Error registering functions: ERR FUNCTION LOAD timeout");
     } else if (is_large) {
-        resp_error(writer,
-                   "ERR Error registering functions: ERR the library takes more than %d "
-                   "MiB of memory",
-                   LOAD_MEMORY_MAX / 1024 / 1024);
+        resp_error(
+            writer,
+            "ERR Error registering functions: ERR the library uses more than %d MiB of memory",
+            LOAD_MEMORY_MAX / 1024 / 1024);
     } else if (err != 0) {
         resp_error(writer, "ERR %s", lua_tostring(lua, -1));
     } else if (functions->size == 0) {

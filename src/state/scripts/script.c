@@ -370,7 +370,7 @@ static bool answer_script(struct lua_interpreter *interpreter, struct script_sta
                           const struct resp_writer *writer)
 {
     if (!script_state_set_user(state, caller->user)) {
-        return WITH_ERROR(true, writer, "NOPERM the user of the script does not exist any more");
+        return WITH_ERROR(true, writer, "NOPERM the user that runs the script no longer exists");
     }
     const bool may_run = caller->calls_function ? find_function(state, script, writer)
                                                 : read_header(state, script, writer);
@@ -471,8 +471,8 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
                    "COUNT, or run `kvapp client upgrade finish`");
     } else {
         resp_error(&writer,
-                   "ERR the script's changes were discarded: they have more than %zu MiB, the "
-                   "limit for a request with the memory that is free (client-query-buffer-limit)",
+                   "ERR the script's changes were discarded: they exceed %zu MiB, the request size "
+                   "limit for the free memory (client-query-buffer-limit)",
                    effects_size_max(state) / 1024 / 1024);
     }
     return false;

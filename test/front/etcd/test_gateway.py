@@ -90,7 +90,8 @@ def errors_have_the_fields_of_both_versions_and_name_the_cause(env):
     expect_equal(etcd.try_post(server, "kv/put", {"key": b"a", "lease": 7}),
                  (404, {"error": text, "code": 5, "message": text}))
     for body, cause in [(b'{"key": "my key"}', "base64"), (b'{"key": "YQ=="', "comma"),
-                        (b"key=a", "not JSON"), (etcd.encode({"value": bytes(4 << 20)}), "large")]:
+                        (b"key=a", "not valid JSON"),
+                        (etcd.encode({"value": bytes(4 << 20)}), "large")]:
         status, error = etcd.try_post(server, "kv/put", body)
         expect(status == 400 and cause in error["message"], cause, status, error)
     status, error = etcd.try_post(server, "watch", {"create_request": 5})

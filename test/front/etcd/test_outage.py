@@ -16,7 +16,7 @@ NO_LEADER = ("UNAVAILABLE", "etcdserver: no leader")
 TIMED_OUT = ("UNAVAILABLE", "etcdserver: request timed out")
 REQUIRE_LEADER = [("hasleader", "true")]
 CREATED, EVENTS, SERIALIZABLE = 3, 11, 7
-RESTARTED = "restarted the TTL of etcd's leases"
+RESTARTED = "renewed all etcd leases"
 OUTAGE_S = 1.8  # three election timeouts
 
 
@@ -61,7 +61,7 @@ def only_calls_that_require_a_leader_get_no_leader(env: Environment) -> None:
     login = client.begin("Auth/Authenticate", {1: b"root", 2: b"secret"})
     for result in [request.result for request in requests] + [keep_alive.receive]:
         expect_equal(error_of(result), TIMED_OUT, "a plain request")
-    expect_equal(error_of(login.result), ("UNAVAILABLE", TIMED_OUT[1] + "; try to log in again"))
+    expect_equal(error_of(login.result), ("UNAVAILABLE", TIMED_OUT[1] + "; retry the login"))
     expect(time.monotonic() - began >= 5, "the requests have not waited for a leader")
 
     other.start()

@@ -179,14 +179,14 @@ KEPT = ("client-output-buffer-limit", "repl-backlog-size", "maxmemory-clients", 
 # Here such a value would promise what kvapp does not do.
 HARMFUL = {"protected-mode yes": "ACL SETUSER",
            "proto-max-bulk-len 2gb": "512 MiB", "min-replicas-to-write 1": "a majority",
-           "acl-pubsub-default allchannels": "allchannels` gives",
-           "replica-priority 0": "any voter", "replica-serve-stale-data yes": "never stale",
+           "acl-pubsub-default allchannels": "name allchannels`",
+           "replica-priority 0": "any voter", "replica-serve-stale-data yes": "never get stale",
            "tcp-keepalive 5": "every 60 seconds"}
 REFUSED = {
-    "REPLICAOF 127.0.0.1 1": "FAILOVER changes the leader",
-    "SLAVEOF NO ONE": "FAILOVER changes the leader",
+    "REPLICAOF 127.0.0.1 1": "FAILOVER to change the leader",
+    "SLAVEOF NO ONE": "FAILOVER to change the leader",
     "MIGRATE 127.0.0.1 1 key 0 1": "with RESTORE",
-    "MODULE LOAD /tmp/a.so": "Scripts and functions",
+    "MODULE LOAD /tmp/a.so": "scripts or functions",
 }
 
 

@@ -283,7 +283,7 @@ def who_monitors_without_reading_is_cut_off(env):
             if not client.ask("CLIENT", "LIST", "ID", number):
                 break
         expect_equal(client.ask("CLIENT", "LIST", "ID", number), b"", "the client has gone")
-        expect("does not read" in server.log(), "the log names it")
+        expect("is not reading" in server.log(), "the log names it")
 
 
 @case()

@@ -289,7 +289,7 @@ def a_script_that_publishes_more_than_the_memory_allows_gets_an_error(env):
     server = env.cluster(size=1, arguments=["--memory-max", "200M"]).wait_leader()
     flood = "local m = string.rep('x', 1e6) for i = 1, 100 do redis.call('PUBLISH', 'c', m) end"
     answer = resp.ask(server.client_address, "EVAL", flood, 0)
-    expect(b"publish less at once" in answer, "the error", answer)
+    expect(b"publish fewer or smaller messages" in answer, "the error", answer)
 
 
 @case(timeout=90)
@@ -349,7 +349,7 @@ def a_subscriber_that_does_not_read_is_cut_off_and_nobody_notices(env):
                 stuck.receive()
         except resp.Closed:
             pass
-    expect("does not read" in one.log(), "the log says so")
+    expect("is not reading" in one.log(), "the log says so")
 
 
 @case(timeout=90)

@@ -267,7 +267,7 @@ def a_transaction_whose_script_is_stopped_does_nothing(env):
             if is_killed:
                 wait_until(lambda: other.ask("SCRIPT", "KILL") == b"OK", 10, "SCRIPT KILL")
             one, script = [slow.receive() for _ in range(4)][-1]
-            expect(b"was stopped, so nothing of it was done" in one, "the reply to SET", one)
+            expect(b"was stopped, so the transaction had no effect" in one, "the reply to SET", one)
             expect(reason in script, "the reply to EVAL", script)
             expect_equal(other.ask("GET", "n"), None, "what it wrote")
 

@@ -210,8 +210,8 @@ def what_cannot_be_imported_is_named(env):
     expect_equal(resp.ask(address, "GET", "\x1b[1m"), b"old", "the existing key")
     with open(file, "rb") as whole:
         data = whole.read()
-    for wrong, text in ((data[:-9], b"end too early"), (b"*1\r\n" + data, b"append-only"),
-                        (data[:30] + b"\xff" + data[31:], b"at byte"), (b"", b"no RDB file")):
+    for wrong, text in ((data[:-9], b"end of data"), (b"*1\r\n" + data, b"append-only"),
+                        (data[:30] + b"\xff" + data[31:], b"at byte"), (b"", b"not an RDB file")):
         done = transfer(env, cluster, "import", "-", stdin=wrong)
         expect(done.returncode == 2 and text in done.stderr, "a damaged file", done)
 
@@ -366,7 +366,8 @@ def keys_of_other_types_are_named_and_the_rest_is_imported(env):
     done = transfer(env, cluster, "import", "-",
                     stdin=b"VALKEY081" + paths + members + strings(0, 3) + END)
     expect_equal((done.returncode, imported(done.stdout)), (1, (3, False)), "%s" % (done,))
-    for text in (b'"paths" is a path hash', b'"members" is a set of Valkey whose members expire'):
+    for text in (b'"paths" is a Valkey path hash',
+                 b'"members" is a Valkey set with expiring members'):
         expect(text in done.stderr, "the reason", done.stderr)
     module = b"\x07" + string_of(b"document") + b"\x81" + bytes(range(8)) + b"\x00"
     for options, status in (([], 3), (["--skip-modules"], 1)):
@@ -378,8 +379,8 @@ def keys_of_other_types_are_named_and_the_rest_is_imported(env):
 @case()
 def types_that_cannot_be_skipped_are_named(env: Environment) -> None:
     cluster = env.cluster(size=1)
-    for file, text in ((b"REDIS0017\x21", b"bitmap of Redis 8.12"),
-                       (b"REDIS0017\xf1", b"NO-EVICT"), (b"VALKEY081\xf2", b"command of Valkey"),
+    for file, text in ((b"REDIS0017\x21", b"Redis 8.12 compressed bitmap"),
+                       (b"REDIS0017\xf1", b"NO-EVICT"), (b"VALKEY081\xf2", b"Valkey 9.2 command"),
                        (b"REDIS0015\x20\1h\7", b"template that is missing")):
         done = transfer(env, cluster, "import", "-", stdin=file + END)
         expect(done.returncode == 2 and text in done.stderr, "the reason", done)

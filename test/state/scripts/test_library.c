@@ -123,7 +123,7 @@ static void a_library_cannot_do_much_while_it_is_loaded(void **state)
         {"while true do end", "-ERR Error registering functions: ERR FUNCTION LOAD timeout\r\n"},
         {"local s = 'x' for i = 1, 23 do s = s .. s end"
          " redis.register_function('f', function() return s end)",
-         "-ERR Error registering functions: ERR the library takes more than 8 MiB of memory\r\n"},
+         "-ERR Error registering functions: ERR the library uses more than 8 MiB of memory\r\n"},
         {"redis.call('get', 'a')", "-ERR Error registering functions: ERR user_function:2: Script "
                                    "attempted to access nonexistent global variable 'call'\r\n"},
         {"local s = '' for i = 1, 2000 do s = s .. 'item ' .. i end"

@@ -266,7 +266,7 @@ def a_slow_replica_is_dropped_and_repeated_copies_are_delayed(env: Environment) 
             connection, replid = raw_replica(server, "PSYNC", replid, 1)
             with connection:
                 wait_until(is_dropped, 20, "the replica is dropped")
-            expect_equal("the next full sync waits 1 s" in server.log(), is_delayed, "the delay")
+            expect_equal("delaying the next one by 1 s" in server.log(), is_delayed, "the delay")
     expect("too far behind" in server.log(), "the log says why")
     raw_replica(server, "PSYNC", replid, 1)[0].close()
     expect_equal(syncs(server), (3, 0), "full and partial syncs")

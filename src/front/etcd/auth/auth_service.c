@@ -65,7 +65,7 @@ static void change_password(struct etcd_call *call, struct slice request, uint32
     if (protobuf_bytes(request, hashed_field).size > 0) {
         etcd_call_finish(
             call, CALL_UNIMPLEMENTED,
-            "kvapp does not check bcrypt: send `password` instead of `hashedPassword`");
+            "kvapp does not support bcrypt hashes: send `password` instead of `hashedPassword`");
         return;
     }
     password_hash(protobuf_bytes(request, ASKED_ARGUMENT), hash);

@@ -135,8 +135,9 @@ static void on_alarm(struct etcd_call *call, struct slice request)
     } else if (action == ACTION_DEACTIVATE) {
         etcd_respond(call, revision_if_known(call->front), slice_of(NULL, 0));
     } else {
-        etcd_call_finish(call, CALL_UNIMPLEMENTED,
-                         "a client cannot raise an alarm: NOSPACE comes and goes by itself");
+        etcd_call_finish(
+            call, CALL_UNIMPLEMENTED,
+            "clients cannot activate alarms: NOSPACE is raised and cleared automatically");
     }
 }
 
@@ -230,8 +231,8 @@ static void on_downgrade(struct etcd_call *call, struct slice request)
 {
     (void)request;
     etcd_call_finish(call, CALL_UNIMPLEMENTED,
-                     "this server is kvapp, whose data no version of etcd can read: to move to "
-                     "etcd, copy the keys with `etcdctl make-mirror`");
+                     "downgrade is not supported, because etcd cannot read kvapp's data: to "
+                     "migrate to etcd, copy the keys with `etcdctl make-mirror`");
 }
 
 #define PATH(name) "/etcdserverpb.Maintenance/" name

@@ -86,7 +86,7 @@ static void read_on(struct etcd_call *call)
 static void on_idle(struct io_timer *timer)
 {
     etcd_call_finish(CONTAINER_OF(timer, struct snapshot_call, idle)->call, CALL_ABORTED,
-                     "the client has read nothing of the snapshot for a minute");
+                     "the snapshot timed out: the client has not read any data for a minute");
 }
 
 static void on_file_done(struct snapshot_reader *source, int err, struct slice bytes,

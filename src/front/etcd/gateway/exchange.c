@@ -97,15 +97,15 @@ bool exchange_admits(struct exchange *exchange, const struct http_request *reque
 {
     struct response *response = &exchange->response;
     if (request->host.size > 0 && !http_host_is_known(exchange->connection->front, request->host)) {
-        response_error(response, 421, CALL_PERMISSION_DENIED,
-                       "this server does not know itself by the name in the Host header: use its "
-                       "IP address or a name in its certificate, --bind, --listen or --cluster, or "
-                       "add the name to --http-names");
+        response_error(
+            response, 421, CALL_PERMISSION_DENIED,
+            "the name in the Host header is not allowed: use the server's IP address or a name in "
+            "its certificate, --bind, --listen or --cluster, or add the name to --http-names");
         return false;
     }
     if (request->has_origin && !is_own_origin(request)) {
         response_error(response, 403, CALL_PERMISSION_DENIED,
-                       "this server takes no requests of web pages: leave out the Origin header");
+                       "requests from web pages are not allowed: omit the Origin header");
         return false;
     }
     return true;
@@ -149,15 +149,15 @@ void exchange_begin(struct exchange *exchange, const struct http_request *reques
     if (exchange->route != NULL && (request->is_post || request->websocket.is_wanted)) {
         open_call(exchange, request);
     } else if (exchange->route != NULL) {
-        response_error(response, 405, CALL_UNIMPLEMENTED, "this path takes POST");
+        response_error(response, 405, CALL_UNIMPLEMENTED, "this path requires POST");
     } else if (gateway_page_write(exchange->connection->front, request, &page)) {
         response->carrier->send_whole(response->context, page.status, page.type,
                                       buf_slice(&page.body));
         buf_done(&page.body);
     } else {
         response_error(response, 404, CALL_NOT_FOUND,
-                       "Not Found: this port has /version, /health, /livez, /readyz, /metrics and "
-                       "paths such as /v3/kv/range");
+                       "Not Found: this port serves /version, /health, /livez, /readyz, /metrics "
+                       "and paths such as /v3/kv/range");
     }
 }
 

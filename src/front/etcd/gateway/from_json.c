@@ -66,7 +66,8 @@ bool json_scan_object(struct json_scan *scan, struct slice text)
 static bool expected(const struct parser *parser, const char *what)
 {
     return EXPLAINED(false, parser->error, JSON_ERROR_SIZE,
-                     "the request is not JSON: expected %s at byte %zu", what, parser->at + 1);
+                     "the request is not valid JSON: expected %s at byte %zu", what,
+                     parser->at + 1);
 }
 
 /* Skips blanks, and returns the next byte; 0 at the end. */
@@ -182,16 +183,16 @@ static bool read_word(struct parser *parser, struct slice *ret_word)
 static bool mismatch(const struct parser *parser, const struct schema_field *field)
 {
     static const char *const wanted[] = {
-        [FIELD_BYTES] = "a string in base64",
-        [FIELD_STRING] = "a string in UTF-8",
-        [FIELD_INT64] = "a whole number",
-        [FIELD_UINT64] = "a whole number from 0 on",
-        [FIELD_UINT32] = "a whole number from 0 on",
+        [FIELD_BYTES] = "a base64 string",
+        [FIELD_STRING] = "a UTF-8 string",
+        [FIELD_INT64] = "an integer",
+        [FIELD_UINT64] = "a non-negative integer",
+        [FIELD_UINT32] = "a non-negative integer",
         [FIELD_BOOL] = "true or false",
         [FIELD_ENUM] = "a name such as ",
         [FIELD_MESSAGE] = "an object",
     };
-    return EXPLAINED(false, parser->error, JSON_ERROR_SIZE, "the field \"%s\" takes %s%s%s",
+    return EXPLAINED(false, parser->error, JSON_ERROR_SIZE, "the field \"%s\" must be %s%s%s",
                      field->name, field->is_repeated ? "an array in which each element is " : "",
                      wanted[field->type], field->type == FIELD_ENUM ? field->values[1] : "");
 }
@@ -293,7 +294,7 @@ static bool enter(struct parser *parser, const struct schema_field *field, bool 
 {
     if (parser->depth == JSON_DEPTH_MAX) {
         return EXPLAINED(false, parser->error, JSON_ERROR_SIZE,
-                         "the request is nested more than %d deep", JSON_DEPTH_MAX);
+                         "the request is nested more than %d levels deep", JSON_DEPTH_MAX);
     }
     /* An array of numbers is one packed field. Other arrays are a field for each element. */
     const bool is_field = field != NULL && parser->depth > 0 && (!is_array || is_numeric(field));

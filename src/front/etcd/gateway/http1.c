@@ -205,7 +205,7 @@ static bool take_body(struct gateway *gateway)
     if (gateway->server.body.state == HTTP_BODY_MALFORMED) {
         if (exchange->call != NULL) {
             etcd_call_finish(exchange->call, CALL_INVALID_ARGUMENT,
-                             "the body has malformed chunks, or another Transfer-Encoding");
+                             "the body has malformed chunks or an unsupported Transfer-Encoding");
         }
         linger(gateway);
         return false;

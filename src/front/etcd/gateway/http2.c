@@ -154,11 +154,11 @@ void gateway_begin_stream(struct http2_streams *streams, int32_t id,
     stream->type = JSON_CONTENT_TYPE;
     if (!streams->connection->is_at_etcd_port) {
         response_error(&exchange->response, 415, CALL_INVALID_ARGUMENT,
-                       "this port takes only application/grpc over HTTP/2: the JSON gateway and "
-                       "the health pages are at --etcd-port");
+                       "this port accepts only application/grpc over HTTP/2: the JSON gateway and "
+                       "the health endpoints are on --etcd-port");
     } else if (headers->size > HTTP2_HEADERS_SIZE_MAX) {
         response_error(&exchange->response, 431, CALL_INVALID_ARGUMENT,
-                       "the headers have more than 16 KiB");
+                       "the headers exceed 16 KiB");
     } else if (exchange_admits(exchange, &request)) {
         exchange_begin(exchange, &request);
     }

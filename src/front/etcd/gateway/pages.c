@@ -36,10 +36,10 @@ static const char *read_failure(const struct front *front, const struct health *
 {
     if (!health->serves_reads) {
         return view_leader(front->node) == 0 ? "etcdserver: no leader"
-                                             : "this server serves no reads";
+                                             : "this server cannot serve reads";
     }
     if (view_of(front->node).drops_entries) {
-        return "the disk is full, so this server gets no new entries";
+        return "the disk is full, so this server cannot store new entries";
     }
     if (!view_lag(front->node).is_caught_up) {
         return "this server has not caught up with the leader";
@@ -124,8 +124,8 @@ static void write_metrics(struct front *front, const struct http_request *reques
     } else {
         page->status = 403;
         page->type = "text/plain; charset=utf-8";
-        buf_print(&page->body, "the cluster has users, so /metrics is only at --http-port, with "
-                               "the login of a user who may run INFO\n");
+        buf_print(&page->body, "authentication is enabled, so /metrics is only served on "
+                               "--http-port, to users who may run INFO\n");
     }
 }
 

@@ -190,7 +190,7 @@ static nghttp2_session *session_new(struct http2_connection *http2)
     nghttp2_option *options = NULL;
     nghttp2_session *session = NULL;
     if (nghttp2_session_callbacks_new(&callbacks) != 0 || nghttp2_option_new(&options) != 0) {
-        memory_exhausted("a session of HTTP/2");
+        memory_exhausted("an HTTP/2 session");
     }
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_headers_begun);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
@@ -324,7 +324,7 @@ void http2_send_away(struct front *front)
     for (struct list *at = all->next; at != all; at = at->next) {
         struct client_connection *connection = CONTAINER_OF(at, struct client_connection, link);
         if (connection->protocol == &http2_protocol && !connection->ended) {
-            go_away(connection, NGHTTP2_NO_ERROR, "the server stops");
+            go_away(connection, NGHTTP2_NO_ERROR, "the server is shutting down");
         }
     }
 }

@@ -193,8 +193,8 @@ bool http2_stream_has_room(const struct http2_stream *stream)
 const char *http2_stream_refuses(const struct http2_stream *stream, size_t size)
 {
     return size > STREAM_UNSENT && stream->streams->unsent > CONNECTION_OVERFLOW
-               ? "the response was dropped, since the client has not read 256 MiB of others; the "
-                 "call may have had its effect"
+               ? "the response was dropped because the client has 256 MiB of unread responses; the "
+                 "call may have taken effect"
                : NULL;
 }
 

@@ -36,8 +36,8 @@ static void compact_old_history(struct front *front, const struct map *map)
     const int64_t revision = etcd_revision_before(map, now_ms - kept_ms);
     if (revision > 0 && revision > etcd_compacted(map)) {
         TRACE(front->trace, TRACE_INFO,
-              "compacting etcd's history to revision %" PRId64 ": it takes %" PRIu64
-              " KiB, and is older than --etcd-history says",
+              "compacting etcd history to revision %" PRId64 ": it uses %" PRIu64
+              " KiB and is older than --etcd-history",
               revision, bytes >> 10);
         duty_submit(front, DUTY_COMPACT, ETCD_CALL_COMPACT, (uint64_t)revision);
     }
@@ -82,8 +82,8 @@ bool history_compaction_make_room(struct front *front, const struct map *map)
     }
     if (duty_may_begin(front, DUTY_MAKE_ROOM)) {
         TRACE(front->trace, TRACE_WARN,
-              "compacting etcd's history to revision %" PRId64
-              ": memory is full, and deletions need room",
+              "compacting etcd history to revision %" PRId64
+              ": memory is full, and deletes need space",
               revision);
         duty_submit(front, DUTY_MAKE_ROOM, ETCD_CALL_COMPACT, (uint64_t)revision);
     }

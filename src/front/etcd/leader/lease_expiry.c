@@ -47,8 +47,7 @@ static void restart_leases(struct front *front, const struct map *map)
     node_wake(front->node);
     if (seen == 0 && restart->count > 0) {
         TRACE(front->trace, TRACE_INFO,
-              "restarted the TTL of etcd's leases after an outage: %" PRIu64 " in all",
-              restart->count);
+              "renewed all etcd leases after an outage: %" PRIu64 " in total", restart->count);
     }
 }
 

@@ -141,7 +141,7 @@ bool watch_send_events(struct watch_stream *stream, const struct map *map)
     if (stream->long_revision.watch != NULL) {
         if (compacted >= watch->next && compacted != stream->long_revision.compacted) {
             etcd_call_finish(stream->call, CALL_UNAVAILABLE,
-                             "the revision was compacted while its events were sent");
+                             "the revision was compacted while its events were being sent");
         } else {
             continue_long_revision(stream, map, fields);
         }

@@ -223,7 +223,7 @@ static const char *refusal(const struct watch_stream *stream, struct slice reque
     }
     if (stream->watches->bytes + watch_size(key, end) >
         memory_share(front->memory, WATCHES_BYTES_MAX)) {
-        return "this server has no memory for more watches";
+        return "this server does not have enough memory for more watches";
     }
     return NULL;
 }

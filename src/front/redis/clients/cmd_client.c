@@ -405,7 +405,7 @@ static const struct command_row rows[] = {
      .group = "connection",
      .since = "7.2.0",
      .complexity = "O(1)",
-     .summary = "Keeps this connection's reads from counting as key accesses for eviction",
+     .summary = "Stops the connection's reads from updating the LRU and LFU data of keys",
      .syntax = "{ON | OFF}",
      .redis = HANDLER(.execute = cmd_client_no_touch)},
     {.name = "client|reply",

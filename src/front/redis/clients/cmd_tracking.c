@@ -153,7 +153,8 @@ static bool has_room(const struct handler_call *call, const struct options *opti
     }
     const uint64_t most = 4 * memory_share(call->front->memory, TEXTS_SIZE_MAX / 4);
     if (size > most) {
-        resp_error(call->writer, "ERR the prefixes of all clients may have %d MiB",
+        resp_error(call->writer,
+                   "ERR the tracking prefixes of all clients are limited to %d MiB in total",
                    (int)(most / 1024 / 1024));
     }
     return size <= most;

@@ -138,7 +138,7 @@ static void give_up(struct large_reply *reply)
 {
     struct client_connection *connection = reply->connection;
     TRACE(connection->front->trace, TRACE_WARN,
-          "closing the connection of %s: node %" PRIu64 " does not send the rest of a large reply",
+          "disconnecting client %s: node %" PRIu64 " did not send the rest of a large reply",
           connection_peer(connection).text, reply->writer.loan.server);
     forget(connection);
     connection_abort(connection);

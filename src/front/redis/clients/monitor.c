@@ -281,8 +281,8 @@ static const struct command_row rows[] = {
      .flags = ROW_ADMIN | ROW_NOSCRIPT | ROW_ANY_TIME | ROW_BEGINS_BATCH,
      .group = "server",
      .since = "1.0.0",
-     .complexity = "O(N) for each request, N clients that monitor",
-     .summary = "Shows the requests of all clients of this server",
+     .complexity = "O(N) for each request, N monitoring clients",
+     .summary = "Streams every request that this server receives",
      .redis = HANDLER(.execute = cmd_monitor)},
 };
 

@@ -96,8 +96,8 @@ static void warn_of_flush(const struct client_connection *connection)
         missing > memory->usage.bytes[MEMORY_KEYS] / 2) {
         char size[SIZE_TEXT];
         TRACE(connection->front->trace, TRACE_WARN,
-              "a request of %s evicts most of the cache: split such requests, or set maxmemory "
-              "to two thirds of this server's memory",
+              "a request of %s is evicting most of the cache: split such requests, or set "
+              "maxmemory to two thirds of this server's memory",
               number_describe_size(request_size(redis_of(connection)), size));
     }
 }

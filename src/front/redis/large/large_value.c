@@ -141,11 +141,14 @@ static void check_beginning(struct client_connection *connection, const struct c
                (login_is_missing(connection) ||
                 accounts_check(login_accounts(connection), connection->account, row, request,
                                &place) != USER_MAY)) {
-        resp_error(writer, "NOPERM this user had no permissions when the request began");
+        resp_error(
+            writer,
+            "NOPERM this user did not have the required permissions when the request started");
     } else if (!command_row_fits_arity(row, redis_of(connection)->decoder.expected)) {
         resp_error(writer, "ERR wrong number of arguments for '%s' command", row->name);
     } else if (redis_of(connection)->uploads->count >= UPLOADS_MAX) { /* A JOIN may need one. */
-        resp_error(writer, "ERR a request or transaction can have at most %d values above 1 MiB",
+        resp_error(writer,
+                   "ERR a request or transaction can have at most %d values larger than 1 MiB",
                    UPLOADS_MAX - 1);
     } else if (!redis_redirect_write(connection, row, request, writer) && row->value_at != 0) {
         (void)redis_translate(row, request, &context, writer, &unused, &unused, &form);

@@ -138,9 +138,8 @@ static void cmd_subscribe(const struct handler_call *call)
         }
     }
     if (!has_memory(call->front, names, count)) {
-        resp_error(call->writer,
-                   "OOM subscriptions may take a tenth of this server's memory: unsubscribe, "
-                   "or add memory");
+        resp_error(call->writer, "OOM subscriptions are limited to a tenth of this server's "
+                                 "memory: unsubscribe, or add memory");
         return;
     }
     for (size_t i = 0; i < count; i++) {
@@ -311,8 +310,7 @@ static void cmd_pubsub_channels(const struct handler_call *call)
         return;
     }
     if (request->count == 3 && request->arguments[2].size > CHANNEL_NAME_MAX) {
-        resp_error(call->writer,
-                   "ERR the pattern is larger than %d bytes, which kvapp does not allow",
+        resp_error(call->writer, "ERR the pattern is larger than the limit of %d bytes",
                    CHANNEL_NAME_MAX);
         return;
     }

@@ -125,8 +125,8 @@ size_t large_publish_begin(struct client_connection *connection, const struct re
             CHECK(message_parts_add(&large->parts, &first, PUBLISHED_SIZE_MAX));
         } else {
             resp_error(&error,
-                       "ERR the messages of a request or transaction can have at most %zu bytes "
-                       "with the memory that is free: publish less at once, or add memory",
+                       "ERR the messages of a request or transaction are limited to %zu bytes by "
+                       "the free memory: publish fewer or smaller messages, or add memory",
                        size_max);
         }
     }

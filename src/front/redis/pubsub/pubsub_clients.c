@@ -203,7 +203,7 @@ static void cut(struct front *front, struct pubsub_client *client)
         return;
     }
     TRACE(front->trace, TRACE_WARN,
-          "closing the connection of %s, which does not read the messages of its subscriptions",
+          "disconnecting client %s: the subscriber is not reading its messages fast enough",
           connection_peer(connection).text);
     client->is_cut = true;
     subscriptions_remove_all(&pubsub_of(front)->subscriptions, &client->subscriber);

@@ -360,8 +360,8 @@ static bool add_part(struct front *front, struct pubsub_remote *remote,
     if (remote->parts.bytes.size > PUBLICATION_SIZE_MAX &&
         memory_request_room(front->memory) < cost_of(part)) {
         TRACE(front->trace, TRACE_WARN,
-              "subscribers miss a large message from node %" PRIu64
-              ", since this server has no memory for it: publish smaller messages, or add memory",
+              "dropped a large pub/sub message from node %" PRIu64
+              ": not enough memory; publish smaller messages, or add memory",
               remote->id);
         return false;
     }

@@ -196,7 +196,7 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "2.8.0",
      .complexity = "O(N) for N keys if a full sync is needed",
-     .summary = "Makes the connection a replica, which resumes if it can",
+     .summary = "Starts replication on the connection, with a partial resync if possible",
      .syntax = "replicationid offset:integer",
      .redis = HANDLER(.execute = cmd_psync)},
     {.name = "replconf",

@@ -20,7 +20,7 @@ static void refuse(struct replica *replica, const char *prefix, struct slice sen
     struct buf text = {0};
     resp_error(&(struct resp_writer){.out = &text, .version = 2}, "%s%.*s", prefix,
                SLICE_ARGS(sentence));
-    TRACE(replica->connection->front->trace, TRACE_WARN, "refused the replica %s:%u: %.*s",
+    TRACE(replica->connection->front->trace, TRACE_WARN, "refused replica %s:%u: %.*s",
           replica->host, replica->port, SLICE_ARGS(sentence));
     replica_send(replica, buf_slice(&text));
     buf_done(&text);
@@ -87,7 +87,7 @@ static void on_takeover_applied(struct replica *replica, const struct reply *rep
     replica->handshake.may_be_logged = true;
     TRACE(replica->connection->front->trace, TRACE_INFO,
           "took over from the Redis server %s:%u at offset %" PRIu64
-          ": the cluster takes writes now",
+          ": the cluster now accepts writes",
           replica->host, replica->port, replica->handshake.offset);
 }
 
@@ -134,7 +134,7 @@ static void resume(struct replica *replica)
     join(replica, REPLICA_ONLINE, offset);
     replica->acked_offset = offset;
     replication->partial_syncs++;
-    TRACE(front->trace, TRACE_INFO, "the replica %s:%u resumes at offset %" PRIu64, replica->host,
+    TRACE(front->trace, TRACE_INFO, "replica %s:%u resumes at offset %" PRIu64, replica->host,
           replica->port, offset);
 }
 
@@ -154,7 +154,7 @@ static void begin_copy(struct replica *replica)
     replication->copy_count++;
     replication->full_syncs++;
     replication->refused_partial_syncs += replica->handshake.id[0] != '\0';
-    TRACE(front->trace, TRACE_INFO, "sending a full sync to the replica %s:%u%s", replica->host,
+    TRACE(front->trace, TRACE_INFO, "sending a full sync to replica %s:%u%s", replica->host,
           replica->port,
           replica->handshake.id[0] != '\0' ? ", whose position is not in the backlog" : "");
 }

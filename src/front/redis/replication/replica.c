@@ -103,7 +103,7 @@ static void back_off(const struct front *front)
                                      .delay_ms = repeats ? least(doubled_ms, BACKOFF_MS_MAX) : 0};
     if (repeats) {
         TRACE(front->trace, TRACE_WARN,
-              "replicas keep starting over, so the next full sync waits %" PRIu64 " s",
+              "replicas keep restarting their full sync; delaying the next one by %" PRIu64 " s",
               backoff->delay_ms / 1000);
     }
 }
@@ -111,8 +111,8 @@ static void back_off(const struct front *front)
 static void drop(struct replica *replica, const char *reason)
 {
     const struct front *front = replica->connection->front;
-    TRACE(front->trace, TRACE_WARN, "disconnecting the replica %s:%u: %s", replica->host,
-          replica->port, reason);
+    TRACE(front->trace, TRACE_WARN, "disconnecting replica %s:%u: %s", replica->host, replica->port,
+          reason);
     replication_of(replica)->dropped++;
     if (!replica->options.is_rdb_only) {
         back_off(front);
@@ -159,7 +159,7 @@ static const char *find_problem(struct replica *replica)
     }
     if (memory_is_needed(front->node) &&
         (replica->copy != NULL || unsent_size(replica) > backlog_size_max(front))) {
-        return "memory is short, and its full sync or a large write for it takes memory";
+        return "memory is low, and its full sync or unsent writes are using memory";
     }
     const uint64_t alive_ms = larger(replica->progress_ms, replica->connection->active_us / 1000);
     if (front_now_ms(front) > alive_ms + replication->timeout_ms) {

@@ -132,8 +132,8 @@ static void compare_checkpoint(struct front *front)
     } else if (own != source->mark_offset) {
         TRACE(front->trace, TRACE_WARN,
               "the replication stream has offset %" PRIu64 " here and %" PRIu64
-              " on another server, perhaps of another version: replicas that connect here need a "
-              "full sync",
+              " on another server, which may run a different version: replicas that connect here "
+              "need a full sync",
               own, source->mark_offset);
         restart(front, STREAM_DIVERGED, 0);
     }
@@ -185,8 +185,9 @@ static void on_applied(struct kvapp_node *node, const struct applied_entry *entr
     }
     if (effects_are_lost(entry->effects)) {
         TRACE(front->trace, replication_count(front) > 0 ? TRACE_WARN : TRACE_INFO,
-              "entry %" PRIu64 " is too large for the replication stream, so replicas of this "
-              "server need a full sync. Write less at once, or give the server more memory",
+              "entry %" PRIu64
+              " is too large for the replication stream, so replicas of this server need a full "
+              "sync. Split large writes, or give the server more memory",
               entry->index);
         skip_to(front, map);
         return;

@@ -36,8 +36,7 @@ static size_t buffers_size(const struct redis_connection *redis)
 
 static void cut(struct client_connection *connection, const char *parameter)
 {
-    TRACE(connection->front->trace, TRACE_WARN,
-          "closing the connection of %s, whose buffers are beyond %s",
+    TRACE(connection->front->trace, TRACE_WARN, "disconnecting client %s: its buffers exceed %s",
           connection_peer(connection).text, parameter);
     connection_abort(connection);
 }

@@ -109,7 +109,7 @@ static void cmd_shutdown(const struct handler_call *call)
     } else if (aborts) {
         resp_error(call->writer, "ERR No shutdown in progress.");
     } else {
-        TRACE(call->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: ending cleanly",
+        TRACE(call->front->trace, TRACE_INFO, "SHUTDOWN from %s, user %s: shutting down",
               connection_peer(call->connection).text, call->connection->account->name);
         audit_end(call->connection, audit_begin(call->connection, "shutdown"));
         call->front->stop(call->front->node);
@@ -203,7 +203,7 @@ static void cmd_failover(const struct handler_call *call)
     } else if (failover.host.size > 0 && transfer.target == 0) {
         resp_error(writer, "ERR FAILOVER target HOST and PORT is not a replica.");
     } else if (call->redis->is_executing_local) {
-        resp_error(writer, "ERR FAILOVER cannot stand in a transaction: send it alone");
+        resp_error(writer, "ERR FAILOVER is not allowed in a transaction");
     } else {
         submit(call->connection, &transfer);
     }

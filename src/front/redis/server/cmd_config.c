@@ -130,7 +130,7 @@ static void cmd_config_get(const struct handler_call *call)
         size += call->request->arguments[i].size + 1;
     }
     if (size > PATTERNS_SIZE_MAX) {
-        resp_error(call->writer, "ERR the patterns can have at most %d bytes together",
+        resp_error(call->writer, "ERR the patterns can have at most %d bytes in total",
                    PATTERNS_SIZE_MAX);
         return;
     }

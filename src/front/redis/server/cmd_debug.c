@@ -136,7 +136,7 @@ static void debug_log(const struct handler_call *call)
 static void debug_reload(const struct handler_call *call)
 {
     if (call->redis->is_executing_local) {
-        resp_error(call->writer, "ERR DEBUG %.*s cannot stand in a transaction",
+        resp_error(call->writer, "ERR DEBUG %.*s is not allowed in a transaction",
                    SLICE_ARGS(call->request->arguments[1]));
     } else {
         cmd_save(call);

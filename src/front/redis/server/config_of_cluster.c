@@ -154,11 +154,11 @@ static const char *conflict_of(struct client_connection *connection, const struc
 {
     for (size_t i = 1; i < split->count && split->count > 3; i += 2) {
         if (slice_is_word(split->write->words[i], setting_password_name)) {
-            return "requirepass and other parameters of the whole cluster need separate requests";
+            return "requirepass and other cluster-wide parameters must be set in separate requests";
         }
     }
     if (split->local_count > 2 && redis_of(connection)->mode != REDIS_MODE_NORMAL) {
-        return "in a transaction, parameters of this server and of the whole cluster need separate "
+        return "in a transaction, per-server and cluster-wide parameters must be set in separate "
                "requests";
     }
     return NULL;

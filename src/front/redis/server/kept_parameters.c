@@ -184,8 +184,8 @@ static bool is_replicas(const struct check *check)
         return true;
     }
     return EXPLAINED(false, check->problem, KEPT_PROBLEM_SIZE,
-                     "each write waits for a majority of the servers, which are %zu replicas; no "
-                     "more can be demanded. WAIT tells how many have a write",
+                     "the maximum is %zu, the number of replicas that every write waits for to "
+                     "reach a majority. Use WAIT to wait for more",
                      voters / 2);
 }
 
@@ -193,23 +193,22 @@ static bool is_priority(const struct check *check)
 {
     return is_number(check) &&
            (strcmp(check->text, check->row->initial) == 0 ||
-            fail(check, "any voter may be elected. FAILOVER TO chooses the leader, and a learner "
-                        "(`kvapp client member`) never leads"));
+            fail(check, "any voter can be elected. Use FAILOVER TO to choose the leader, or a "
+                        "learner (`kvapp client member`) for a server that never leads"));
 }
 
 static bool is_never_stale(const struct check *check)
 {
     return is_yes_or_no(check) &&
            (strcmp(check->text, "no") == 0 ||
-            fail(check, "reads of Redis's clients are never stale, so they fail while there is no "
-                        "leader"));
+            fail(check,
+                 "Redis clients never get stale data, so reads fail while there is no leader"));
 }
 
 static bool is_bulk_size(const struct check *check)
 {
-    return is_size(check) &&
-           (strtoull(check->text, NULL, 10) <= RESP_ARGUMENT_SIZE_MAX ||
-            fail(check, "a string has at most 512 MiB, and an element of a collection 1 MiB"));
+    return is_size(check) && (strtoull(check->text, NULL, 10) <= RESP_ARGUMENT_SIZE_MAX ||
+                              fail(check, "the maximum is 512 MiB"));
 }
 
 static bool is_keepalive(const struct check *check)
@@ -217,7 +216,7 @@ static bool is_keepalive(const struct check *check)
     enum { PROBE_S = 60 }; /* io/posix.c */
     return is_number(check) &&
            (strcmp(check->text, "0") == 0 || strtoull(check->text, NULL, 10) >= PROBE_S ||
-            fail(check, "idle connections are probed every 60 seconds. `timeout` closes them "
+            fail(check, "idle connections are probed every 60 seconds. Set `timeout` to close them "
                         "earlier"));
 }
 

@@ -180,10 +180,12 @@ static void format_password(const struct front *front, char ret_value[PARAMETER_
 
 static const struct parameter parameters[] = {
     {"acl-pubsub-default", .value = "resetchannels",
-     .refusal = "new users may use no channels. `ACL SETUSER name allchannels` gives them all"},
-    {"aclfile", .value = "", .refusal = "users are part of the data, on all servers"},
+     .refusal =
+         "new users have no channel permissions. Grant them with `ACL SETUSER name allchannels`"},
+    {"aclfile", .value = "",
+     .refusal = "users are replicated with the data. Change them with ACL SETUSER"},
     {"client-query-buffer-limit", .format = format_request_size,
-     .refusal = "it follows from the free memory of the server, up to 512 MiB"},
+     .refusal = "the limit is derived from the server's free memory, up to 512 MiB"},
     {"daemonize", .value = "no"},
     {"databases", .value = "16"},
     {"dir", .option = "data-dir"},
@@ -196,9 +198,9 @@ static const struct parameter parameters[] = {
     {"maxmemory", .format = format_memory, .option = "memory-max", .parse = parse_memory},
     {"notify-keyspace-events", .format = format_notify},
     {"port", .format = format_port,
-     .refusal = "start the server with another --bind or --client-port-offset"},
+     .refusal = "start the server with a different --bind or --client-port-offset"},
     {"protected-mode", .value = "no",
-     .refusal = "users (ACL SETUSER) and certificates (--tls-clients) say who may connect"},
+     .refusal = "control access with users (ACL SETUSER) or client certificates (--tls-clients)"},
     {"repl-backlog-size", .option = "repl-backlog-size", .parse = parse_backlog_size},
     {"requirepass", .format = format_password},
     {"slowlog-log-slower-than", .format = format_slowlog_time, .option = "slowlog-log-slower-than",

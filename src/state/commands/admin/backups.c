@@ -294,9 +294,8 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "0.4",
      .complexity = "O(1)",
-     .summary =
-         "Coordinates backups: claims a turn, records a success or the progress of a log archive, "
-         "or clears the records",
+     .summary = "Coordinates backups: claims the next backup, records a success or the progress of "
+                "a log archive, or clears the records",
      .syntax = "{TURN {destination every:integer program} | DONE {destination every:integer "
                "program took:integer by} | ARCHIVE {destination chain:integer every:integer "
                "position:integer first:integer first-ms:integer last:integer last-ms:integer "

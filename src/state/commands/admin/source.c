@@ -185,7 +185,7 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "0.5",
      .complexity = "O(1)",
-     .summary = "Starts, checkpoints or stops the stream for Redis replicas; servers send it",
+     .summary = "Starts, checkpoints or stops the stream for Redis replicas (internal)",
      .syntax = "{START {id expected} | TAKEOVER {id replid offset:integer} | CHECKPOINT {id "
                "index:integer offset:integer} | STOP [id]}",
      .execute = execute_source},

@@ -178,12 +178,12 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     struct load_arguments *load = &restoring->load;
     load->kind = rdb_kind_of(&input, type);
     if (!input.has_error && load->kind == RDB_KIND_MODULE) {
-        return translation_fail(translation,
-                                "ERR the value belongs to a module of Redis, and kvapp "
-                                "has none");
+        return translation_fail(
+            translation,
+            "ERR the value belongs to a Redis module, and kvapp does not support modules");
     }
     if (load->kind == RDB_KIND_FOREIGN) {
-        return translation_fail(translation, "ERR the value is %s, which kvapp does not have",
+        return translation_fail(translation, "ERR the value is %s, which kvapp does not support",
                                 rdb_foreign_of(&input, type)->name);
     }
     load->strict = &input;
@@ -201,10 +201,10 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     }
     if (input.skipped > 0 || (!is_whole && !input.has_error)) {
         translation->form.flags |= FORM_EXCEEDS_LIMIT;
-        return translation_fail(translation,
-                                "ERR the value is larger than %zu MiB: use `kvapp "
-                                "import`, which adds it in parts",
-                                restoring->size_max / 1024 / 1024);
+        return translation_fail(
+            translation,
+            "ERR the value is larger than %zu MiB: use `kvapp import`, which loads it in chunks",
+            restoring->size_max / 1024 / 1024);
     }
     if (!is_whole || input.window.size > 0 || load->count == 0) {
         return translation_fail(translation, "ERR Bad data format");
@@ -475,7 +475,7 @@ static const struct command_row rows[] = {
      .group = "generic",
      .since = "2.6.0",
      .complexity = "O(N*log(N)), N elements",
-     .summary = "Creates a key from a value that DUMP has returned",
+     .summary = "Creates a key from the output of DUMP",
      .syntax = "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] "
                "[FREQ frequency:integer]",
      .categories = "keyspace dangerous",

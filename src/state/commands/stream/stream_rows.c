@@ -80,7 +80,7 @@ static const struct command_row rows[] = {
      .group = "stream",
      .since = "6.2.0",
      .complexity = "O(m log n) for m examined entries",
-     .summary = "Takes over pending entries that have been idle for a given time",
+     .summary = "Claims pending entries that have been idle for a given time",
      .syntax = "key group consumer min-idle-time start:string [COUNT count:integer] [JUSTID]",
      .execute = execute_xautoclaim},
     {.name = "xcfgset",
@@ -105,7 +105,7 @@ static const struct command_row rows[] = {
      .group = "stream",
      .since = "5.0.0",
      .complexity = "O(log n) for each id",
-     .summary = "Takes over pending entries of another consumer",
+     .summary = "Claims pending entries of another consumer",
      .syntax = "key group consumer min-idle-time id... [IDLE ms:integer] [TIME "
                "unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] "
                "[LASTID id]",

@@ -318,7 +318,7 @@ static const struct command_row rows[] = {
      .verbatim = {.emit = verbatim_call, .number_max = 2103},
      .group = "bitmap",
      .since = "3.2.0",
-     .complexity = "O(1) for each part",
+     .complexity = "O(1) for each operation",
      .summary = "Reads and changes integers of any width in a value",
      .syntax = "key [{GET {encoding offset} | {[OVERFLOW {WRAP | SAT | FAIL}] "
                "{SET {encoding offset value:integer} | INCRBY {encoding offset increment}}}}...]",
@@ -331,7 +331,7 @@ static const struct command_row rows[] = {
      .flags = ROW_READS | ROW_FAST,
      .group = "bitmap",
      .since = "6.2.0",
-     .complexity = "O(1) for each part",
+     .complexity = "O(1) for each operation",
      .summary = "Returns integers of any width from a value",
      .syntax = "key [GET {encoding offset}]...",
      .execute = execute_bitfield},

@@ -177,7 +177,7 @@ static const struct command_row rows[] = {
      .group = "string",
      .since = "8.4.0",
      .complexity = "O(N), N bytes of the value",
-     .summary = "Returns the digest of a value, with which SET and DELEX can compare it",
+     .summary = "Returns the digest of a value, for the conditions of SET and DELEX",
      .syntax = "key",
      .execute = execute_digest},
 };

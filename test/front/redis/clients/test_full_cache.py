@@ -171,7 +171,7 @@ def in_a_container_the_log_says_how_to_achieve_that(env: Environment) -> None:
                 size = request_limit(redis) * 9 // 10
                 expect_equal(redis.ask("EVAL", "return #ARGV[1]", 0, b"v" * size), size, "reply")
                 after = redis.ask("DBSIZE")
-            has_warned = "evicts most of the cache" in server.log()
+            has_warned = "is evicting most of the cache" in server.log()
             expect(has_warned == (after < before // 2), "the warning", has_warned, before, after)
             expect(not (options and has_warned), "the advice works", before, after)
             print("#", options, before, after, size)

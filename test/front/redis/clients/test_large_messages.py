@@ -87,7 +87,7 @@ def only_a_subscriber_that_does_not_read_breaks_the_output_limit(env: Environmen
         wait_until(lambda: subscriber_count(client) < 2, 20, "a subscriber is disconnected")
         expect_equal(client.ask("PUBLISH", "c", "last"), 1, "receivers")
         expect(heard.result() == [text, text, b"last"], "the one that reads gets everything")
-    expect("does not read" in server.log(), "the log gives the reason")
+    expect("is not reading" in server.log(), "the log gives the reason")
 
 
 @case(timeout=60)
@@ -117,7 +117,7 @@ def a_message_that_is_not_published_is_freed_and_leaves_the_connection_usable(
             ("MULTI",), ("PUBLISH", "c", first), ("DISCARD",),
             ("WATCH", "k"), ("SET", "k", 1), ("MULTI",), ("PUBLISH", "c", first), ("EXEC",),
             ("MULTI",), ("PUBLISH", "c", second), ("PUBLISH", "c", first), ("EXEC",)])
-        expect(b"publish less at once" in replies[0], "the error", replies[0])
+        expect(b"publish fewer or smaller messages" in replies[0], "the error", replies[0])
         expect_equal([replies[8], replies[-1]], [None, [1, 1]], "the transactions")
         expect(subscriber.messages(2) == [second, first], "only the last one publishes")
         with resp.Connection(server.client_address) as leaving:
