@@ -64,7 +64,7 @@ def add(archive, name, content, seconds, mode=0o644, owner=0):
 def authorities():
     paths = sorted(glob.glob(AUTHORITIES))
     if not paths:
-        sys.exit("image.py: the image needs the authorities in %s" % AUTHORITIES)
+        sys.exit("image.py: the image needs the CA certificates in %s" % AUTHORITIES)
     return b"".join(pathlib.Path(path).read_bytes() for path in paths)
 
 
@@ -129,7 +129,7 @@ def main():
     name = "kvapp:" + version
     labels = {"org.opencontainers.image.title": "kvapp",
               "org.opencontainers.image.description":
-                  "A replicated key-value store that speaks Redis's protocol",
+                  "A replicated key-value store that speaks the Redis and etcd protocols",
               "org.opencontainers.image.version": version,
               "org.opencontainers.image.licenses": "Apache-2.0"}
     image = Image()

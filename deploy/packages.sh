@@ -73,7 +73,7 @@ need_without_apt() {
             missing+=("$name $oldest or later; this system has $version")
         fi
     done
-    [ ${#missing[@]} -eq 0 ] || fail "this system has no apt-get, so install these yourself:
+    [ ${#missing[@]} -eq 0 ] || fail "this system has no apt-get, so install these manually:
 $(printf '  %s\n' "${missing[@]}")
 If they are installed under other names, set KVAPP_PACKAGES_OK=1.
 $static_advice"
@@ -120,10 +120,10 @@ need_with_apt() {
     done
     [ ${#missing[@]} -gt 0 ] || return 0
     if [ "$(id -u)" -ne 0 ] && ! command -v sudo >/dev/null; then
-        fail "as root, or with sudo, install: ${missing[*]}"
+        fail "install these packages as root or with sudo: ${missing[*]}"
     fi
     # The package lists may be missing or old.
-    unlocked as_root apt-get update || say "apt-get update failed; using the present package lists"
+    unlocked as_root apt-get update || say "apt-get update failed; using the existing package lists"
     local unusable
     unusable=$(unusable_packages "${missing[@]}")
     [ -z "$unusable" ] || fail "nothing was installed, because this system lacks:
@@ -172,7 +172,7 @@ unlocked() {
             return
         fi
         [[ $log =~ (Could not get lock|Unable to (acquire|lock)) ]] || break
-        [ "$second" -gt 0 ] || say "waiting until another program has installed its packages" >&2
+        [ "$second" -gt 0 ] || say "waiting for another package manager to finish" >&2
         sleep 2
     done
     printf '%s\n' "$log"

@@ -74,10 +74,10 @@ cmd_static() {
         if (need_for "$other"); then
             static_program "$other"
         else
-            say "no program for $other, since these packages are missing"
+            say "skipping $other because these packages are missing"
         fi
         ;;
-    *) fail "there is no program for $1: choose x86_64 or aarch64" ;;
+    *) fail "unsupported architecture $1: choose x86_64 or aarch64" ;;
     esac
 }
 

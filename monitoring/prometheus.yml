@@ -8,8 +8,8 @@ rule_files:
   - kvapp.rules.yml
 
 scrape_configs:
-  # The alerts work best with this job name, and the label `cluster`. Name the HTTP port of every
-  # server: that of --bind plus 2000, if --http-port does not say otherwise.
+  # The alerts work best with this job name, and the label `cluster`. List the HTTP port of every
+  # server: the --bind port plus 2000, unless --http-port is set.
   - job_name: kvapp
     # If the cluster has users:
     # basic_auth:

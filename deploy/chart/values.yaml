@@ -77,7 +77,7 @@ service: # for clients
 ipv6: false # true gives the services both IPv4 and IPv6 addresses in a dual-stack cluster
 clusterDomain: cluster.local # the DNS domain of the Kubernetes cluster
 
-ingress: # for the web page
+ingress: # for the web console
   enabled: false
   host: "" # such as kvapp.example.com
   className: ""

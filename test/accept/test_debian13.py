@@ -84,7 +84,8 @@ def an_upgrade_keeps_the_data_and_so_does_a_removal(env):
         expect_equal(machine.run("systemctl", "is-active", "kvapp", status=3), "inactive", "it")
         machine.run("systemctl", "start", "kvapp")
         expect_equal(machine.run("kvapp", "client", "put", "planet", "earth"), "OK", "a put")
-        expect("the old version runs on" in machine.install(package), "the upgrade says what to do")
+        expect("the old version is still running" in machine.install(package),
+               "the upgrade says what to do")
         machine.run("systemctl", "restart", "kvapp")
         expect_equal(machine.run("kvapp", "client", "get", "planet"), "earth", "after the upgrade")
         machine.run("systemd-analyze", "--man=no", "verify", "kvapp.service")

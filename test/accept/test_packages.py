@@ -126,7 +126,7 @@ def a_reload_fails_and_says_why_if_the_configuration_has_a_mistake(env):
     machine.run("systemctl", "start", "kvapp")
     machine.run("sh", "-c", "echo nonsense = 1 >>/etc/kvapp/kvapp.conf")
     machine.run("systemctl", "reload", "kvapp", status=1)
-    expect("nonsense: there is no such option" in machine.run("systemctl", "status", "kvapp"),
+    expect("nonsense: unknown option" in machine.run("systemctl", "status", "kvapp"),
            "the status has the mistake")
     machine.run("sed", "-i", "/nonsense/d", "/etc/kvapp/kvapp.conf")
     machine.run("systemctl", "reload", "kvapp")
@@ -148,7 +148,7 @@ def one_machine_runs_several_servers(env):
 def upgrades_and_removals_keep_the_data(env):
     machine = serving()
     before = process_of(machine, "kvapp")
-    expect("the old version runs on" in machine.install(
+    expect("the old version is still running" in machine.install(
         with_version(env.folder, package("kvapp"), "99.0-1")), "advice")
     expect_equal(process_of(machine, "kvapp"), before, "process after the upgrade")
     machine.run("systemctl", "restart", "kvapp")
@@ -290,7 +290,8 @@ def a_wrong_link_starts_no_server_and_changes_no_owner(env):
     del env
     machine = serving()
     machine.run("sh", "-ec", "systemctl stop kvapp; mv /var/lib/kvapp /srv; touch /srv/other")
-    for place, cause in (("/srv/missing", "Is its disk not mounted?"), ("/srv", "has other files")):
+    for place, cause in (("/srv/missing", "Is its disk mounted?"),
+                         ("/srv", "contains other files")):
         machine.run("ln", "-sfn", place, DATA)
         machine.run("systemctl", "start", "kvapp", status=1)
         wait_until(lambda cause=cause: cause in machine.run("journalctl", "--unit=kvapp*"), 10,

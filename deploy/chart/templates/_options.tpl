@@ -9,7 +9,7 @@
 {{- range $key, $value := .Values.options }}
 {{- $name := lower $key | replace "_" "-" }}
 {{- if not (has $name $known) }}
-{{- fail (print "options." $key ": `kvapp server --help` has no such option") }}
+{{- fail (print "options." $key ": unknown option; see `kvapp server --help`") }}
 {{- end }}
 {{- if kindIs "bool" $value }}
 {{- /* YAML parses yes, no and off as booleans. */}}

@@ -15,7 +15,7 @@ httpGet: {path: /health/{{ .page }}, port: http}
 {{- $preStop := hasKey $values "preStopSeconds" | ternary $values.preStopSeconds 5 | int }}
 {{- $grace := $values.terminationGracePeriodSeconds | default 30 | int }}
 {{- if lt $grace (add $preStop 10) }}
-{{- fail "terminationGracePeriodSeconds must be preStopSeconds plus 10, in which a server ends" }}
+{{- fail "terminationGracePeriodSeconds must be at least preStopSeconds plus 10 for shutdown" }}
 {{- end -}}
 container:
   args: [server]
