@@ -173,24 +173,29 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
                       commands);
 }
 
-bool stored_script_is_secret(const struct front *front, const struct resp_request *request)
+bool runs_secret_script(const struct front *front, const struct command_row *row,
+                        const struct resp_request *request)
 {
-    if (request->count < 2) {
+    if (row == NULL || !redis_runs_script(row) || request->count < 2) {
         return false;
     }
-    const struct slice name = request->arguments[1];
+    struct script_cache *cache = &front->redis->script_cache;
+    const struct slice script = request->arguments[1]; /* its text, digest or name */
+    if (redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO) {
+        char digest[SCRIPT_DIGEST_SIZE + 1];
+        return script_cache_has(cache, script, digest)
+                   ? script_cache_has_password(cache, slice_of_string(digest), true)
+                   : script_has_password(script);
+    }
     const bool has_arguments = request->count > 3; /* They are hidden if the text is unknown. */
-    if (argument_is(request, 0, "evalsha") || argument_is(request, 0, "evalsha_ro")) {
-        return script_cache_has_password(&front->redis->script_cache, name, has_arguments);
+    if (redis_id(row) == REDIS_EVALSHA || redis_id(row) == REDIS_EVALSHA_RO) {
+        return script_cache_has_password(cache, script, has_arguments);
     }
-    if (argument_is(request, 0, "fcall") || argument_is(request, 0, "fcall_ro")) {
-        const struct map *map = view_map(front->node);
-        struct stored_function function;
-        return map != NULL && functions_find(map, name, &function)
-                   ? script_has_password(function.text)
-                   : has_arguments;
-    }
-    return false;
+    const struct map *map = view_map(front->node);
+    struct stored_function function;
+    return map != NULL && functions_find(map, script, &function)
+               ? script_has_password(function.text)
+               : has_arguments;
 }
 
 /* ---- commands that do not fit one log entry, while the cluster has no uploads ---- */

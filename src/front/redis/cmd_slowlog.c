@@ -102,24 +102,6 @@ static size_t first_logged(const struct redis_answered *answered, size_t entries
     return first;
 }
 
-/* Recognizes most requests that need no search for passwords. */
-static bool has_no_password(const struct front *front, const struct redis_request *request,
-                            const struct resp_request *arguments)
-{
-    const struct command_row *row = request->form.row;
-    if (request->kind != REPLY_SCRIPT || !redis_runs_script(row)) {
-        return request->kind == REPLY_STORE &&
-               (row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS | ROW_HAS_LIBRARY)) == 0;
-    }
-    if (redis_id(row) != REDIS_EVAL && redis_id(row) != REDIS_EVAL_RO) {
-        return !stored_script_is_secret(front, arguments);
-    }
-    struct script_cache *cache = &front->redis->script_cache;
-    char digest[SCRIPT_DIGEST_SIZE + 1];
-    return script_cache_has(cache, arguments->arguments[1], digest) &&
-           !script_cache_has_password(cache, slice_of_string(digest), true);
-}
-
 /* Notes the requests of a batch that took long, for SLOWLOG and LATENCY. */
 static void after_replies(const struct redis_answered *answered)
 {
@@ -148,12 +130,12 @@ static void after_replies(const struct redis_answered *answered)
         if (is_slow && (request->form.row->flags & ROW_SKIP_SLOWLOG) == 0) {
             const struct resp_request arguments =
                 pipeline_batch_arguments(&redis->batch, request, &decoder);
-            const bool no_password = has_no_password(front, request, &arguments);
+            const struct command_row *row = request->form.row;
             const struct slow_request slow = {
                 .request = arguments,
-                .command = request->form.row->name,
-                .has_no_password = no_password,
-                .runs_secret_script = !no_password && stored_script_is_secret(front, &arguments),
+                .command = row->name,
+                .secrets =
+                    request_secrets_of(row, &arguments, runs_secret_script(front, row, &arguments)),
                 .time_s = io_wall_ms(front->io) / 1000,
                 .duration_us = duration_us,
                 .address = address,

@@ -139,9 +139,10 @@ bool eval_translate(struct client_connection *connection, const struct resp_requ
 bool large_translate(struct client_connection *connection, const struct resp_request *request,
                      const struct resp_writer *writer, struct buf *commands);
 
-/* Whether the request is an EVALSHA or FCALL whose script handles passwords, or is not known here.
- */
-bool stored_script_is_secret(const struct front *front, const struct resp_request *request);
+/* Whether the request runs a script or function that handles passwords, or whose text is not known
+ * here. `row` is NULL for an unknown command. */
+bool runs_secret_script(const struct front *front, const struct command_row *row,
+                        const struct resp_request *request);
 
 /* Compiles and caches the script of a SCRIPT LOAD that is being queued, so that a queued EVALSHA
  * finds it, and EXEC cannot meet a limit. False: an error was appended. */

@@ -8,7 +8,6 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/number.h"
-#include "state/redis/secrets.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,12 +57,8 @@ static size_t put_arguments(const struct slow_request *slow, struct buf *out)
 {
     const struct resp_request *request = &slow->request;
     const size_t shown = request->count > ARGUMENTS_MAX ? ARGUMENTS_MAX - 1 : request->count;
-    struct request_secrets secrets = {0};
-    if (!slow->has_no_password) {
-        secrets = request_secrets_of(request, slow->runs_secret_script);
-    }
     for (size_t i = 0; i < shown; i++) {
-        const bool is_secret = !slow->has_no_password && request_secrets_have(&secrets, i);
+        const bool is_secret = request_secrets_have(&slow->secrets, i);
         put_argument(is_secret ? slice_of_string("(redacted)") : request->arguments[i], out);
     }
     if (shown == request->count) {

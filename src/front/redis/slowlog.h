@@ -3,6 +3,7 @@
 #define FRONT_REDIS_SLOWLOG_H
 
 #include "state/redis/command_table.h"
+#include "state/redis/secrets.h"
 
 struct slow_entry;
 
@@ -17,10 +18,9 @@ struct slowlog {
 /* A request that took long. All strings are borrowed. */
 struct slow_request {
     struct resp_request request;
-    const char *command;     /* the name in the command table, which outlives the entry */
-    bool has_no_password;    /* The caller knows that already. */
-    bool runs_secret_script; /* see request_secrets_of */
-    uint64_t time_s;         /* Unix time */
+    const char *command; /* the name in the command table, which outlives the entry */
+    struct request_secrets secrets;
+    uint64_t time_s; /* Unix time */
     uint64_t duration_us;
     const char *address; /* of the client */
     struct slice name;   /* that the client has set */

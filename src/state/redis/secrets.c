@@ -92,37 +92,50 @@ bool script_has_password(struct slice script)
     return false;
 }
 
-/* Returns the place of a script's or library's text, or 0. */
-static size_t find_script(const struct resp_request *request)
-{
-    if (request->count < 2) {
-        return 0;
-    }
-    const struct slice name = request->arguments[0];
-    if (redis_argument_is(name, "eval") || redis_argument_is(name, "eval_ro")) {
-        return 1;
-    }
-    const bool loads = (redis_argument_is(name, "script") || redis_argument_is(name, "function")) &&
-                       redis_argument_is(request->arguments[1], "load");
-    return loads ? request->count - 1 : 0;
-}
-
 /* ---- requests ---- */
 
-struct request_secrets request_secrets_of(const struct resp_request *request,
+/* False for commands about keys, and for those that run a script, where the script decides. */
+static bool takes_passwords(const struct command_row *row)
+{
+    if (redis_id(row) == REDIS_FOR_STORE) {
+        return (row->flags & (ROW_CHANGES_USERS | ROW_CHANGES_SETTINGS | ROW_HAS_LIBRARY)) != 0;
+    }
+    return !redis_runs_script(row);
+}
+
+/* Returns the place of the first argument that belongs to a script with passwords, or SIZE_MAX. */
+static size_t find_secret_script(const struct command_row *row, const struct resp_request *request,
+                                 bool runs_secret_script)
+{
+    if (row != NULL && runs_secret_script) {
+        const bool has_text = redis_id(row) == REDIS_EVAL || redis_id(row) == REDIS_EVAL_RO;
+        return has_text ? 1 : 2;
+    }
+    const struct slice name = request->arguments[0];
+    const size_t last = request->count - 1;
+    const bool loads = last > 0 &&
+                       (redis_argument_is(name, "script") || redis_argument_is(name, "function")) &&
+                       redis_argument_is(request->arguments[1], "load");
+    return loads && script_has_password(request->arguments[last]) ? last : SIZE_MAX;
+}
+
+struct request_secrets request_secrets_of(const struct command_row *row,
+                                          const struct resp_request *request,
                                           bool runs_secret_script)
 {
-    if (runs_secret_script) {
-        return (struct request_secrets){.arguments = request->arguments, .script_at = 2};
+    /* Under overload, SLOWLOG gets every request, so the row alone decides for most of them. */
+    if (row != NULL && !runs_secret_script && !takes_passwords(row)) {
+        return (struct request_secrets){0};
     }
-    const size_t place = find_script(request);
-    const bool is_secret = place != 0 && script_has_password(request->arguments[place]);
-    return (struct request_secrets){.arguments = request->arguments,
-                                    .script_at = is_secret ? place : SIZE_MAX};
+    return (struct request_secrets){
+        .arguments = request->arguments,
+        .script_at = find_secret_script(row, request, runs_secret_script),
+    };
 }
 
 /* The password of a script may also be among its arguments. */
 bool request_secrets_have(const struct request_secrets *secrets, size_t place)
 {
-    return place >= secrets->script_at || is_password(secrets->arguments, place);
+    return secrets->arguments != NULL &&
+           (place >= secrets->script_at || is_password(secrets->arguments, place));
 }

@@ -7,8 +7,10 @@
 
 #include "protocol/resp/resp_decode.h"
 
+struct command_row;
+
 struct request_secrets {
-    const struct slice *arguments;
+    const struct slice *arguments; /* NULL: the request has no secrets */
     /* All arguments from this place on belong to a script that handles passwords. SIZE_MAX: none */
     size_t script_at;
 };
@@ -16,9 +18,10 @@ struct request_secrets {
 /* Whether the text of a script calls a command that takes a password. */
 bool script_has_password(struct slice text);
 
-/* `runs_secret_script`: the request is an EVALSHA or FCALL of such a script. The result borrows the
- * request's arguments. */
-struct request_secrets request_secrets_of(const struct resp_request *request,
+/* `row` is NULL for an unknown command. `runs_secret_script`: the request is an EVAL, EVALSHA or
+ * FCALL of such a script. The result borrows the request's arguments. */
+struct request_secrets request_secrets_of(const struct command_row *row,
+                                          const struct resp_request *request,
                                           bool runs_secret_script);
 
 bool request_secrets_have(const struct request_secrets *secrets, size_t place);

@@ -20,6 +20,7 @@ static void show(struct slice bytes, char ret_text[1024])
     assert_int_equal(resp_decode(&decoder, bytes, &received, &size), 0);
     const struct slow_request request = {
         .request = received,
+        .secrets = request_secrets_of(NULL, &received, false),
         .time_s = 5,
         .duration_us = 7,
         .address = "127.0.0.1:1",
