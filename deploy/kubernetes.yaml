@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 9c6c76318595831b92621fd1523b965c2164ddddd9cf16fdc870719a165c8ff2
+# Checksum of the chart: ea28b77348e38af35cf1a89c37b9b2730725170b7de0409cd63ec186710e1762
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -232,7 +232,7 @@ groups:
           summary: Server {{ $labels.instance }} of cluster {{ $labels.cluster }} rejects clients
           description: >-
             The server has reached its connection limit. Look for clients that open more connections
-            than they need, or raise the server's limit on open files.
+            than they need, or raise --clients-max and the server's limit on open files.
           runbook: docs/TROUBLESHOOTING.md#too-many-connections
 
       - alert: KvappTwoClusters
