@@ -205,7 +205,7 @@ static void a_path_may_begin_with_the_home_directory(void **state)
             assert_string_equal(options_string(&parsed.options, OPTION_DATA_DIR), cases[i].meant);
             const bool is_literal = cases[i].meant[0] == '~' || cases[i].meant[0] == '$';
             const struct option_text *warning = parsed.options.texts.warnings;
-            assert_true((warning != NULL && strstr(warning->text, "as it is") != NULL) ==
+            assert_true((warning != NULL && strstr(warning->text, "used literally") != NULL) ==
                         is_literal);
             options_done(&parsed.options);
         }

@@ -88,7 +88,7 @@ def the_check_names_every_mistake_with_its_line(env):
     expect("did you mean data-dir?" in lines[0], "it suggests a name", lines[0])
     done = env.run("server", "--config", bad)
     expect_equal(done.returncode, 2, "a server does not start with it")
-    expect(b"bad.conf:1: data-dri" in done.stderr and b"all 4 mistakes" in done.stderr,
+    expect(b"bad.conf:1: data-dri" in done.stderr and b"all 4 errors" in done.stderr,
            "it says why", done.stderr)
     together = write(env, "together.conf",
                      "heartbeat-interval = 1s\nelection-timeout-max = 50\nport = 1\n")
@@ -106,7 +106,7 @@ def the_check_and_a_server_find_the_same_mistake(env):
             ("cluster = kv1:8080 kv2:8080\n", 1, "is needed, and commas between addresses"),
             ("bind = ::1:8080\n", 1, "brackets around an IPv6 address"),
             ("verbose = yes\nbind = 10.0.0.5\n", 2, '"10.0.0.5" is not an address'),
-            ("bind = a:65000\n", 1, "above 65535"),
+            ("bind = a:65000\n", 1, "exceed 65535"),
             ("verbose = yes\ntls = require\n", 2, "needs a certificate"),
             ("redis-role = master\nredis-writes = refuse\n", 2, "needs --redis-writes forward"),
             ("reads = stale\n", 1, "only a client can ask"),
@@ -283,7 +283,7 @@ def a_client_changes_options_and_saves_them(env):
     expect_equal(stat.S_IMODE(os.stat(path).st_mode), 0o640, "permissions")
     os.unlink(path)
     done = config("save")
-    expect(b"%s: there is no such file" % path.encode() in done.stderr, "a lost file", done.stderr)
+    expect(b"%s: no such file" % path.encode() in done.stderr, "a lost file", done.stderr)
 
 
 @case()

@@ -31,7 +31,8 @@ static bool refuse(struct translation *translation, int err)
     translation->form.flags |= FORM_EXCEEDS_LIMIT;
     switch (err) {
     case KV_ERR_KEY_TOO_LARGE:
-        return translation_fail(translation, "ERR the key is larger than the limit of %d bytes",
+        return translation_fail(translation,
+                                "ERR the key is larger than %d bytes, which kvapp does not allow",
                                 KEY_SIZE_MAX);
     case KV_ERR_VALUE_TOO_LARGE:
         if ((translation->row->flags & ROW_BLOCKING) != 0) {
@@ -46,8 +47,9 @@ static bool refuse(struct translation *translation, int err)
             "member, field name or stream entry, and %d for other arguments",
             STRING_SIZE_MAX, MEMBER_SIZE_MAX, VALUE_SIZE_MAX);
     case KV_ERR_INVALID: /* The translation has checked everything else. */
-        return translation_fail(translation, "ERR the pattern is larger than the limit of %d bytes",
-                                KEY_PATTERN_SIZE_MAX);
+        return translation_fail(
+            translation, "ERR the pattern is larger than %d bytes, which kvapp does not allow",
+            KEY_PATTERN_SIZE_MAX);
     default:
         UNREACHABLE();
     }
@@ -82,7 +84,8 @@ bool translation_add(struct translation *translation, const struct command *comm
     if (translation->form.count == (has_guards ? GUARDED_BATCH_COUNT_MAX : LARGE_BATCH_COUNT_MAX)) {
         translation->form.flags |= FORM_EXCEEDS_LIMIT;
         return translation_fail(translation,
-                                "ERR the command needs more than the limit of %d steps: split it",
+                                "ERR the command takes more than %d steps, which kvapp does not "
+                                "allow",
                                 LARGE_BATCH_COUNT_MAX);
     }
     struct buf *commands = translation->commands;

@@ -307,7 +307,8 @@ static void arguments_beyond_the_limits_of_the_store_are_errors(void **state)
     struct buf large = {0};
     memset(buf_extend(&large, MEMBER_SIZE_MAX + 1), 'x', MEMBER_SIZE_MAX + 1);
     struct slice words[] = {slice_of_string("rename"), slice_of_string("a"), slice_of_string("b")};
-    static const char key_error[] = "-ERR the key is larger than the limit of 65536 bytes\r\n";
+    static const char key_error[] =
+        "-ERR the key is larger than 65536 bytes, which kvapp does not allow\r\n";
     for (size_t i = 1; i <= 2; i++) {
         struct slice small = words[i];
         words[i] = slice_of(large.data, KEY_SIZE_MAX);
@@ -331,7 +332,7 @@ static void arguments_beyond_the_limits_of_the_store_are_errors(void **state)
     assert_taken(&scene, words, 2, 1);
     words[1] = slice_of(large.data, KEY_PATTERN_SIZE_MAX + 1);
     assert_refused(&scene, words, 2,
-                   "-ERR the pattern is larger than the limit of 131074 bytes\r\n");
+                   "-ERR the pattern is larger than 131074 bytes, which kvapp does not allow\r\n");
     buf_done(&large);
     scene_done(&scene);
 }
@@ -340,7 +341,7 @@ static void a_request_that_exceeds_a_batch_is_an_error(void **state)
 {
     (void)state;
     static const char error[] =
-        "-ERR the command needs more than the limit of 1048576 steps: split it\r\n";
+        "-ERR the command takes more than 1048576 steps, which kvapp does not allow\r\n";
     struct scene scene = {.context = {.now_ms = 1}};
     size_t count = LARGE_BATCH_COUNT_MAX + 3;
     struct slice *words = memory_new(count, sizeof *words);

@@ -310,7 +310,8 @@ static void cmd_pubsub_channels(const struct handler_call *call)
         return;
     }
     if (request->count == 3 && request->arguments[2].size > CHANNEL_NAME_MAX) {
-        resp_error(call->writer, "ERR the pattern is larger than the limit of %d bytes",
+        resp_error(call->writer,
+                   "ERR the pattern is larger than %d bytes, which kvapp does not allow",
                    CHANNEL_NAME_MAX);
         return;
     }
