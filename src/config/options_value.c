@@ -66,8 +66,8 @@ static int check_address(const char *name, struct slice text, char *error, size_
     }
     text = address_without_login(text);
     return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                     "%s: \"%.*s\" is not an address: expected host:port with a port in 1..65535%s",
-                     name, shown(text), (const char *)text.data, address_advice(text));
+                     "%s: \"%.*s\" is not an address: expected host:port (port 1 to 65535)%s", name,
+                     shown(text), (const char *)text.data, address_advice(text));
 }
 
 static int check_members(const char *name, struct slice text, char *error, size_t error_size)

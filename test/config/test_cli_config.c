@@ -117,11 +117,11 @@ static void signs_that_nobody_sees_are_named(void **state)
                       &mistakes));
     assert_string_equal(
         mistakes.text,
-        "1: bind: \"10.0.0.1-8080\" is not an address: expected host:port with a port in 1..65535; "
-        "there is a typographic dash after \"10.0.0.1\"; retype it\n2: io: the value begins with a "
+        "1: bind: \"10.0.0.1-8080\" is not an address: expected host:port (port 1 to 65535); there "
+        "is a typographic dash after \"10.0.0.1\"; retype it\n2: io: the value begins with a "
         "typographic quote: use \" or ' instead, or no quotes\n3: memory-max: \"1,5G\" is not a "
         "size in 0, 1M..1048576G; use bytes, or a unit as in 512M, without a comma\n4: listen: "
-        "\"-\" is not an address: expected host:port with a port in 1..65535; it begins with a "
+        "\"-\" is not an address: expected host:port (port 1 to 65535); it begins with a "
         "typographic dash; retype it\n");
 }
 

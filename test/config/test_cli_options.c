@@ -400,9 +400,9 @@ static void every_mistake_has_its_own_message(void **state)
         {"server --io epoll", "--io: \"epoll\" is not one of auto, uring, portable"},
         {"server --timing-mode slow", "--timing-mode: \"slow\" is not one of fast, debug, demo"},
         {"server --bind localhost",
-         "--bind: \"localhost\" is not an address: expected host:port with a port in 1..65535"},
+         "--bind: \"localhost\" is not an address: expected host:port (port 1 to 65535)"},
         {"server --bind a:0",
-         "--bind: \"a:0\" is not an address: expected host:port with a port in 1..65535"},
+         "--bind: \"a:0\" is not an address: expected host:port (port 1 to 65535)"},
         {"server --cluster a:1,,b:2", "--cluster: the list of members \"a:1,,b:2\" has an empty "
                                       "part"},
         {"server --cluster a:1,a:1", "--cluster: address a:1 is given twice"},
