@@ -271,7 +271,9 @@ static bool begin(struct client_connection *connection, struct slice bytes)
                "this server does not speak TLS because it has no certificate (--tls-cert)");
         return false;
     }
-    if (is_plain && tls->mode == KVAPP_TLS_REQUIRE) {
+    if (is_plain && tls->mode == KVAPP_TLS_REQUIRE &&
+        (connection->protocol->takes_plaintext == NULL ||
+         !connection->protocol->takes_plaintext(connection))) {
         refuse(connection, "this server requires TLS (--tls require)");
         return false;
     }

@@ -41,6 +41,8 @@ struct protocol {
     bool has_probes;  /* It serves health probes on spare connections (spare.h). */
     bool reads_ahead; /* Its clients may send everything before they read (read_ahead.h). */
     const char *too_many_error; /* for a client beyond --clients-max; NULL: it gets no reply */
+    /* Whether the connection is exempt from --tls require. NULL: none is. */
+    bool (*takes_plaintext)(const struct client_connection *connection);
     /* Creates and frees connection->state. */
     void (*open)(struct client_connection *connection);
     void (*close)(struct client_connection *connection);

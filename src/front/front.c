@@ -57,6 +57,7 @@ void front_free(struct front *front)
     sample_history_free(front->history);
     buf_done(&front->counters_at_reset);
     free(front->recent_reads);
+    free(front->console_sessions);
     free(front->clients);
     free(front->http);
     free(front);

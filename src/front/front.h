@@ -54,7 +54,7 @@ struct port {
     const struct protocol *protocols[PROTOCOLS_MAX]; /* in the order in which they are asked; the
                                                         last one is followed by NULL */
     const struct protocol *grpc;   /* the last of `protocols`, but its preface is tried first */
-    const struct protocol *ticket; /* has a preface too: http/browse/ticket.h. May be NULL. */
+    const struct protocol *ticket; /* has a preface too: web/browse/ticket.h. May be NULL. */
     /* The etcd port is a second entrance to the clients' port. A connection that does not begin
      * with the preface of gRPC speaks `gateway` there. */
     struct io_listeners etcd_listeners;
@@ -88,8 +88,9 @@ struct front {
      * connect. NULL: there is none. */
     struct port *http;
     char http_address[ADDRESS_SIZE_MAX + 16]; /* where browsers find it; "" if there is none */
-    char browse_ticket[33];                   /* http/browse/ticket.h */
-    struct recent_reads *recent_reads;        /* http/browse/read_log.h; NULL until first used */
+    char browse_ticket[33];                   /* web/browse/ticket.h */
+    struct recent_reads *recent_reads;        /* web/browse/read_log.h; NULL until first used */
+    struct console_session *console_sessions; /* web/sessions.h; NULL until the first login */
 
     struct client_buffers buffers;
     struct audit audit;

@@ -22,7 +22,7 @@ from cluster import Environment, die_with_parent
 from features import SECRET, SOURCE, break_migration, features_in_use, start_migration
 from regular_backups import RegularBackups
 from tap import Skip, case, expect, expect_equal, run, wait_until
-from web_pages import HAS_TEXT, SCREENS, opened, take_pictures
+from web_pages import HAS_TEXT, SCREENS, log_in, opened, take_pictures
 
 STEPS = "return [...document.querySelectorAll('#steps li')].map((line) => line.innerText)"
 NOW = "return document.querySelector('#now').innerText"
@@ -473,10 +473,11 @@ def a_changed_password_is_told_on_the_page(env):
     server = env.cluster(size=1).servers[0]
     with resp.Connection(server.client_address) as admin:
         admin.ask("CONFIG", "SET", "requirepass", "old")
-        with opened(env, "http://default:old@%s/" % server.http_address, may_fail=True) as browser:
+        with opened(env, "http://%s/" % server.http_address, may_fail=True) as browser:
+            log_in(browser, "default", "old")
             browser.wait(LEADER)
             admin.ask("CONFIG", "SET", "requirepass", "new")
-            browser.wait(HAS_TEXT, ".verdict", "the password is wrong")
+            browser.wait(HAS_TEXT, "#login", "Your session has ended")
 
 
 @case(timeout=60)

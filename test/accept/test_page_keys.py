@@ -133,7 +133,7 @@ def a_proxy_shows_no_keys_and_a_restart_needs_no_reload(env: Environment):
     resp.ask(server.client_address, "SET", "secret", "v")
     with reverse_proxy(server) as port, \
             opened(env, "http://localhost:%d/keys.html" % port, may_fail=True) as browser:
-        browser.wait(HAS_TEXT, "#list", "--http-browse anywhere")
+        browser.wait(HAS_TEXT, "#login", "--http-browse anywhere")
         expect("secret" not in browser.text("body"), "no key", browser.text("body"))
         take_pictures(env, browser, "keys-proxy")
         browser.console()  # It has the CORS error.

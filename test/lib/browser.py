@@ -78,7 +78,7 @@ class Browser:
         try:
             self.wait_for_driver()
             self.session = "/session/" + self.call("/session", {"capabilities": {"alwaysMatch": {
-                "browserName": "chrome", "goog:chromeOptions": options,
+                "browserName": "chrome", "acceptInsecureCerts": True, "goog:chromeOptions": options,
                 "goog:loggingPrefs": {"browser": "ALL"}}}})["sessionId"]
             self.media("dark" if dark else "light")
         except BaseException:

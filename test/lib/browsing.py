@@ -11,7 +11,29 @@ from collections.abc import Iterator
 
 import resp
 from cluster import CLIENT_OFFSET, HOST, HTTP_OFFSET, Server
-from tap import expect
+from tap import expect, wait_until
+
+
+def send(server: Server, *commands) -> None:
+    """A command is a text with spaces, or a list of words."""
+    with resp.Connection(server.client_address) as connection:
+        for command in commands:
+            reply = connection.ask(*(command.split() if isinstance(command, str) else command))
+            expect(not isinstance(reply, resp.Error), command, reply)
+
+
+def is_serving(server: Server) -> bool:
+    try:
+        reply = resp.ask(server.client_address, "GET", "k")
+        return not isinstance(reply, resp.Error) or reply.startswith(b"NOAUTH")
+    except (OSError, resp.Closed):
+        return False
+
+
+def restart(server: Server, *options: str) -> None:
+    server.terminate()
+    server.start(*options)
+    wait_until(lambda: is_serving(server), 20, "a restarted server")
 
 
 def session_key(number: int) -> str:

@@ -5,12 +5,13 @@ import itertools
 import os
 import shutil
 
-from browser import ENTER, Browser
+from browser import ENTER, TAB, Browser
 from tap import expect, expect_equal
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 SCREENS = {"phone": (390, 844), "desktop": (1280, 800)}
 HAS_TEXT = "return document.querySelector(arguments[0])?.innerText.includes(arguments[1])"
+SHOWS_LOGIN = "return document.querySelector('#login')?.checkVisibility()"
 LINK_CENTER = """const found = [...document.querySelectorAll(`${arguments[0]} a`)]
         .find((node) => node.checkVisibility() && node.innerText.startsWith(arguments[1]));
     found?.scrollIntoView({ block: 'nearest' });
@@ -21,6 +22,13 @@ LINK_CENTER = """const found = [...document.querySelectorAll(`${arguments[0]} a`
 def click_link(browser: Browser, place: str, text: str) -> None:
     """Waits for a link that begins with the text, and clicks it with the mouse."""
     browser.click_at(*browser.wait(LINK_CENTER, place, text, seconds=60))
+
+
+def log_in(browser: Browser, user: str, password: str) -> None:
+    """Waits for the login form, and submits it with the keyboard."""
+    browser.wait(SHOWS_LOGIN)
+    browser.run("const { user } = document.querySelector('#login'); user.value = ''; user.focus()")
+    browser.press(*user, TAB, *password, ENTER)
 
 
 def search_keys(browser: Browser, text: str) -> None:

@@ -1,7 +1,7 @@
 /*
- * Redis's group "server": ROLE, TIME and MODULE. The leader is the master, and its followers are
- * the replicas. Files of their own have INFO, SLOWLOG, LATENCY and MEMORY; for CONFIG and what else
- * changes a server there is the folder `server`.
+ * Redis's group "server": ROLE, TIME, MODULE and KV.TICKET. The leader is the master, and its
+ * followers are the replicas. Files of their own have INFO, SLOWLOG, LATENCY and MEMORY; for CONFIG
+ * and what else changes a server there is the folder `server`.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
@@ -67,7 +67,25 @@ static void cmd_module_list(const struct handler_call *call)
 
 /* ---- rows ---- */
 
+/* For a browser that cannot fetch the ticket itself: front/web/browse/ticket.h. */
+static void cmd_kv_ticket(const struct handler_call *call)
+{
+    if (call->front->browse_ticket[0] == '\0') {
+        resp_error(call->writer, "ERR this server has no console; set --http-port");
+    } else {
+        resp_bulk_string(call->writer, call->front->browse_ticket);
+    }
+}
+
 static const struct command_row rows[] = {
+    {.name = "kv.ticket",
+     .arity = 1,
+     .flags = ROW_ADMIN | ROW_NOSCRIPT,
+     .group = "server",
+     .since = "0.6",
+     .complexity = "O(1)",
+     .summary = "Returns the ticket for this server's console",
+     .redis = HANDLER(.execute = cmd_kv_ticket)},
     {.name = "module|list",
      .arity = 2,
      .flags = ROW_ADMIN | ROW_NOSCRIPT,

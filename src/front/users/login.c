@@ -115,7 +115,7 @@ void login_close(struct client_connection *connection)
     connection->user = NULL;
 }
 
-static void log_in_as(struct client_connection *connection, struct account *account)
+void login_as(struct client_connection *connection, struct account *account)
 {
     /* Nobody has checked a password of `default` while it has none. */
     connection->has_logged_in =
@@ -139,7 +139,7 @@ static bool check_login_again(struct client_connection *connection)
     }
     login->is_deferred = !login_knows_users(connection);
     if (is_right) {
-        log_in_as(connection, account);
+        login_as(connection, account);
     } else {
         connection->has_logged_in = false;
         set_account(connection, accounts_default(login_accounts(connection)));
@@ -393,7 +393,7 @@ bool login_try(struct client_connection *connection, struct slice name, struct s
         login_record(connection, name, true);
     }
     forget_unconfirmed(connection);
-    log_in_as(connection, accounts_find(accounts, name));
+    login_as(connection, accounts_find(accounts, name));
     if (connection->has_logged_in && may_have_old_users(connection->front)) {
         keep_unconfirmed(connection, name, password);
     }

@@ -74,6 +74,12 @@ bool login_is_missing(const struct client_connection *connection);
 /* Makes the connection that of the user, and returns whether the password is right. */
 bool login_try(struct client_connection *connection, struct slice name, struct slice password);
 
+/* Makes the connection that of a user whose password was checked earlier. */
+void login_as(struct client_connection *connection, struct account *account);
+
+/* A follower may not know a new user yet, so it waits this long before it refuses a password. */
+enum { LOGIN_SECOND_LOOK_MS = 200 };
+
 /* Takes a login that is checked when the users are known; the connection ends if it is wrong then.
  * Meanwhile the connection has the permissions that the old users give to this login. */
 void login_defer(struct client_connection *connection, struct slice name, struct slice password);

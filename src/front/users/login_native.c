@@ -16,11 +16,6 @@
 
 #include <stdio.h>
 
-enum {
-    /* A follower may not know a new user yet, so it looks again before it refuses a password. */
-    SECOND_LOOK_MS = 200,
-};
-
 /* ---- commands ---- */
 
 /* A request as the rules see it, and why it is not allowed. */
@@ -335,7 +330,7 @@ static bool log_in_early(struct client_connection *connection, struct slice user
 }
 
 /* See struct native_logins. After earlier wrong passwords, checks the password only when the delay
- * is over. Otherwise checks it at once, and a wrong one again after SECOND_LOOK_MS. */
+ * is over. Otherwise checks it at once, and a wrong one again after LOGIN_SECOND_LOOK_MS. */
 bool login_native(struct client_connection *connection, struct slice user, struct slice password,
                   const char **ret_name)
 {
@@ -357,7 +352,7 @@ bool login_native(struct client_connection *connection, struct slice user, struc
         return true;
     }
     if (!is_delay_over) {
-        connection->login_due_ms = now_ms + (delay_ms == 0 ? SECOND_LOOK_MS : delay_ms);
+        connection->login_due_ms = now_ms + (delay_ms == 0 ? LOGIN_SECOND_LOOK_MS : delay_ms);
         return false;
     }
     connection->login_due_ms = 0;
@@ -370,8 +365,8 @@ bool login_native(struct client_connection *connection, struct slice user, struc
 
 /* Each request is that of a new client, since a proxy may send those of several users on one
  * connection. */
-int login_may_watch(struct client_connection *connection, struct slice user, struct slice password,
-                    bool keys)
+int login_may_watch(struct client_connection *connection, struct account *account,
+                    struct slice user, struct slice password, bool keys)
 {
     const struct slice info = slice_of_string("info");
     const struct slice all_keys = {0};
@@ -400,13 +395,13 @@ int login_may_watch(struct client_connection *connection, struct slice user, str
         (!keys || knows_prefix(&tried, all_keys, KEY_READ))) {
         return 0;
     }
-    if (user.size == 0) {
+    if (account != NULL) {
+        login_as(connection, account);
+    } else if (user.size == 0) {
         return connection->has_logged_in ? KV_ERR_FORBIDDEN : KV_ERR_LOGIN;
-    }
-    if (!login_native(connection, user, password, &name)) {
+    } else if (!login_native(connection, user, password, &name)) {
         return FRAME_READER_RETRY;
-    }
-    if (name == NULL) {
+    } else if (name == NULL) {
         return KV_ERR_LOGIN;
     }
     const bool is_allowed = may(&tried) && (!keys || may_use_prefix(&tried, all_keys, KEY_READ));

@@ -35,9 +35,10 @@ int login_check_frame(struct client_connection *connection, const struct frame *
 bool login_has_old_rights(struct client_connection *connection, const struct request *request);
 
 /* Whether a client of the HTTP port may see what INFO tells, and with `keys` also the names of
- * all keys; `user` is empty if it sent no login. Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN,
+ * all keys. `account` is the user of its session, or NULL; `user` is empty if it sent no login.
+ * Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN,
  * KV_ERR_NO_LEADER if the server has not caught up, or FRAME_READER_RETRY as above. */
-int login_may_watch(struct client_connection *connection, struct slice user, struct slice password,
-                    bool keys);
+int login_may_watch(struct client_connection *connection, struct account *account,
+                    struct slice user, struct slice password, bool keys);
 
 #endif

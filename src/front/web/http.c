@@ -10,6 +10,7 @@
 #include "front/web/browse/browse.h"
 #include "front/web/http_host.h"
 #include "front/web/http_pages.h"
+#include "front/web/sessions.h"
 #include "peers/reports.h"
 #include "protocol/http/http_server.h"
 #include "protocol/native/frame_reader.h"
@@ -34,17 +35,30 @@ struct http_connection {
 
 /* ---- replies ---- */
 
-/* Appends the headers that not every reply has. A browser shows a dialog each time that a script
- * gets the scheme Basic, so scripts get one that no browser knows. */
+/* The console reads the status from a header, which also tells this server's responses from a
+ * proxy's error pages. It never gets status 401, because the browser would then forget its password
+ * for a proxy that has basic authentication of its own. */
+static void put_status(struct buf *out, const struct http_request *request, int status)
+{
+    if (console_is_sender(request)) {
+        http_put_status(status == 401 ? 403 : status, NULL, out);
+        buf_print(out, "Kvapp-Status: %d\r\n", status);
+        return;
+    }
+    http_put_status(status, NULL, out);
+    if (status == 401) {
+        /* A browser shows a dialog whenever a script gets the scheme Basic. */
+        buf_print(out, "WWW-Authenticate: %s realm=\"kvapp\", charset=\"UTF-8\"\r\n",
+                  request->is_by_script ? "xBasic" : "Basic");
+    }
+}
+
+/* Appends the headers that not every reply has. */
 static void put_special_headers(struct buf *out, const struct node_config *config,
                                 const struct http_request *request, const struct http_page *page)
 {
     if (page->status == 307) {
         buf_print(out, "Location: %s/\r\n", config->proxy_path);
-    }
-    if (page->status == 401) {
-        buf_print(out, "WWW-Authenticate: %s realm=\"kvapp\", charset=\"UTF-8\"\r\n",
-                  request->is_by_script ? "xBasic" : "Basic");
     }
     if (page->status == 405 || request->method == HTTP_OPTIONS) {
         buf_print(out, "Allow: GET, HEAD, OPTIONS\r\n");
@@ -61,12 +75,12 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     if (out == NULL) {
         return;
     }
-    http_put_status(page->status, NULL, out);
+    put_status(out, request, page->status);
     http_put_date(io_wall_ms(connection->front->io), out);
     put_special_headers(out, connection->front->config, request, page);
     buf_print(out, "Cache-Control: no-store\r\n");
     if (page->is_web) {
-        browse_put_page_headers(connection, request, out);
+        browse_put_page_headers(connection, request, page, out);
     } else {
         buf_print(out, "X-Content-Type-Options: nosniff\r\n");
     }
@@ -74,22 +88,40 @@ static void reply(const struct http_connection *http, const struct http_page *pa
     connection_reply_end(connection);
 }
 
-static void write_refusal(int status, const char *sentence, struct http_page *ret_page)
-{
-    *ret_page = (struct http_page){.status = status, .type = "text/plain; charset=utf-8"};
-    buf_print(&ret_page->body, "%s\n", sentence);
-}
-
-/* Returns what the user may do, as native_logins.may_watch does. */
+/* Tries the session, then the header Authorization. Returns as login_may_watch does. */
 static int check_login(struct client_connection *connection, const struct http_request *request)
 {
+    const bool has_keys = http_page_has_keys(request->path);
+    struct console_session *session = console_session_find(connection->front, request);
+    struct account *account = console_session_account(connection->front, session);
     struct buf login = {0};
     struct slice user = {0};
     struct slice password = {0};
-    (void)http_request_login(request, &login, &user, &password);
-    const int err = login_may_watch(connection, user, password, http_page_has_keys(request->path));
+    const bool has_basic = (session == NULL || !session->ignores_authorization) &&
+                           http_request_login(request, &login, &user, &password);
+    int err = KV_ERR_LOGIN;
+    if (account != NULL || !has_basic) {
+        err = login_may_watch(connection, account, (struct slice){0}, (struct slice){0}, has_keys);
+    }
+    if (has_basic && (err == KV_ERR_LOGIN || err == KV_ERR_FORBIDDEN)) {
+        err = login_may_watch(connection, NULL, user, password, has_keys);
+        if (err == KV_ERR_LOGIN && session != NULL) {
+            session->ignores_authorization = true;
+        }
+    }
     buf_done(&login);
-    return err;
+    const bool has_user = account != NULL || (session != NULL && session->etcd.name[0] != '\0');
+    return err == KV_ERR_LOGIN && has_user ? KV_ERR_FORBIDDEN : err;
+}
+
+static const char *login_sentence(const struct http_request *request)
+{
+    if (console_is_sender(request)) {
+        return "log in to see the status of the cluster";
+    }
+    return request->authorization.size > 0
+               ? "the user name or password is wrong; this page needs a user who may run INFO"
+               : "this page needs the name and password of a user who may run INFO";
 }
 
 /* A user who may not see the front page may still be allowed to browse keys. */
@@ -108,25 +140,21 @@ static void suggest_key_browser(const struct front *front, struct http_page *pag
 static bool write_allowed_page(struct client_connection *connection,
                                const struct http_request *request, struct http_page *ret_page)
 {
-    const int err = http_page_needs_login(request->path) ? check_login(connection, request) : 0;
+    const int err = http_page_needs_login(request) ? check_login(connection, request) : 0;
     if (err == FRAME_READER_RETRY) {
         return false;
     }
     if (err == KV_ERR_LOGIN) {
-        write_refusal(401,
-                      request->authorization.size > 0
-                          ? "the name or the password is wrong; this page needs a user who may run "
-                            "INFO"
-                          : "this page needs the name and the password of a user who may run INFO",
-                      ret_page);
+        http_page_refuse(401, login_sentence(request), ret_page);
     } else if (err == KV_ERR_NO_LEADER) {
-        write_refusal(503, replay_sentence, ret_page);
+        http_page_refuse(503, replay_sentence, ret_page);
     } else if (err != 0) {
-        write_refusal(403,
-                      http_page_has_keys(request->path)
-                          ? "this page needs a user who may run INFO and read all keys"
-                          : "this user may not run INFO, so it may not see this page",
-                      ret_page);
+        http_page_refuse(
+            403,
+            http_page_has_keys(request->path)
+                ? "this view needs a user who may run INFO and read all keys (+info %R~*)"
+                : "this view needs a user who may run INFO (+info)",
+            ret_page);
     } else {
         struct http_connection *http = connection->state;
         http->awaited = http_page_awaits(connection->front, request->path);
@@ -145,7 +173,7 @@ static bool write_page(struct client_connection *connection, const struct http_r
                        struct http_page *ret_page)
 {
     if (request->host.size > 0 && !http_host_is_known(connection->front, request->host)) {
-        write_refusal(
+        http_page_refuse(
             421,
             "this server does not know itself by the name in the Host header: use its IP "
             "address or a name in its certificate, --bind, --listen or --cluster, or add the name "
@@ -153,10 +181,12 @@ static bool write_page(struct client_connection *connection, const struct http_r
             "page with --http-url, or let the proxy send \"Host: localhost\"",
             ret_page);
     } else if (request->method == HTTP_OTHER) {
-        write_refusal(405, "this port only reads: use GET, HEAD or OPTIONS", ret_page);
+        http_page_refuse(405, "this port only reads: use GET, HEAD or OPTIONS", ret_page);
     } else if (request->path.size == 0) {
         /* Without the slash, a browser would look for the files of the page one level up. */
-        write_refusal(307, "the address of the page ends with a slash", ret_page);
+        http_page_refuse(307, "the address of the page ends with a slash", ret_page);
+    } else if (browse_is_session_path(request->path)) {
+        return browse_write_session(connection, request, ret_page);
     } else if (browse_has_path(request->path)) {
         struct http_connection *http = connection->state;
         http->browse = http->browse != NULL ? http->browse : browse_new(connection);
@@ -217,7 +247,7 @@ static void handle_refusal(struct http_connection *http, const struct http_refus
 {
     struct http_page page;
     http_server_abandon(&http->server);
-    write_refusal(refusal->status, refusal->sentence, &page);
+    http_page_refuse(refusal->status, refusal->sentence, &page);
     reply(http, &page, &(struct http_request){.method = HTTP_OTHER});
     buf_done(&page.body);
 }

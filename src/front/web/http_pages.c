@@ -154,11 +154,15 @@ static void put_escaped(struct buf *out, const char *text)
 }
 
 /* Writes what a reader without scripts gets: which server this is, and its pages. */
-static void write_links(const struct front *front, struct buf *out)
+static void write_links(const struct front *front, struct http_page *page)
 {
-    buf_print(out, "<p>This page comes from node %" PRIu64 " at ", front->config->id);
-    put_escaped(out, front->config->address);
-    buf_print(out, ", version %s. Its other pages:</p>\n<ul>\n", KVAPP_VERSION);
+    struct buf *out = &page->body;
+    if (!page->is_public) {
+        buf_print(out, "<p>This page comes from node %" PRIu64 " at ", front->config->id);
+        put_escaped(out, front->config->address);
+        buf_print(out, ", version %s.</p>\n", KVAPP_VERSION);
+    }
+    buf_print(out, "<ul>\n");
     for (size_t i = 1; i < PAGE_COUNT; i++) {
         buf_print(out, "<li><a href=\"%s\">%s</a>: %s</li>\n", pages[i].path + 1, pages[i].path,
                   pages[i].content);
@@ -176,7 +180,7 @@ static void write_index(struct front *front, struct http_page *page)
     const size_t before = (size_t)(at - file.data);
     page->is_web = true;
     buf_append(&page->body, file.data, before);
-    write_links(front, &page->body);
+    write_links(front, page);
     at += strlen(mark);
     buf_append(&page->body, at, file.size - before - strlen(mark));
 }
@@ -195,7 +199,7 @@ const struct reports *http_page_awaits(struct front *front, struct slice path)
 }
 
 /* Returns a file of the cluster page or of the key browser, or NULL. The simulator's files are not
- * served here, and cluster.html only as "/", which needs a login. */
+ * served here, and cluster.html only as "/". */
 static const struct page_file *find_file(struct slice path)
 {
     const bool is_hidden = slice_has_prefix(path, slice_of_string("/watch")) ||
@@ -225,10 +229,18 @@ struct slice http_page_path(const struct front *front, struct slice path)
                                                : path;
 }
 
-bool http_page_needs_login(struct slice path)
+/* A browser gets the front page without a login, because the page has the login form. */
+bool http_page_needs_login(const struct http_request *request)
 {
-    const struct page *page = find_page(path);
-    return page != NULL && page->needs_login;
+    const struct page *page = find_page(request->path);
+    return page != NULL && page->needs_login &&
+           !(page->write == write_index && request->accepts_html);
+}
+
+void http_page_refuse(int status, const char *sentence, struct http_page *ret_page)
+{
+    *ret_page = (struct http_page){.status = status, .type = plain};
+    buf_print(&ret_page->body, "%s\n", sentence);
 }
 
 /* HAProxy checks with OPTIONS, and the configuration in earlier manuals has no query. */
@@ -242,7 +254,9 @@ void http_page_write(struct front *front, const struct http_request *request,
                      struct http_page *ret_page)
 {
     const struct slice path = request->path;
-    *ret_page = (struct http_page){.status = 200, .is_for_routing = is_for_routing(request)};
+    *ret_page = (struct http_page){.status = 200,
+                                   .is_for_routing = is_for_routing(request),
+                                   .is_public = !http_page_needs_login(request)};
     const struct page *page = find_page(path);
     if (page != NULL) {
         ret_page->type = page->type;

@@ -15,11 +15,15 @@ struct http_page {
     const char *type;    /* for Content-Type */
     bool is_web;         /* Send PAGE_HEADERS (src/front/web/pages/pages.h). */
     bool is_for_routing; /* A load balancer asks, so a full server counts as healthy. */
+    bool is_public;      /* The reader may not have logged in. */
     struct buf body;     /* freed by the caller */
 };
 
 /* Whether a client has to log in to see this page, once the cluster has users. */
-bool http_page_needs_login(struct slice path);
+bool http_page_needs_login(const struct http_request *request);
+
+/* Makes the page an error with this status and one line of text. */
+void http_page_refuse(int status, const char *sentence, struct http_page *ret_page);
 
 /* Whether the page has names of keys, so that a client must be allowed to read them all. */
 bool http_page_has_keys(struct slice path);

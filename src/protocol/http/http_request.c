@@ -233,6 +233,12 @@ static int take_requested_with(struct head *head, struct slice value)
     return 0;
 }
 
+static int take_accept(struct head *head, struct slice value)
+{
+    head->request.accepts_html = slice_has_prefix(value, slice_of_string("text/html"));
+    return 0;
+}
+
 static int take_origin(struct head *head, struct slice value)
 {
     head->request.origin = value;
@@ -297,6 +303,7 @@ static const struct {
     {"expect", .take = take_expect},
     {"authorization", .field = offsetof(struct http_request, authorization)},
     {"x-requested-with", .take = take_requested_with},
+    {"accept", .take = take_accept},
     {"origin", .take = take_origin},
     {"kvapp-login", .field = offsetof(struct http_request, browse_login)},
     {"grpc-metadata-hasleader", .take = take_has_leader},

@@ -24,6 +24,7 @@ struct http_request {
     bool is_persistent;         /* The client may send another request on this connection. */
     bool expects;               /* Before it sends the body, the client waits for a reply. */
     bool is_by_script;          /* X-Requested-With: the script of a web page asks, not a person. */
+    bool accepts_html;          /* Accept begins with text/html, as when a browser navigates. */
     bool is_post;               /* which is one of HTTP_OTHER */
     bool is_version_1_0;
     bool has_origin; /* A browser sends the request for a web page. */

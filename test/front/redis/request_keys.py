@@ -26,7 +26,7 @@ STORING = (b"zunionstore", b"zinterstore", b"zdiffstore")
 OTHERS = {word.encode() for word in (
     "acl auth client cluster command config dbsize debug discard echo eval eval_ro evalsha "
     "evalsha_ro exec fcall fcall_ro flushall flushdb function hello info keys kv.fence kv.slowlog "
-    "lastsave latency migrate module monitor move multi ping psubscribe publish pubsub "
+    "kv.ticket lastsave latency migrate module monitor move multi ping psubscribe publish pubsub "
     "punsubscribe quit randomkey readonly readwrite replicaof reset role scan script select "
     "sentinel slowlog spublish ssubscribe subscribe sunsubscribe swapdb time unsubscribe unwatch "
     "wait xread xreadgroup").split()}

@@ -10,7 +10,9 @@ test(
     env: tap,
 )
 
-foreach file : ['test_browse.py', 'test_browser.py', 'test_names.py', 'test_panels.py']
+foreach file : [
+    'test_browse.py', 'test_browser.py', 'test_names.py', 'test_panels.py', 'test_session.py',
+]
     test(
         'http-' + fs.stem(file).substring(5),
         python,

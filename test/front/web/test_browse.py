@@ -11,7 +11,7 @@ TESTS = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
 
 import resp
-from browsing import Viewer, fetch_ticket, get, raw, reverse_proxy
+from browsing import Viewer, fetch_ticket, get, is_serving, raw, restart, reverse_proxy, send
 from certificates import Authority
 from cluster import CLIENT_OFFSET, HOST, HTTP_OFFSET, Environment, Server
 from namespaces import add_address, enter_namespaces, need_namespaces
@@ -21,28 +21,6 @@ import etcd
 
 REMOTE = "192.0.2.1"  # in the network namespace of the test
 ODD = b"<b>\x00\xff\xc3 %+&#\"\\"
-
-
-def send(server: Server, *commands) -> None:
-    """A command is a text with spaces, or a list of words."""
-    with resp.Connection(server.client_address) as connection:
-        for command in commands:
-            reply = connection.ask(*(command.split() if isinstance(command, str) else command))
-            expect(not isinstance(reply, resp.Error), command, reply)
-
-
-def is_serving(server: Server) -> bool:
-    try:
-        reply = resp.ask(server.client_address, "GET", "k")
-        return not isinstance(reply, resp.Error) or reply.startswith(b"NOAUTH")
-    except (OSError, resp.Closed):
-        return False
-
-
-def restart(server: Server, *options: str) -> None:
-    server.terminate()
-    server.start(*options)
-    wait_until(lambda: is_serving(server), 20, "a restarted server")
 
 
 def populate(server: Server, prefix: str, count: int) -> None:
@@ -289,7 +267,7 @@ def only_the_servers_own_page_gets_a_ticket(env: Environment):
                  404, "at the HTTP port")
     expect_equal(Viewer(server, ticket="").get("access"), {"ticket_origin": client_origin})
     expect_equal([client_origin in get(http_port, path, {})[1]["Content-Security-Policy"]
-                  for path in ("/keys.html", "/")], [True, False])
+                  for path in ("/keys.html", "/", "/common.js")], [True, True, False])
     with resp.Connection(server.client_address) as inline:
         inline.send(b"GET /browse/tick")
         expect(inline.is_silent(0.05), "no reply to half a request")

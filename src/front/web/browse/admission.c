@@ -7,11 +7,14 @@
 #include "front/users/login_native.h"
 #include "front/web/browse/ticket.h"
 #include "front/web/http_host.h"
+#include "front/web/sessions.h"
 #include "io/address.h"
 #include "protocol/http/http_request.h"
 
-#define OPTION_REMEDY "--http-browse anywhere, which trusts everybody who reaches the HTTP port"
-#define TICKET_REMEDY "forward both ports with ssh -L, or set " OPTION_REMEDY
+#define OPTION_REMEDY "--http-browse anywhere, which trusts everyone who can reach the HTTP port"
+#define TICKET_REMEDY                                                                              \
+    "open this page on localhost (directly, or through ssh -L or kubectl port-forward) and enter " \
+    "the ticket that `kvapp client kv.ticket` prints"
 
 static bool refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
 {
@@ -39,47 +42,55 @@ enum ticket_state { TICKET_ABSENT, TICKET_WRONG, TICKET_VALID };
 static enum ticket_state ticket_of(const struct client_connection *connection,
                                    const struct http_request *request)
 {
+    if (!admission_looks_local(connection, request) || !ticket_is_sufficient(connection->front)) {
+        return TICKET_ABSENT;
+    }
+    const struct console_session *session = console_session_find(connection->front, request);
+    if (session != NULL && session->has_ticket) {
+        return TICKET_VALID;
+    }
     struct buf ticket = {0};
     const enum ticket_state state =
-        !admission_looks_local(connection, request) ||
-                !http_query_find(request->browse_login, "ticket", &ticket)
-            ? TICKET_ABSENT
-        : ticket_is_valid(connection->front, buf_slice(&ticket)) ? TICKET_VALID
-                                                                 : TICKET_WRONG;
+        !http_query_find(request->browse_login, "ticket", &ticket) ? TICKET_ABSENT
+        : ticket_is_valid(connection->front, buf_slice(&ticket))   ? TICKET_VALID
+                                                                   : TICKET_WRONG;
     buf_done(&ticket);
     return state;
+}
+
+bool admission_has_ticket(const struct client_connection *connection,
+                          const struct http_request *request)
+{
+    return ticket_of(connection, request) == TICKET_VALID;
 }
 
 /* Returns why a password alone does not open the client port, or NULL if it does. */
 static const char *why_password_is_not_enough(const struct front *front)
 {
-    const bool requires_tls = front->tls->mode == KVAPP_TLS_REQUIRE;
-    if (requires_tls && front->tls->clients == IO_TLS_CLIENTS_REQUIRED) {
-        return "the client port needs a certificate, and the one sent here may be a proxy's. To "
-               "accept it, set " OPTION_REMEDY;
+    if (!ticket_is_sufficient(front)) {
+        return "the client port requires a certificate, and the one sent here may belong to a "
+               "proxy. To accept it, set " OPTION_REMEDY;
     }
     if (!address_is_loopback(front->config->client_listen)) {
         return NULL;
     }
-    if (requires_tls) {
-        return "the client port listens only on loopback, and with --tls require a browser cannot "
-               "prove that it reaches that port. Set " OPTION_REMEDY;
-    }
-    return "the client port listens only on loopback, so keys are shown only to a browser that "
-           "reaches that port too. Open this page on the server's machine without a "
-           "proxy, " TICKET_REMEDY;
+    return "the client port listens only on loopback, so keys are shown only to users who can "
+           "reach that port. Either " TICKET_REMEDY ", or set " OPTION_REMEDY;
 }
 
 bool admission_check(const struct client_connection *connection, const struct http_request *request,
                      struct http_refusal *ret_refusal)
 {
     const struct front *front = connection->front;
+    if (front->options->http_browse == KVAPP_BROWSE_OFF) {
+        return refuse(403, "the key browser is disabled by --http-browse off", ret_refusal);
+    }
     const enum ticket_state ticket = ticket_of(connection, request);
     if (is_open_anywhere(front) || ticket == TICKET_VALID) {
         return true;
     }
     if (ticket == TICKET_WRONG) {
-        return refuse(409, "the ticket is wrong, or from before a restart; fetch a new one",
+        return refuse(409, "the ticket is wrong, or the server has restarted; fetch a new one",
                       ret_refusal);
     }
     const char *sentence = why_password_is_not_enough(front);
@@ -91,9 +102,10 @@ bool admission_check(const struct client_connection *connection, const struct ht
 struct credentials {
     struct slice name;
     struct slice password;
-    bool is_given;         /* There is a name or a password. */
-    const char *certified; /* the name in a certificate that counts; "": none */
-    bool is_client;        /* The viewer reaches the client port, or counts as if it did. */
+    bool is_given;                   /* There is a name or a password. */
+    const char *certified;           /* the name in a certificate that counts; "": none */
+    struct console_session *session; /* counts if nothing is given; may be NULL */
+    bool is_client; /* The viewer reaches the client port, or counts as if it did. */
 };
 
 static void set_name(struct viewer *viewer, struct slice name)
@@ -101,18 +113,34 @@ static void set_name(struct viewer *viewer, struct slice name)
     text_copy(viewer->name, sizeof viewer->name, name);
 }
 
-static bool etcd_accepts(struct slice user, struct slice password)
+bool admission_etcd_accepts(struct slice user, const char *hash)
 {
-    char hash[PASSWORD_HASH_SIZE + 1];
-    password_hash(password, hash);
     return secret_equal(protobuf_bytes(user, AUTH_USER_HASH), slice_of(hash, PASSWORD_HASH_SIZE));
+}
+
+bool admission_has_etcd_user(const struct items *auth, struct console_session *session)
+{
+    struct slice user;
+    if (session == NULL || session->etcd.name[0] == '\0') {
+        return false;
+    }
+    if (auth_facts(auth).enabled != 0 &&
+        auth_find(auth, AUTH_USER, slice_of_string(session->etcd.name), &user) &&
+        protobuf_number(user, AUTH_USER_STAMP) == session->etcd.version &&
+        admission_etcd_accepts(user, session->etcd.hash)) {
+        return true;
+    }
+    session->etcd = (struct console_login){0};
+    return false;
 }
 
 static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,
                            const struct credentials *given, struct http_refusal *ret_refusal)
 {
     struct client_connection *connection = viewer->connection;
-    const struct slice name = given->is_given ? given->name : slice_of_string(given->certified);
+    const char *known = admission_has_etcd_user(auth, given->session) ? given->session->etcd.name
+                                                                      : given->certified;
+    const struct slice name = given->is_given ? given->name : slice_of_string(known);
     const uint64_t delay_ms = given->is_given ? login_delay_ms(connection) : 0;
     struct slice user = {0};
     connection->user = NULL; /* The audit log must not name an ACL user. */
@@ -122,7 +150,9 @@ static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,
     }
     connection->login_due_ms = 0;
     const bool exists = name.size > 0 && auth_find(auth, AUTH_USER, name, &user);
-    if (given->is_given && (given->password.size == 0 || !etcd_accepts(user, given->password))) {
+    char hash[PASSWORD_HASH_SIZE + 1];
+    password_hash(given->password, hash);
+    if (given->is_given && (given->password.size == 0 || !admission_etcd_accepts(user, hash))) {
         login_note_wrong(connection, name);
         return refuse(401, "no etcd user has this name and password", ret_refusal);
     }
@@ -140,6 +170,8 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
     struct client_connection *connection = viewer->connection;
     const struct slice default_name = slice_of_string(user_default_name);
     const bool is_certified = connection->has_logged_in && given->certified[0] != '\0';
+    struct account *account = console_session_account(connection->front, given->session);
+    bool has_password = given->password.size > 0;
     if (given->is_given) {
         const char *accepted;
         if (!login_native(connection, given->name.size > 0 ? given->name : default_name,
@@ -147,8 +179,11 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
             return refuse(0, NULL, ret_refusal);
         }
         if (accepted == NULL) {
-            return refuse(401, "the user name or the password is wrong", ret_refusal);
+            return refuse(401, "the user name or password is wrong", ret_refusal);
         }
+    } else if (account != NULL) {
+        login_as(connection, account);
+        has_password = given->session->acl.has_password;
     } else if (!is_certified && !login_try(connection, default_name, slice_of(NULL, 0))) {
         return refuse(401,
                       connection->has_logged_in
@@ -157,12 +192,11 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
                           : "log in to browse keys",
                       ret_refusal);
     }
-    if (!given->is_client &&
-        (given->password.size == 0 || user_is_open(connection->account->user))) {
+    if (!given->is_client && (!has_password || user_is_open(connection->account->user))) {
         return refuse(401,
-                      "without a password, keys are shown only to a browser on loopback that also "
-                      "reaches the client port, in plaintext. Log in as a user who has a "
-                      "password, " TICKET_REMEDY,
+                      "without a password, keys are shown only to users who can reach the client "
+                      "port. Log in as a user who has a password, or " TICKET_REMEDY
+                      ". Alternatively, set " OPTION_REMEDY,
                       ret_refusal);
     }
     set_name(viewer, slice_of_string(connection->account->name));
@@ -183,7 +217,8 @@ bool admission_log_in(struct viewer *viewer, const struct map *map,
         .password = buf_slice(&password),
         .is_given = name.size > 0 || password.size > 0,
         .certified = is_anywhere ? io_tls_peer(connection->stream) : "",
-        .is_client = is_anywhere || ticket_of(connection, request) == TICKET_VALID,
+        .is_client = is_anywhere || admission_has_ticket(connection, request),
+        .session = console_session_find(connection->front, request),
     };
     login_reset(connection); /* A proxy may send requests of several users on one connection. */
     viewer_begin(viewer, map);

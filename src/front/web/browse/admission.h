@@ -4,19 +4,32 @@
  *
  * A proxy may forward anybody's request from loopback, and add its own password or certificate. So
  * by default only the header Kvapp-Login counts, which no proxy adds: it has a password that the
- * viewer knows, or the ticket (ticket.h), or both.
+ * viewer knows, the ticket (ticket.h), or the id of a session that was opened with them
+ * (front/web/sessions.h).
  */
 #ifndef FRONT_WEB_BROWSE_ADMISSION_H
 #define FRONT_WEB_BROWSE_ADMISSION_H
 
 #include "front/web/browse/viewer.h"
 
+struct console_session;
 struct http_refusal;
 struct http_request;
 
 /* Whether the request comes from loopback, and was addressed to loopback. */
 bool admission_looks_local(const struct client_connection *connection,
                            const struct http_request *request);
+
+/* Whether the request, or its session, has a ticket that counts. */
+bool admission_has_ticket(const struct client_connection *connection,
+                          const struct http_request *request);
+
+/* Whether an etcd user, as auth_find returns it, has the password with this hash. */
+bool admission_etcd_accepts(struct slice user, const char *hash);
+
+/* Whether the session has an etcd user who still has the password of the login. If not, ends that
+ * login. `session` may be NULL. */
+bool admission_has_etcd_user(const struct items *auth, struct console_session *session);
 
 /* Whether the request may use the key browser at all, whoever its user is. */
 bool admission_check(const struct client_connection *connection, const struct http_request *request,

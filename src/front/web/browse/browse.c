@@ -65,6 +65,9 @@ const char *const parameter_names[PARAMETERS] = {
     [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",
 };
 
+const char browse_script_sentence[] =
+    "this route needs the header X-Requested-With, with any value";
+
 static const char path_prefix[] = "/browse/";
 static const char access_path[] = "/browse/access";
 
@@ -94,10 +97,11 @@ void browse_init(struct front *front)
 }
 
 void browse_put_page_headers(const struct client_connection *connection,
-                             const struct http_request *request, struct buf *out)
+                             const struct http_request *request, const struct http_page *page,
+                             struct buf *out)
 {
     char origin[TICKET_ORIGIN_SIZE_MAX];
-    if (!slice_equal(request->path, slice_of_string("/keys.html")) ||
+    if (!slice_has_prefix(slice_of_string(page->type), slice_of_string("text/html")) ||
         !admission_looks_local(connection, request) || !ticket_origin(connection->front, origin)) {
         buf_print(out, PAGE_HEADERS);
     } else if (strchr(origin, '[') != NULL) {
@@ -183,13 +187,9 @@ static bool take_parameters(struct browse *browse, struct slice text)
 static bool is_available(const struct front *front, const struct http_request *request,
                          struct http_refusal *ret_refusal)
 {
-    if (front->options->http_browse == KVAPP_BROWSE_OFF) {
-        *ret_refusal =
-            (struct http_refusal){403, "the key browser is disabled by --http-browse off"};
-    } else if (!request->is_by_script) {
+    if (!request->is_by_script) {
         /* Another site can make a browser send a request, but not with this header. */
-        *ret_refusal = (struct http_refusal){
-            403, "this route needs the header X-Requested-With, with any value"};
+        *ret_refusal = (struct http_refusal){403, browse_script_sentence};
     } else if (!view_is_serving(front->node)) {
         *ret_refusal = (struct http_refusal){503, "this server is starting or stopping"};
     } else {

@@ -17,9 +17,19 @@ void browse_init(struct front *front);
 
 bool browse_has_path(struct slice path);
 
-/* Appends PAGE_HEADERS. Those of the key browser's page also let it fetch the ticket. */
+/* Appends PAGE_HEADERS. Those of an HTML page also let it fetch the ticket. */
 void browse_put_page_headers(const struct client_connection *connection,
-                             const struct http_request *request, struct buf *out);
+                             const struct http_request *request, const struct http_page *page,
+                             struct buf *out);
+
+/* The refusal of a request that another site could have made a browser send. */
+extern const char browse_script_sentence[];
+
+/* The console's login and logout: session_routes.c. browse_write_session returns false if the
+ * response has to wait until connection->login_due_ms. */
+bool browse_is_session_path(struct slice path);
+bool browse_write_session(struct client_connection *connection, const struct http_request *request,
+                          struct http_page *ret_page);
 
 /* The state of one connection, which has one request at a time. */
 struct browse *browse_new(struct client_connection *connection);

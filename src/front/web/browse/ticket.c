@@ -4,7 +4,8 @@
  *     GET /browse/ticket HTTP/1.1
  *
  * It is not served over HTTP/2, because a proxy that forwards gRPC would forward this path too.
- * Over TLS, browsers choose HTTP/2 at the client port, so they get a ticket only in plaintext.
+ * Over TLS, browsers choose HTTP/2 at the client port, so they get a ticket only in plaintext. With
+ * --tls require, that is the only plaintext request that the port serves, and only on loopback.
  */
 #include "front/web/browse/ticket.h"
 
@@ -19,12 +20,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+bool ticket_is_sufficient(const struct front *front)
+{
+    return front->tls->mode != KVAPP_TLS_REQUIRE || front->tls->clients != IO_TLS_CLIENTS_REQUIRED;
+}
+
 bool ticket_origin(const struct front *front, char ret_origin[TICKET_ORIGIN_SIZE_MAX])
 {
     const char *address = front->config->client_listen;
     char host[ADDRESS_SIZE_MAX];
     char port[PORT_TEXT_SIZE_MAX];
-    if (front->options->http_browse != KVAPP_BROWSE_AUTO || front->tls->mode == KVAPP_TLS_REQUIRE ||
+    if (front->options->http_browse != KVAPP_BROWSE_AUTO || !ticket_is_sufficient(front) ||
         !address_split(address, host, port)) {
         return false;
     }
@@ -86,6 +92,13 @@ static void refuse(struct client_connection *connection, const char *sentence)
     respond(connection, 403, slice_of(NULL, 0), sentence);
 }
 
+/* Without client certificates, TLS keeps nobody out, so a plaintext connection proves as much. */
+static bool takes_plaintext(const struct client_connection *connection)
+{
+    return ticket_is_sufficient(connection->front) &&
+           address_is_loopback(connection_peer(connection).text);
+}
+
 static int take(struct client_connection *connection, struct slice bytes)
 {
     const struct front *front = connection->front;
@@ -136,6 +149,7 @@ static size_t partial_size(const struct client_connection *connection)
 static const struct protocol ticket_protocol = {
     .preface = "GET /browse/ticket HTTP/1.1",
     .has_probes = true, /* The page must work when the server accepts no more clients. */
+    .takes_plaintext = takes_plaintext,
     .open = open_state,
     .close = close_state,
     .take = take,

@@ -7,9 +7,10 @@ import { linkTo, showMembers } from './cluster_members.js';
 import { drawPanels } from './cluster_panels.js';
 import { addSample, pastElections, setHistory } from './cluster_samples.js';
 import {
-    becomeVisible, element, fetchData, formatAge, formatBytes, formatCount, formatMicroseconds,
-    most, show, sleep, total,
+    becomeVisible, element, fetchJson, formatAge, formatBytes, formatCount, formatMicroseconds,
+    most, sentenceOf, show, sleep, total,
 } from './common.js';
+import { offerLogin } from './login.js';
 
 const PERIOD_MS = 500;
 const HISTORY_PERIOD_MS = 60 * 1000;
@@ -127,41 +128,33 @@ function showUnknown(title, detail) {
 }
 
 // The server that hosts this page is not responding. Others may.
-function showSilence() {
+function showSilence(refusal) {
+    const cause = refusal.status === 0 ? '' : `${sentenceOf(refusal)} `;
     if (last === null) {
-        showUnknown('The server that hosts this page is not responding', '');
+        showUnknown('The server that hosts this page is not responding', cause);
         return;
     }
     const others = last.members.filter((member) => member.id !== last.id)
         .map((member) => linkTo(member, `node ${member.id}`)).filter((link) => link !== null);
     showUnknown(`Node ${last.id}, which hosts this page, is not responding`,
-        [`The data below is from ${timeOf(last.time)}.`,
+        [`${cause}The data below is from ${timeOf(last.time)}.`,
             others.map((link, at) => [at === 0 ? ' See the page of ' : ' or ', link])]);
 }
 
-// Only loading the page again makes the browser ask for a password.
-function showRefusal(sentence) {
-    showUnknown('The server denied access to this page', [sentence, ' ',
-        element('button', { type: 'button', click: () => location.reload() }, 'Try again')]);
+function showRefusal(refusal) {
+    showUnknown('The status of the cluster is not available', [sentenceOf(refusal), ' ',
+        element('a', { href: 'keys.html' }, 'Browse keys'), ' or ',
+        element('a', { href: '' }, 'try again'), '.']);
+    place('cluster').classList.toggle('empty', last === null);
+    offerLogin(refusal);
 }
 
 // ---- asking ----
 
-// Returns {answer}, {refusal}, or neither if the server does not answer.
-async function ask(path) {
-    const stop = new AbortController();
-    const limit = setTimeout(() => stop.abort(), TIMEOUT_MS);
-    try {
-        const reply = await fetchData(path, { signal: stop.signal });
-        if (reply.status >= 500) {
-            return {}; // A proxy says so for a server that is away.
-        }
-        return reply.ok ? { answer: await reply.json() } : { refusal: await reply.text() };
-    } catch {
-        return {};
-    } finally {
-        clearTimeout(limit);
-    }
+// Returns {answer} or {refusal}.
+function ask(path) {
+    return fetchJson(path, { signal: AbortSignal.timeout(TIMEOUT_MS) })
+        .then((answer) => ({ answer }), (refusal) => ({ refusal }));
 }
 
 // Reloads the history regularly, and after polling has paused.
@@ -181,15 +174,14 @@ async function run() {
         await becomeVisible();
         const { answer, refusal } = await ask('cluster');
         place('cluster').hidden = false;
-        if (refusal !== undefined) {
-            showRefusal(refusal);
-            return;
-        }
-        if (answer === undefined) {
-            showSilence();
-        } else {
+        if (answer !== undefined) {
             await loadHistory();
             showAnswer(complete(answer));
+        } else if (refusal.status === 0 || refusal.status >= 500) {
+            showSilence(refusal);
+        } else {
+            showRefusal(refusal);
+            return;
         }
         await sleep(PERIOD_MS);
     }

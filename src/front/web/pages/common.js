@@ -97,12 +97,85 @@ export async function becomeVisible() {
     }
 }
 
-// Loads data from the server of this page. The header keeps the browser from asking for a password
-// again and again if the login has become wrong. The address of the page may contain a password,
-// with which fetch fails, so the URL is made without it.
-export function fetchData(name, options = {}) {
-    return fetch(new URL(name, location.origin + location.pathname),
-        { ...options, headers: { ...options.headers, 'X-Requested-With': 'fetch' } });
+// ---- requests ----
+
+// A proxy may serve several clusters under one origin.
+const sessionKey = () => `kvapp session ${location.pathname.replace(/[^/]*$/, '')}`;
+
+// Returns the id of the session that login.js has opened, or ''.
+export function sessionId() {
+    try {
+        return localStorage.getItem(sessionKey()) ?? '';
+    } catch {
+        return ''; // The browser blocks storage.
+    }
+}
+
+export function setSessionId(id) {
+    try {
+        localStorage.setItem(sessionKey(), id);
+    } catch {
+        throw new Error('The browser blocks storage for this site. Allow it in order to log in.');
+    }
+}
+
+// A proxy's denial keeps its meaning, so that polling stops.
+function replaceProxyPage({ status }) {
+    const isDenial = [401, 403, 407].includes(status);
+    const advice = status >= 500 ? 'Check that the server is running and that the proxy reaches it'
+        : 'Reload the page to log in to the proxy, or check its configuration';
+    return new Response(`a proxy responded instead of kvapp, with HTTP status ${status}. ${advice}`,
+        { status: isDenial ? 403 : 502 });
+}
+
+// Loads data from the server of this page, as the session's user. `login` has further fields for
+// the header Kvapp-Login. The body of the response is JSON, or else one sentence, and never a
+// proxy's page: only kvapp sends Kvapp-Status.
+//
+// The address of the page may contain a password, with which fetch fails, so the URL is made
+// without it.
+export async function fetchData(name, { login, ...options } = {}) {
+    const fields = Object.entries({ session: sessionId(), ...login })
+        .filter(([, value]) => value !== undefined);
+    const reply = await fetch(new URL(name, location.origin + location.pathname), {
+        ...options,
+        headers: {
+            ...options.headers,
+            'X-Requested-With': 'fetch',
+            'Kvapp-Login': String(new URLSearchParams(fields)),
+        },
+    });
+    const status = Number(reply.headers.get('Kvapp-Status'));
+    const type = status === 200 ? 'application/json' : 'text/plain';
+    const body = await reply.blob();
+    return status >= 200 && reply.headers.get('Content-Type')?.startsWith(type)
+        ? new Response(body, { status }) : replaceProxyPage(reply);
+}
+
+export class Refusal extends Error {
+    constructor(status, sentence) {
+        super(sentence);
+        this.status = status;
+    }
+}
+
+export function sentenceOf({ message }) {
+    return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;
+}
+
+// As fetchData, but returns the parsed response, or throws a Refusal. Its status is 0 if the server
+// does not respond.
+export async function fetchJson(name, options) {
+    let reply;
+    try {
+        reply = await fetchData(name, options);
+        if (reply.ok) {
+            return await reply.json();
+        }
+    } catch {
+        throw new Refusal(0, 'the server that hosts this page is not responding');
+    }
+    throw new Refusal(reply.status, (await reply.text()).trim());
 }
 
 // "1 entry", "2 entries".

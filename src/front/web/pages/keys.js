@@ -1,11 +1,10 @@
 // The key browser. The fragment of the address holds its state. The list and the value are loaded
 // again every two seconds while somebody sees the page; a search runs only once.
 import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
-import { becomeVisible, element, fetchData, formatCount, show, sleep } from './common.js';
 import {
-    Refusal, addressOf, ask, basicLoginHeaders, bytesOfText, currentState, link, listState,
-    setLogin, shareLogin,
-} from './keys_api.js';
+    becomeVisible, element, fetchData, formatCount, sentenceOf, show, sleep,
+} from './common.js';
+import { Refusal, addressOf, ask, bytesOfText, currentState, link, listState } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
 import { drawList, keyspaceName, loadList } from './keys_list.js';
 import { drawHeading, drawValue, loadValue } from './keys_value.js';
@@ -20,22 +19,6 @@ let state = {};
 let page = null; // of the list
 let overview = { keyspaces: [], etcd_has_users: true }; // the last response about keyspaces
 const tasks = new Map(); // by name: {identity, stop}
-
-function sentenceOf({ message }) {
-    return `${message.charAt(0).toUpperCase()}${message.slice(1)}.`;
-}
-
-function showLogin(refusal) {
-    const wasHidden = place('login').hidden;
-    place('login').hidden = refusal === null;
-    place('panes').hidden = refusal !== null;
-    if (refusal !== null) {
-        show(place('login').querySelector('p'), sentenceOf(refusal));
-    }
-    if (refusal !== null && wasHidden) {
-        place('login').elements.user.focus();
-    }
-}
 
 // ---- tasks ----
 
@@ -76,9 +59,6 @@ function keepRunning(name, identity, load, onRefusal) {
 function showRefusal(id, refusal, heading) {
     show(place(id), heading,
         element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal)));
-    if (refusal.status === 401) {
-        showLogin(refusal);
-    }
 }
 
 // ---- the parts of the page ----
@@ -97,10 +77,6 @@ function showKeyspaces() {
         link({ db, search: state.search }, { 'aria-current': db === state.db && 'true' },
             keyspaceName(db),
             keys === undefined ? null : element('small', { class: 'number' }, formatCount(keys)))));
-    const { user } = overview;
-    show(place('user'), user === undefined ? 'Read-only' : [`Read-only · user “${user}” `,
-        element('button', { type: 'button', click: () => showLogin({ message: 'choose a user' }) },
-            'Switch user')]);
 }
 
 function showList() {
@@ -109,9 +85,6 @@ function showList() {
 
 async function loadKeyspaces(db, signal) {
     overview = await ask('keyspaces', { db }, signal);
-    if (!overview.etcd_has_users) {
-        shareLogin(db);
-    }
     showKeyspaces();
 }
 
@@ -125,12 +98,7 @@ function watchKeyspaces() {
             location.replace(addressOf({ db: 'etcd' }));
         }
         return true;
-    }, (refusal) => {
-        if (refusal.status === 401) {
-            overview = { ...overview, user: undefined };
-            showKeyspaces();
-        }
-    });
+    }, () => {});
 }
 
 function watchList() {
@@ -183,10 +151,6 @@ function showState() {
     if (bytesOfText(field.value) !== (state.search ?? '')) {
         field.value = decodeUtf8(state.search ?? '');
     }
-    if (!place('login').hidden) {
-        stopTask('list');
-        showLogin(null);
-    }
     showKeyspaces();
     watchKeyspaces();
     watchList();
@@ -195,8 +159,7 @@ function showState() {
 
 // The verdict needs +info, which a user of this page may lack. It is then left out.
 async function loadHealth(signal) {
-    const reply = await fetchData('cluster', { signal, headers: basicLoginHeaders() })
-        .catch(() => null);
+    const reply = await fetchData('cluster', { signal }).catch(() => null);
     const answer = reply?.ok ? await reply.json().catch(() => null) : null;
     place('health').hidden = answer === null;
     if (answer !== null) {
@@ -211,18 +174,6 @@ function start() {
 }
 
 // ---- input ----
-
-// One request tries the password first, so that a typing error counts as one failed login.
-async function logIn(user, password) {
-    [...tasks.keys()].forEach(stopTask);
-    setLogin(state.db, user, password);
-    const refusal = await loadKeyspaces(state.db).then(() => null, (error) => error);
-    if (refusal?.status === 401) {
-        showLogin(refusal);
-    } else {
-        start();
-    }
-}
 
 let typing = 0;
 
@@ -247,12 +198,5 @@ place('search').addEventListener('submit', (event) => {
     event.preventDefault();
     search();
 });
-place('login').addEventListener('submit', (event) => {
-    const { user, password } = event.target.elements;
-    event.preventDefault();
-    logIn(user.value, password.value);
-    password.value = '';
-});
-place('login').addEventListener('reset', showState);
 addEventListener('hashchange', showState);
 start();

@@ -6,6 +6,7 @@ page_files = custom_target(
         'common.css', 'common.js', 'icon.svg',
         'keys.css', 'keys.html', 'keys.js', 'keys_api.js', 'keys_bytes.js', 'keys_list.js',
         'keys_value.js',
+        'login.js',
         'watch.css', 'watch.html', 'watch.js', 'watch_cluster.js', 'watch_labels.js', 'watch_list.js',
         'watch_logs.js', 'watch_menu.js', 'watch_run.js', 'watch_stage.js',
     ],

@@ -30,6 +30,8 @@ const struct cli_command commands_redis[] = {
      ON_ONE_SERVER, IN_DATABASE},
     {ROW("slowlog", "server", 1, "get|len|reset ...", "Shows the slow requests of a server"),
      ON_ONE_SERVER},
+    {ROW("kv.ticket", "server", 0, "", "Returns the ticket for the console of a server"),
+     ON_ONE_SERVER},
     {ROW("latency", "server", 1, "latest|history|histogram|doctor|reset ...",
          "Shows the latency events of a server"),
      ON_ONE_SERVER},
