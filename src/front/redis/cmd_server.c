@@ -65,8 +65,6 @@ static void cmd_module_list(const struct handler_call *call)
     resp_array(call->writer, 0);
 }
 
-/* ---- rows ---- */
-
 /* For a browser that cannot fetch the ticket itself: front/web/browse/ticket.h. */
 static void cmd_kv_ticket(const struct handler_call *call)
 {
@@ -76,6 +74,8 @@ static void cmd_kv_ticket(const struct handler_call *call)
         resp_bulk_string(call->writer, call->front->browse_ticket);
     }
 }
+
+/* ---- rows ---- */
 
 static const struct command_row rows[] = {
     {.name = "kv.ticket",

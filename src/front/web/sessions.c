@@ -93,6 +93,12 @@ void console_session_end(struct console_session *session)
     *session = (struct console_session){0};
 }
 
+void console_session_revoke(struct console_session *session, struct console_login *login)
+{
+    *login = (struct console_login){0};
+    session->has_ticket = false;
+}
+
 struct account *console_session_account(const struct front *front, struct console_session *session)
 {
     if (session == NULL || session->acl.name[0] == '\0') {
@@ -106,6 +112,6 @@ struct account *console_session_account(const struct front *front, struct consol
         user_accepts_hash(account->user, login->hash)) {
         return account;
     }
-    session->acl = (struct console_login){0};
+    console_session_revoke(session, &session->acl);
     return NULL;
 }

@@ -49,6 +49,9 @@ struct console_session *console_session_open(struct front *front,
 
 void console_session_end(struct console_session *session);
 
+/* Ends one of the session's two logins, and drops the ticket that may have come with it. */
+void console_session_revoke(struct console_session *session, struct console_login *login);
+
 /* Returns the session's ACL user. Returns NULL, and ends that login, if the user was deleted or
  * disabled, or no longer has the password. `session` may be NULL. */
 struct account *console_session_account(const struct front *front, struct console_session *session);

@@ -11,10 +11,9 @@
 #include "io/address.h"
 #include "protocol/http/http_request.h"
 
-#define OPTION_REMEDY "--http-browse anywhere, which trusts everyone who can reach the HTTP port"
+#define OPTION_REMEDY "To trust everyone who can reach the HTTP port, set --http-browse anywhere"
 #define TICKET_REMEDY                                                                              \
-    "open this page on localhost (directly, or through ssh -L or kubectl port-forward) and enter " \
-    "the ticket that `kvapp client kv.ticket` prints"
+    "open this page on localhost and enter the ticket from `kvapp client kv.ticket`. "
 
 static bool refuse(int status, const char *sentence, struct http_refusal *ret_refusal)
 {
@@ -69,13 +68,13 @@ static const char *why_password_is_not_enough(const struct front *front)
 {
     if (!ticket_is_sufficient(front)) {
         return "the client port requires a certificate, and the one sent here may belong to a "
-               "proxy. To accept it, set " OPTION_REMEDY;
+               "proxy. " OPTION_REMEDY;
     }
     if (!address_is_loopback(front->config->client_listen)) {
         return NULL;
     }
     return "the client port listens only on loopback, so keys are shown only to users who can "
-           "reach that port. Either " TICKET_REMEDY ", or set " OPTION_REMEDY;
+           "reach it: " TICKET_REMEDY OPTION_REMEDY;
 }
 
 bool admission_check(const struct client_connection *connection, const struct http_request *request,
@@ -130,7 +129,7 @@ bool admission_has_etcd_user(const struct items *auth, struct console_session *s
         admission_etcd_accepts(user, session->etcd.hash)) {
         return true;
     }
-    session->etcd = (struct console_login){0};
+    console_session_revoke(session, &session->etcd);
     return false;
 }
 
@@ -195,8 +194,7 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
     if (!given->is_client && (!has_password || user_is_open(connection->account->user))) {
         return refuse(401,
                       "without a password, keys are shown only to users who can reach the client "
-                      "port. Log in as a user who has a password, or " TICKET_REMEDY
-                      ". Alternatively, set " OPTION_REMEDY,
+                      "port. Log in with a password, or " TICKET_REMEDY OPTION_REMEDY,
                       ret_refusal);
     }
     set_name(viewer, slice_of_string(connection->account->name));

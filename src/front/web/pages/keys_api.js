@@ -57,17 +57,14 @@ const landing = firstSession.then((session) => {
 async function askOnce(route, parameters, signal, withTicket) {
     access = access ?? fetchTicket();
     const used = access;
-    let found = {};
+    let ticket;
     try {
-        found = await used;
+        ticket = await used;
         return await fetchJson(`browse/${route}?${encode(parameters)}`,
-            { signal, login: { ticket: withTicket ? found.ticket : undefined } });
+            { signal, login: { ticket: withTicket ? ticket : undefined } });
     } catch (refusal) {
-        if (access === used && (found.ticket === undefined || refusal.status === 409)) {
+        if (access === used && (ticket === undefined || refusal.status === 409)) {
             access = null;
-        }
-        if (found.unreachable !== undefined && refusal.message.includes('client port')) {
-            refusal.message += `. This page could not get the ticket from ${found.unreachable}`;
         }
         throw refusal;
     }

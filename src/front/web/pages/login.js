@@ -16,7 +16,7 @@ const button = (title, click) => element('button', { type: 'button', click }, ti
 
 const badge = element('p', { id: 'user', class: 'quiet' });
 const notice = element('p', { role: 'alert' });
-const ticketField = field('Or a ticket', { name: 'ticket', autocomplete: 'off' });
+const ticketField = field('Ticket', { name: 'ticket', autocomplete: 'off' });
 const cancel = button('Cancel', hideLogin);
 const form = element('form', { id: 'login', class: 'card', hidden: true, submit },
     element('h2', {}, 'Log in'), notice,
@@ -27,17 +27,16 @@ const form = element('form', { id: 'login', class: 'card', hidden: true, submit 
 
 // ---- the ticket ----
 
-// Returns {ticket}, which proves that this browser reaches the client port; or {unreachable} with
-// the origin of that port; or neither, if this browser is not entitled to a ticket.
+// Returns the ticket, which proves that this browser reaches the client port, or undefined.
 export async function fetchTicket() {
     const { ticket_origin: origin } = IS_ON_LOOPBACK ? await fetchJson('browse/access') : {};
     if (origin === undefined) {
-        return {};
+        return undefined;
     }
     const ticket = await fetch(`${origin}/browse/ticket`,
         { signal: AbortSignal.timeout(TICKET_TIMEOUT_MS) })
         .then((reply) => (reply.ok ? reply.text() : null)).catch(() => null);
-    return ticket === null ? { unreachable: origin } : { ticket: ticket.trim() };
+    return ticket?.trim();
 }
 
 // ---- the session ----
@@ -76,7 +75,7 @@ function randomId() {
 
 async function logIn(user, password, typedTicket) {
     const session = isLoggedIn(await fetchJson('session')) ? sessionId() : randomId();
-    const ticket = typedTicket || (await fetchTicket().catch(() => ({}))).ticket;
+    const ticket = typedTicket || await fetchTicket().catch(() => undefined);
     await sendToEveryServer('session', {
         session, user: user || (typedTicket && !password ? '' : 'default'), password, ticket,
     });
@@ -102,7 +101,8 @@ async function logOut() {
 // ---- the form ----
 
 function openForm(sentence) {
-    show(notice, sentence);
+    show(notice, sentence.split('`').map((text, at) =>
+        (at % 2 === 1 ? element('code', {}, text) : text)));
     if (form.hidden) {
         ticketField.hidden = !IS_ON_LOOPBACK || !sentence.includes('kv.ticket');
         form.hidden = false;
