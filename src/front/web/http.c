@@ -129,10 +129,9 @@ static void suggest_key_browser(const struct front *front, struct http_page *pag
 {
     if ((page->status == 401 || page->status == 403) &&
         front->options->http_browse != KVAPP_BROWSE_OFF) {
-        buf_print(
-            &page->body,
-            "to browse keys, open %s/keys.html: it does not need INFO, and accepts etcd users\n",
-            front->config->proxy_path);
+        buf_print(&page->body,
+                  "the key browser at %s/keys.html does not need INFO, and accepts etcd users\n",
+                  front->config->proxy_path);
     }
 }
 
@@ -173,18 +172,17 @@ static bool write_page(struct client_connection *connection, const struct http_r
                        struct http_page *ret_page)
 {
     if (request->host.size > 0 && !http_host_is_known(connection->front, request->host)) {
-        http_page_refuse(
-            421,
-            "this server does not know itself by the name in the Host header: use its IP "
-            "address or a name in its certificate, --bind, --listen or --cluster, or add the name "
-            "to --http-names. Behind a proxy or an Ingress, give the servers the address of this "
-            "page with --http-url, or let the proxy send \"Host: localhost\"",
-            ret_page);
+        http_page_refuse(421,
+                         "unknown host name in the Host header. Use the server's IP address or a "
+                         "name from its certificate, --bind, --listen or --cluster, or add the "
+                         "name to --http-names. Behind a proxy or an Ingress, set --http-url to "
+                         "this page's URL, or make the proxy send \"Host: localhost\"",
+                         ret_page);
     } else if (request->method == HTTP_OTHER) {
-        http_page_refuse(405, "this port only reads: use GET, HEAD or OPTIONS", ret_page);
+        http_page_refuse(405, "this port is read-only: use GET, HEAD or OPTIONS", ret_page);
     } else if (request->path.size == 0) {
         /* Without the slash, a browser would look for the files of the page one level up. */
-        http_page_refuse(307, "the address of the page ends with a slash", ret_page);
+        http_page_refuse(307, "the page's URL must end with a slash", ret_page);
     } else if (browse_is_session_path(request->path)) {
         return browse_write_session(connection, request, ret_page);
     } else if (browse_has_path(request->path)) {

@@ -125,16 +125,18 @@ static const struct page {
     void (*write)(struct front *front, struct http_page *page);
     bool needs_login;
 } pages[] = {
-    {"/", "text/html; charset=utf-8", "the cluster, for browsers", write_index, true},
-    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", "for Prometheus", write_metrics, true},
+    {"/", "text/html; charset=utf-8", "the console", write_index, true},
+    {"/metrics", "text/plain; version=0.0.4; charset=utf-8", "metrics for Prometheus",
+     write_metrics, true},
     {"/health/live", plain, "whether the server is running", write_live, false},
-    {"/health/ready", plain, "whether it serves reads and writes", write_ready, false},
-    {"/health/leader", plain, "whether it leads the cluster and serves writes", write_leader,
+    {"/health/ready", plain, "whether the server serves reads and writes", write_ready, false},
+    {"/health/leader", plain, "whether the server is the leader and serves writes", write_leader,
      false},
-    {"/health/voter", plain, "whether it votes and has all data, so that another may stop",
-     write_voter, false},
-    {"/status", "application/json", "its state and its problems", write_status, true},
-    {cluster_path, "application/json", "the state of all members", write_cluster, true},
+    {"/health/voter", plain,
+     "whether the server is an up-to-date voter, so that another can be stopped", write_voter,
+     false},
+    {"/status", "application/json", "the server's status and health problems", write_status, true},
+    {cluster_path, "application/json", "the status of all members", write_cluster, true},
     {history_path, "application/json", "the load of all members in the last hour", write_history,
      true},
     {activity_path, "application/json", "the busiest and largest keys", write_activity, true},
@@ -272,7 +274,7 @@ void http_page_write(struct front *front, const struct http_request *request,
     }
     ret_page->status = 404;
     ret_page->type = plain;
-    buf_print(&ret_page->body, "there is no such page; these exist:\n");
+    buf_print(&ret_page->body, "no such page; available pages:\n");
     for (size_t i = 0; i < PAGE_COUNT; i++) {
         buf_print(&ret_page->body, "%s: %s\n", pages[i].path, pages[i].content);
     }

@@ -186,7 +186,7 @@ static bool log_in_by_acl(struct viewer *viewer, const struct credentials *given
     } else if (!is_certified && !login_try(connection, default_name, slice_of(NULL, 0))) {
         return refuse(401,
                       connection->has_logged_in
-                          ? "log in with a password. Client certificates count only with "
+                          ? "log in with a password. Client certificates are accepted only with "
                             "--http-browse anywhere, because a proxy may have one"
                           : "log in to browse keys",
                       ret_refusal);

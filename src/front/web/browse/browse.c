@@ -168,7 +168,7 @@ static bool take_parameters(struct browse *browse, struct slice text)
     for (size_t i = 0; i < PARAMETERS; i++) {
         (void)http_query_find(text, parameter_names[i], &query->parameters[i]);
         if (query->parameters[i].size > KEY_SIZE_MAX) {
-            reply_fail(query, 400, "a parameter is longer than the longest key");
+            reply_fail(query, 400, "a parameter exceeds the maximum key size");
             return false;
         }
     }
@@ -177,7 +177,7 @@ static bool take_parameters(struct browse *browse, struct slice text)
     query->viewer.is_etcd = slice_is_word(db, "etcd") && browse->route->for_etcd != NULL;
     if (!query->viewer.is_etcd && db.size > 0 &&
         (!number_parse_digits(db, &number) || number >= DATABASES)) {
-        reply_fail(query, 400, "db is a number from 0 to 15, or etcd, which has no streams");
+        reply_fail(query, 400, "db must be a number from 0 to 15, or etcd, except for streams");
         return false;
     }
     query->viewer.database = (unsigned)number;
@@ -260,9 +260,10 @@ static enum route_step step(struct browse *browse, const struct http_request *re
         return wait_until(browse, browse->deadline_us);
     }
     if (browse->phase == PHASE_READING || browse->phase == PHASE_FAILED) {
-        return reply_fail(query, 503,
-                          "this server cannot confirm that its keys are current: it has no leader, "
-                          "lags behind, or runs a long command. Try again, or use another member");
+        return reply_fail(
+            query, 503,
+            "this server cannot confirm that its keys are current: it has no leader, "
+            "is lagging, or is running a long command. Try again, or use another member");
     }
     query->map = readable_map(front);
     if (query->map == NULL) {
@@ -280,7 +281,7 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     browse->deadline_us = now_us + PATIENCE_US;
     query->now_ms = view_time_ms(front->node);
     if (!viewer_refresh(&query->viewer, query->map)) {
-        return reply_fail(query, 503, "permissions have changed during the request; try again");
+        return reply_fail(query, 503, "permissions changed during the request; try again");
     }
     route_function *run =
         query->viewer.is_etcd ? browse->route->for_etcd : browse->route->for_redis;

@@ -45,7 +45,7 @@ function showElections(leader, now) {
     show(place('elections').querySelector('ol'), changes.map((change) => element('li', {},
         element('span', { class: 'quiet number' }, timeOf(change.time)), ' ',
         change.leader === null
-            ? 'no leader' : `node ${change.leader} leads in term ${change.term}`)));
+            ? 'no leader' : `node ${change.leader} is the leader in term ${change.term}`)));
 }
 
 // Returns the times of elections. The oldest change is only what the page found when it opened.
@@ -138,7 +138,7 @@ function showSilence(refusal) {
         .map((member) => linkTo(member, `node ${member.id}`)).filter((link) => link !== null);
     showUnknown(`Node ${last.id}, which hosts this page, is not responding`,
         [`${cause}The data below is from ${timeOf(last.time)}.`,
-            others.map((link, at) => [at === 0 ? ' See the page of ' : ' or ', link])]);
+            others.map((link, at) => [at === 0 ? ' Try the page of ' : ' or ', link])]);
 }
 
 function showRefusal(refusal) {

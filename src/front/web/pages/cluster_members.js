@@ -1,4 +1,4 @@
-// A card for each member: its role, and how far it is behind. Its numbers are behind a click.
+// A card for each member: its role, and how far it is behind. A click shows its details.
 import { element, formatAge, formatAmount, formatBytes, formatCount, show } from './common.js';
 
 const COLOURS = { leader: 'accent', follower: 'good', learner: 'second', away: 'bad' };

@@ -48,7 +48,7 @@ function drawQuarantine({ members }) {
             ['Voided writes', formatCount(maxOf(parts, 'voided'))],
             ['Refused requests', formatCount(sumOf(parts, 'refused'))]),
         drawNote('A request has crashed a server. ', held.length > 0
-            ? [code('kvapp client health'), ' says what happens next.']
+            ? [code('kvapp client health'), ' shows the next steps.']
             : 'The server logs have the details.'));
 }
 
@@ -88,7 +88,7 @@ function drawReplicas({ members }) {
     const parts = partsOf(members, 'replicas');
     return parts.length === 0 ? null : drawPanel('replicas', 'Redis replicas', 'plain', drawFacts(
         ...members.filter(({ replicas }) => replicas).map(({ id, replicas }) =>
-            [`At node ${id}`, `${replicas.online} of ${replicas.count} online`]),
+            [`Node ${id}`, `${replicas.online} of ${replicas.count} online`]),
         ['Largest lag', formatBytes(maxOf(parts, 'lag_bytes'))],
         ['Full syncs', formatCount(sumOf(parts, 'full_syncs'))],
         ['Dropped by a server', formatCount(sumOf(parts, 'dropped'))]));
