@@ -33,6 +33,7 @@ front_lib = static_library(
     'web/browse/key_list.c',
     'web/browse/read_log.c',
     'web/browse/reply.c',
+    'web/browse/scan.c',
     'web/browse/session_routes.c',
     'web/browse/streams.c',
     'web/browse/ticket.c',

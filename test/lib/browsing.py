@@ -5,6 +5,7 @@ import http.client
 import http.server
 import json
 import ssl
+import struct
 import threading
 import urllib.parse
 from collections.abc import Iterator
@@ -48,6 +49,27 @@ def add_sessions(client: resp.Connection, count: int) -> None:
             b"$%d\r\n%s\r\n$%d\r\n%s\r\n" % (len(key), key, len(value), value)
             for key, value in values))
         expect(client.receive() == b"OK", "stored sessions")
+
+
+def pack(value: object) -> bytes:
+    """Encodes MessagePack, with the fixed formats where they fit and otherwise the largest."""
+    def head(size: int, fixed: int, fixed_max: int, large: int) -> bytes:
+        return bytes([fixed + size]) if size <= fixed_max else struct.pack(">BI", large, size)
+
+    if isinstance(value, dict):
+        return head(len(value), 0x80, 15, 0xdf) + b"".join(
+            pack(name) + pack(one) for name, one in value.items())
+    if isinstance(value, list):
+        return head(len(value), 0x90, 15, 0xdd) + b"".join(map(pack, value))
+    if isinstance(value, str):
+        return head(len(value.encode()), 0xa0, 31, 0xdb) + value.encode()
+    if isinstance(value, bytes):
+        return struct.pack(">BI", 0xc6, len(value)) + value
+    if value is None or isinstance(value, bool):
+        return {None: b"\xc0", False: b"\xc2", True: b"\xc3"}[value]
+    code, layout = (0xcb, ">Bd") if isinstance(value, float) else (
+        (0xd3, ">Bq") if value < 0 else (0xcf, ">BQ"))
+    return struct.pack(layout, code, value)
 
 
 def raw(escaped: str) -> bytes:

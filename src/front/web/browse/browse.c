@@ -62,7 +62,8 @@ static const struct route {
 const char *const parameter_names[PARAMETERS] = {
     [PARAMETER_DB] = "db",       [PARAMETER_KEY] = "key",     [PARAMETER_PREFIX] = "prefix",
     [PARAMETER_MATCH] = "match", [PARAMETER_GROUP] = "group", [PARAMETER_ITEM] = "item",
-    [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",
+    [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",   [PARAMETER_ORDER] = "order",
+    [PARAMETER_TYPE] = "type",
 };
 
 const char browse_script_sentence[] =

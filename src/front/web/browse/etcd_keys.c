@@ -1,4 +1,5 @@
 /* Keys of etcd's keyspace, with their versions (newest first) and leases. */
+#include "base/amounts.h"
 #include "base/json.h"
 #include "front/web/browse/reply.h"
 #include "state/etcd/keyspace.h"
@@ -22,9 +23,10 @@ static void put_version(struct query *query, const struct etcd_version *version)
     }
     if (version->lease != 0 && version->until == 0 &&
         etcd_lease_find(query->map, version->lease, &lease)) {
-        json_put_number(out, "granted_ms", (uint64_t)lease.ttl * 1000);
-        json_put_number(out, "ttl_ms",
-                        (uint64_t)etcd_lease_seconds_left(&lease, query->now_ms) * 1000);
+        const uint64_t granted_ms = (uint64_t)lease.ttl * 1000;
+        json_put_number(out, "granted_ms", granted_ms);
+        /* Like LeaseTimeToLive, this never reports more than was granted. */
+        reply_put_expiry(query, least(lease.end_ms, query->now_ms + granted_ms));
     }
 }
 

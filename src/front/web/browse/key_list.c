@@ -1,5 +1,5 @@
 /*
- * Lists keyspaces and keys: one level of the prefix tree, or the keys that match a pattern.
+ * Lists keyspaces and keys: one level of the prefix tree, or the keys with a pattern or a type.
  *
  * A folder costs a few searches however many keys it has, because the tree knows ranks. Counts and
  * progress are reported only for prefixes that the user may read completely. A response ends only
@@ -7,18 +7,12 @@
  */
 #include "base/glob.h"
 #include "base/json.h"
-#include "front/front.h"
 #include "front/web/browse/reply.h"
+#include "front/web/browse/scan.h"
 #include "state/etcd/versions.h"
+#include "state/values/collection.h"
 
 #include <stdio.h>
-
-enum {
-    MATCH_SIZE_MAX = 256,
-    STEP_US = 10,             /* which a request of another client may have to wait */
-    KEYS_PER_CLOCK_READ = 16, /* Reading the clock costs about as much as skipping a key. */
-    REPORT_US = 300 * 1000,   /* after which a search responds with its progress */
-};
 
 static const struct items *database_items(const struct map *map, unsigned database)
 {
@@ -156,16 +150,26 @@ static void put_folder(struct walk *walk, struct slice folder, const struct item
     elements_seek(&walk->items->elements, end, &walk->place);
 }
 
+static bool has_wanted_type(const struct query *query, const struct item *item)
+{
+    const struct slice type = query_text(query, PARAMETER_TYPE);
+    return type.size == 0 ||
+           slice_is_word(type, value_type_name((enum value_type)(item->type & ITEM_TYPE)));
+}
+
 /* Appends an entry for the key if it matches. Returns whether it did. */
 static bool visit(struct walk *walk, const struct item *item)
 {
     struct query *query = walk->query;
     struct glob *glob = query->scan.glob;
-    if (map_is_expired(query->map, item) || (glob != NULL && !glob_fits(glob, item->key))) {
+    if (map_is_expired(query->map, item) || !has_wanted_type(query, item) ||
+        (glob != NULL && !glob_fits(glob, item->key))) {
         return false;
     }
+    /* The tree cannot count a folder's keys by type, so a filtered list is flat. */
+    const bool is_tree = glob == NULL && query_text(query, PARAMETER_TYPE).size == 0;
     const struct slice folder =
-        glob == NULL ? folder_of(item->key, walk->prefix.size) : slice_of(NULL, 0);
+        is_tree ? folder_of(item->key, walk->prefix.size) : slice_of(NULL, 0);
     json_next_object(&query->out);
     if (folder.size > 0) {
         put_folder(walk, folder, item);
@@ -212,17 +216,15 @@ static enum route_step walk_on(struct walk *walk)
 {
     struct query *query = walk->query;
     struct key_scan *scan = &query->scan;
-    const struct io *io = query->viewer.connection->front->io;
-    const uint64_t start_us = io_clock_us(io);
     struct item room;
-    bool has_time = true;
     items_seek(walk->items, buf_slice(&scan->position), &walk->place);
-    for (unsigned count = 1;; count++) {
+    scan_begin_step(query);
+    for (;;) {
         const struct item *item = items_next(walk->items, &walk->place, &room);
         if (item == NULL || !slice_has_prefix(item->key, walk->prefix)) {
             return finish(walk, NULL);
         }
-        if (!has_time) {
+        if (!scan->has_time) {
             buf_clear(&scan->position);
             buf_append_slice(&scan->position, item->key);
             return ROUTE_AGAIN;
@@ -230,14 +232,12 @@ static enum route_step walk_on(struct walk *walk)
         bool was_costly = !walk->sees_all;
         if (!walk->sees_all && !viewer_may_read(&query->viewer, item->key)) {
             skip_hidden(walk, item->key);
-        } else if (start_us > scan->report_us || !reply_has_room(query, scan->entries)) {
+        } else if (scan_should_respond(query)) {
             return finish(walk, item);
         } else if (visit(walk, item)) {
             was_costly = true;
         }
-        if (was_costly || count % KEYS_PER_CLOCK_READ == 0) {
-            has_time = io_clock_us(io) < start_us + STEP_US;
-        }
+        scan_count(query, was_costly);
     }
 }
 
@@ -245,7 +245,7 @@ static void put_redis_entry(struct query *query, struct slice key)
 {
     struct item room;
     const struct item *item = map_find_stored(query->map, query->viewer.database, key, &room);
-    if (item != NULL && !map_is_expired(query->map, item)) {
+    if (item != NULL && !map_is_expired(query->map, item) && has_wanted_type(query, item)) {
         json_next_object(&query->out);
         put_key(query, item);
         buf_put_u8(&query->out, '}');
@@ -263,8 +263,27 @@ static enum route_step list_one(struct query *query, struct slice key)
     return ROUTE_DONE;
 }
 
+/* Returns false, and fails the query, if the type filter is invalid. */
+static bool needs_type(struct query *query)
+{
+    const struct slice name = query_text(query, PARAMETER_TYPE);
+    bool is_valid = name.size == 0;
+    for (size_t type = 0; type < VALUE_TYPES && !query->viewer.is_etcd; type++) {
+        is_valid = is_valid || slice_is_word(name, value_type_name((enum value_type)type));
+    }
+    if (!is_valid) {
+        reply_fail(query, 400,
+                   query->viewer.is_etcd ? "etcd keys have no type"
+                                         : "type must be string, hash, list, set, zset or stream");
+    }
+    return is_valid;
+}
+
 enum route_step route_keys(struct query *query)
 {
+    if (!needs_type(query)) {
+        return ROUTE_DONE;
+    }
     if (query_text(query, PARAMETER_KEY).size > 0) {
         return list_one(query, query_text(query, PARAMETER_KEY));
     }
@@ -275,21 +294,12 @@ enum route_step route_keys(struct query *query)
                                        : database_items(query->map, query->viewer.database),
         .prefix = match.size > 0 ? glob_prefix(match) : query_text(query, PARAMETER_PREFIX),
     };
-    if (match.size > MATCH_SIZE_MAX) {
-        return reply_fail(query, 400, "a pattern has at most 256 bytes");
-    }
     if (match.size > 0 && query_text(query, PARAMETER_PREFIX).size > 0) {
-        return reply_fail(query, 400, "give either prefix or match, not both");
+        return reply_fail(query, 400, "prefix and match cannot be used together");
     }
-    if (!reply_needs(query, "scan", slice_of(NULL, 0))) {
+    if (!reply_needs(query, "scan", slice_of(NULL, 0)) ||
+        !scan_prepare(query, walk.prefix, "entries")) {
         return ROUTE_DONE;
-    }
-    if (query->scan.report_us == 0) {
-        query->scan.report_us = io_clock_us(query->viewer.connection->front->io) + REPORT_US;
-        query->scan.glob = match.size > 0 ? glob_new(match) : NULL;
-        buf_append_slice(&query->scan.position, walk.prefix);
-        buf_append_slice(&query->scan.position, query_text(query, PARAMETER_FROM));
-        json_begin_array(&query->out, "entries");
     }
     walk.sees_all = viewer_may_read_all(&query->viewer, walk.prefix);
     const enum route_step result = walk_on(&walk);

@@ -21,17 +21,27 @@ enum parameter {
     PARAMETER_ITEM,
     PARAMETER_FIELD,
     PARAMETER_FROM,
+    PARAMETER_ORDER,
+    PARAMETER_TYPE,
     PARAMETERS,
 };
 
 extern const char *const parameter_names[PARAMETERS];
 
-/* What a listing keeps between its steps. */
+/* What a listing of keys or elements keeps between its steps: scan.h. */
 struct key_scan {
-    struct buf position; /* No key before it is left to visit. It may be a hidden key. */
-    struct glob *glob;   /* NULL: it lists a level of the tree */
+    struct buf position; /* The next key, which may be hidden, or the cursor of an element. */
+    struct glob *glob;   /* NULL: no pattern */
     uint64_t report_us;  /* when to respond with the progress so far; 0: before the first step */
+    uint64_t step_us;    /* when the current step began */
+    uint64_t visits;     /* Includes hidden keys, so a list of keys must not report it. */
     unsigned entries;
+    bool has_time; /* The current step may continue. */
+
+    /* Only for elements: */
+    enum value_type type;
+    bool is_backward;
+    bool is_truncated; /* An element was too long to be searched completely. */
 };
 
 struct query {
@@ -69,7 +79,7 @@ void values_put_facts(struct query *query, const struct item *item);
 /* streams.c */
 enum route_step route_groups(struct query *query);
 enum route_step route_pending(struct query *query);
-void streams_put_value(struct query *query, const struct item *item);
+enum route_step streams_put_value(struct query *query, const struct item *item);
 
 /* etcd_keys.c */
 enum route_step route_etcd_value(struct query *query);

@@ -1,5 +1,6 @@
 #include "front/web/browse/reply.h"
 
+#include "base/amounts.h"
 #include "base/json.h"
 #include "base/number.h"
 #include "front/web/browse/read_log.h"
@@ -47,10 +48,29 @@ bool reply_needs_number(struct query *query, enum parameter parameter, uint64_t 
     const struct slice text = query_text(query, parameter);
     *ret_number = absent;
     if (text.size > 0 && (!number_parse_digits(text, ret_number) || *ret_number > INT64_MAX)) {
-        reply_fail(query, 400, "from, item and field take numbers from an earlier response");
+        reply_fail(query, 400, "from, item and field must be non-negative integers");
         return false;
     }
     return true;
+}
+
+bool reply_needs_order(struct query *query, bool is_backward_by_default, bool *ret_is_backward)
+{
+    const struct slice order = query_text(query, PARAMETER_ORDER);
+    if (order.size > 0 && !slice_is_word(order, "asc") && !slice_is_word(order, "desc")) {
+        reply_fail(query, 400, "order must be asc or desc");
+        return false;
+    }
+    *ret_is_backward = order.size == 0 ? is_backward_by_default : slice_is_word(order, "desc");
+    return true;
+}
+
+void reply_put_expiry(struct query *query, uint64_t expires_ms)
+{
+    if (expires_ms != 0) {
+        json_put_number(&query->out, "ttl_ms", minus(expires_ms, query->now_ms));
+        json_put_number(&query->out, "expires_ms", expires_ms);
+    }
 }
 
 bool reply_has_room(const struct query *query, size_t count)

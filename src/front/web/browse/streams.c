@@ -1,12 +1,15 @@
-/* Streams: their entries (newest first), consumer groups, and pending entries (oldest first). */
+/* Streams: their entries (newest first by default), consumer groups, and pending entries (oldest
+ * first). */
 #include "base/amounts.h"
 #include "base/json.h"
 #include "base/number.h"
 #include "front/web/browse/reply.h"
+#include "front/web/browse/scan.h"
 #include "state/values/element_value.h"
 #include "state/values/stream_groups.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 
 enum { FIELDS_MAX = 50 }; /* of an entry on a page; the others can be read one by one */
 
@@ -17,9 +20,8 @@ static void put_id(struct buf *out, const char *name, struct stream_id id)
 }
 
 /* Reads an optional id into *id. Returns false, and fails the query, if it is malformed. */
-static bool needs_id(struct query *query, enum parameter parameter, struct stream_id *id)
+static bool needs_id(struct query *query, struct slice text, struct stream_id *id)
 {
-    const struct slice text = query_text(query, parameter);
     if (text.size == 0) {
         return true;
     }
@@ -28,7 +30,7 @@ static bool needs_id(struct query *query, enum parameter parameter, struct strea
         !number_parse_digits(slice_of(text.data, (size_t)(dash - text.data)), &id->ms) ||
         !number_parse_digits(slice_of(dash + 1, (size_t)(slice_end(text) - dash - 1)),
                              &id->sequence)) {
-        reply_fail(query, 400, "from and item take the id of an entry, such as 1700000000000-0");
+        reply_fail(query, 400, "from and item must be stream IDs, such as 1700000000000-0");
         return false;
     }
     return true;
@@ -60,32 +62,67 @@ static void put_fields(struct buf *out, const struct stream *stream, struct stre
     buf_put_u8(out, ']');
 }
 
-static void put_entries(struct query *query, const struct stream *stream, struct stream_id from)
+/* Whether the ID, a field name or a value matches the pattern. */
+static bool entry_matches(struct query *query, const struct stream *stream,
+                          struct stream_entry entry, size_t *budget)
 {
-    struct stream_walk walk;
-    struct stream_entry entry;
-    stream_walk_begin(stream, from, true, &walk);
-    json_begin_array(&query->out, "items");
-    bool has_more = stream_walk_next(&walk, &entry);
-    for (size_t count = 0; has_more && reply_has_room(query, count); count++) {
-        json_next_object(&query->out);
-        put_id(&query->out, "item", entry.id);
-        put_fields(&query->out, stream, &entry);
-        buf_put_u8(&query->out, '}');
-        has_more = stream_walk_next(&walk, &entry);
+    char id[2 * sizeof "18446744073709551615"];
+    (void)snprintf(id, sizeof id, "%" PRIu64 "-%" PRIu64, entry.id.ms, entry.id.sequence);
+    bool is_match = scan_matches(query, string_value_of_bytes(slice_of_string(id)), budget);
+    for (uint64_t i = 0; i < entry.field_count && !is_match; i++) {
+        if (*budget == 0) {
+            query->scan.is_truncated = true;
+            break;
+        }
+        struct slice name;
+        const struct string_value value = next_field(stream, &entry, &name);
+        is_match = scan_matches(query, string_value_of_bytes(name), budget) ||
+                   scan_matches(query, value, budget);
     }
-    buf_put_u8(&query->out, ']');
-    if (has_more) {
-        put_id(&query->out, "next", entry.id);
-    }
+    return is_match;
 }
 
-static void put_field(struct query *query, const struct stream *stream, struct stream_id id)
+static enum route_step put_entries(struct query *query, const struct stream *stream)
 {
+    struct key_scan *scan = &query->scan;
+    if (!scan_prepare_elements(query, TYPE_STREAM)) {
+        return ROUTE_DONE;
+    }
+    struct stream_id from = scan->is_backward ? STREAM_ID_MAX : STREAM_ID_ZERO;
+    if (!needs_id(query, buf_slice(&scan->position), &from)) {
+        return ROUTE_DONE;
+    }
+    struct stream_walk walk;
+    struct stream_entry entry;
+    stream_walk_begin(stream, from, scan->is_backward, &walk);
+    scan_begin_step(query);
+    while (stream_walk_next(&walk, &entry)) {
+        if (scan_should_respond(query) || !scan->has_time) {
+            buf_clear(&scan->position);
+            buf_print(&scan->position, "%" PRIu64 "-%" PRIu64, entry.id.ms, entry.id.sequence);
+            return scan_should_respond(query) ? scan_finish_elements(query, true) : ROUTE_AGAIN;
+        }
+        size_t budget = SEARCHED_SIZE_MAX;
+        const bool is_match = scan->glob == NULL || entry_matches(query, stream, entry, &budget);
+        if (is_match) {
+            json_next_object(&query->out);
+            put_id(&query->out, "item", entry.id);
+            put_fields(&query->out, stream, &entry);
+            buf_put_u8(&query->out, '}');
+        }
+        scan_count_element(query, is_match, budget);
+    }
+    return scan_finish_elements(query, false);
+}
+
+static void put_field(struct query *query, const struct stream *stream)
+{
+    struct stream_id id = STREAM_ID_ZERO;
     struct stream_entry entry;
     struct slice name;
     uint64_t field;
-    if (!reply_needs_number(query, PARAMETER_FIELD, 0, &field)) {
+    if (!needs_id(query, query_text(query, PARAMETER_ITEM), &id) ||
+        !reply_needs_number(query, PARAMETER_FIELD, 0, &field)) {
         return;
     }
     if (!stream_find(stream, id, &entry) || field >= entry.field_count) {
@@ -101,15 +138,15 @@ static void put_field(struct query *query, const struct stream *stream, struct s
     reply_put_range(query, value);
 }
 
-void streams_put_value(struct query *query, const struct item *item)
+enum route_step streams_put_value(struct query *query, const struct item *item)
 {
     const struct collection collection = collection_of_item(item, query->map->time_ms);
     const struct stream stream = stream_of(&collection);
-    const bool is_page = query_text(query, PARAMETER_ITEM).size == 0;
-    struct stream_id id = STREAM_ID_MAX;
-    if (needs_id(query, is_page ? PARAMETER_FROM : PARAMETER_ITEM, &id)) {
-        (is_page ? put_entries : put_field)(query, &stream, id);
+    if (query_text(query, PARAMETER_ITEM).size == 0) {
+        return put_entries(query, &stream);
     }
+    put_field(query, &stream);
+    return ROUTE_DONE;
 }
 
 /* ---- groups ---- */
@@ -197,7 +234,7 @@ enum route_step route_pending(struct query *query)
     struct stream_group group;
     struct stream_id from = STREAM_ID_ZERO;
     if (!find_stream(query, "xpending", &room, &stream) ||
-        !needs_id(query, PARAMETER_FROM, &from)) {
+        !needs_id(query, query_text(query, PARAMETER_FROM), &from)) {
         return ROUTE_DONE;
     }
     if (!group_find(&stream, query_text(query, PARAMETER_GROUP), &group)) {

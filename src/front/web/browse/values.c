@@ -1,24 +1,28 @@
-/* The values of Redis keys. Collections are paged by rank, which takes O(log n) for all types. */
+/*
+ * The values of Redis keys. Collections are paged by rank, which takes O(log n) for all types. With
+ * order=desc, ranks count from the end, so that writes to the other end of a queue do not shift
+ * them.
+ *
+ * The cursor of a search in sorted elements is a colon followed by the next element's key, so that
+ * concurrent writes cannot make it skip an element. Lists and very long keys use the rank.
+ */
+#include "base/amounts.h"
+#include "base/glob.h"
 #include "base/hash.h"
 #include "base/json.h"
 #include "base/number.h"
 #include "front/web/browse/reply.h"
+#include "front/web/browse/scan.h"
 #include "state/values/element_value.h"
 #include "state/values/hash_fields.h"
 #include "state/values/sorted_set.h"
 #include "state/values/stream.h"
 
+#include <inttypes.h>
+
 static enum value_type type_of(const struct item *item)
 {
     return (enum value_type)(item->type & ITEM_TYPE);
-}
-
-static void put_ttl(struct query *query, uint64_t expires_ms)
-{
-    if (expires_ms != 0) {
-        json_put_number(&query->out, "ttl_ms",
-                        expires_ms > query->now_ms ? expires_ms - query->now_ms : 0);
-    }
 }
 
 void values_put_facts(struct query *query, const struct item *item)
@@ -40,7 +44,7 @@ void values_put_facts(struct query *query, const struct item *item)
     }
     json_put_number(out, "revision", item->facts.modify);
     if (item->facts.expires_ms != 0 && viewer_may_run(viewer, "ttl", item->key)) {
-        put_ttl(query, item->facts.expires_ms);
+        reply_put_expiry(query, item->facts.expires_ms);
     }
 }
 
@@ -107,40 +111,138 @@ static void put_label(struct query *query, const struct collection *collection,
     }
 }
 
-static void put_page(struct query *query, const struct collection *collection, uint64_t rank)
+/* Ranks from `first` up to, but not including, `end`. These always count from the beginning. */
+struct ranks {
+    uint64_t first;
+    uint64_t end;
+};
+
+/* Returns the number of elements before a key, or with `is_inclusive` up to and including it. */
+static uint64_t rank_of(const struct elements *elements, struct slice key, bool is_inclusive)
 {
-    const uint64_t length = elements_count(&collection->elements);
-    const bool shows_ttl = viewer_may_run(&query->viewer, "httl", query_text(query, PARAMETER_KEY));
     struct elements_place place;
-    struct element element;
-    elements_seek(&collection->elements, rank < length ? rank : length, &place);
-    json_begin_array(&query->out, "items");
-    for (size_t count = 0;
-         reply_has_room(query, count) && elements_next(&collection->elements, &place, &element);
-         count++, rank++) {
-        if (collection->type != TYPE_HASH || hash_has(collection, &element)) {
-            json_next_object(&query->out);
-            json_put_number(&query->out, "item", rank);
-            put_label(query, collection, &element);
-            put_ttl(query, shows_ttl ? element.expires_ms : 0);
-            reply_put_preview(&query->out, "value", content_of(collection, &element));
-            buf_put_u8(&query->out, '}');
+    const bool exists = elements_find(elements, key, &place);
+    return elements_rank(elements, &place) + (exists && is_inclusive ? 1 : 0);
+}
+
+/* Hashes and sets are sorted by name, so the literal prefix of a pattern narrows their search. */
+static struct ranks candidates(const struct query *query, const struct collection *collection)
+{
+    const struct slice prefix = glob_prefix(query_text(query, PARAMETER_MATCH));
+    struct ranks ranks = {.end = elements_count(&collection->elements)};
+    if (prefix.size > 0 && (collection->type == TYPE_HASH || collection->type == TYPE_SET)) {
+        struct buf end = {0};
+        buf_append_slice(&end, prefix);
+        ranks.first = rank_of(&collection->elements, prefix, false);
+        if (prefix_to_end(&end)) {
+            ranks.end = rank_of(&collection->elements, buf_slice(&end), false);
         }
+        buf_done(&end);
     }
-    buf_put_u8(&query->out, ']');
-    if (rank < length) {
-        reply_put_next(&query->out, rank);
+    return ranks;
+}
+
+/* Removes the ranks that the cursor has passed. Returns false, and fails the query, if the cursor
+ * is malformed. */
+static bool skip_to_cursor(struct query *query, const struct elements *elements,
+                           struct ranks *ranks)
+{
+    const struct slice cursor = buf_slice(&query->scan.position);
+    const bool is_backward = query->scan.is_backward;
+    uint64_t rank = 0;
+    if (elements->is_sorted && slice_has_prefix(cursor, slice_of_string(":"))) {
+        rank = rank_of(elements, slice_of(cursor.data + 1, cursor.size - 1), is_backward);
+    } else if (cursor.size == 0 || number_parse_digits(cursor, &rank)) {
+        rank = is_backward ? minus(elements_count(elements), rank) : rank;
+    } else {
+        reply_fail(query, 400, "from must be a rank, or the value of next in an earlier response");
+        return false;
+    }
+    if (is_backward) {
+        ranks->end = rank < ranks->first ? ranks->first : least(rank, ranks->end);
+    } else if (rank > ranks->first) {
+        ranks->first = least(rank, ranks->end);
+    }
+    return true;
+}
+
+static void set_cursor(struct key_scan *scan, const struct elements *elements,
+                       const struct element *element, uint64_t rank)
+{
+    buf_clear(&scan->position);
+    if (scan->glob != NULL && elements->is_sorted && element->key.size <= SHORT_KEY_SIZE_MAX) {
+        buf_put_u8(&scan->position, ':');
+        buf_append_slice(&scan->position, element->key);
+    } else {
+        buf_print(&scan->position, "%" PRIu64, rank);
     }
 }
 
-static void put_element(struct query *query, const struct collection *collection, uint64_t rank)
+/* Appends the element if it exists and matches. */
+static void visit(struct query *query, const struct collection *collection,
+                  const struct element *element, uint64_t rank)
+{
+    const bool is_hash = collection->type == TYPE_HASH;
+    const struct string_value text =
+        is_hash ? string_value_of_bytes(element->key) : content_of(collection, element);
+    size_t budget = SEARCHED_SIZE_MAX;
+    const bool is_match = (!is_hash || hash_has(collection, element)) &&
+                          (query->scan.glob == NULL || scan_matches(query, text, &budget));
+    if (is_match) {
+        json_next_object(&query->out);
+        json_put_number(&query->out, "item", rank);
+        put_label(query, collection, element);
+        if (element->expires_ms != 0 &&
+            viewer_may_run(&query->viewer, "httl", query_text(query, PARAMETER_KEY))) {
+            reply_put_expiry(query, element->expires_ms);
+        }
+        reply_put_preview(&query->out, "value", content_of(collection, element));
+        buf_put_u8(&query->out, '}');
+    }
+    /* Expired fields take up room on a plain page, which bounds its work. */
+    scan_count_element(query, is_match || query->scan.glob == NULL, budget);
+}
+
+static enum route_step put_page(struct query *query, const struct collection *collection)
+{
+    const struct elements *elements = &collection->elements;
+    struct key_scan *scan = &query->scan;
+    struct ranks ranks = candidates(query, collection);
+    if (!scan_prepare_elements(query, collection->type) ||
+        !skip_to_cursor(query, elements, &ranks)) {
+        return ROUTE_DONE;
+    }
+    struct elements_walk walk;
+    struct element element;
+    uint64_t rank = scan->is_backward ? elements_count(elements) - ranks.end : ranks.first;
+    const uint64_t end = rank + (ranks.end - ranks.first);
+    elements_walk_begin(elements, scan->is_backward ? ranks.end : ranks.first, scan->is_backward,
+                        &walk);
+    scan_begin_step(query);
+    for (; rank < end && elements_walk_next(&walk, &element); rank++) {
+        if (scan_should_respond(query) || !scan->has_time) {
+            set_cursor(scan, elements, &element, rank);
+            return scan_should_respond(query) ? scan_finish_elements(query, true) : ROUTE_AGAIN;
+        }
+        visit(query, collection, &element, rank);
+    }
+    return scan_finish_elements(query, false);
+}
+
+static void put_element(struct query *query, const struct collection *collection)
 {
     const uint64_t length = elements_count(&collection->elements);
-    struct elements_place place;
-    struct element element;
-    elements_seek(&collection->elements, rank < length ? rank : length, &place);
-    if (!elements_at(&collection->elements, &place, &element) ||
-        (collection->type == TYPE_HASH && !hash_has(collection, &element))) {
+    uint64_t rank;
+    bool is_backward;
+    if (!reply_needs_number(query, PARAMETER_ITEM, 0, &rank) ||
+        !reply_needs_order(query, false, &is_backward)) {
+        return;
+    }
+    struct element element = {0};
+    if (rank < length) {
+        element = elements_nth(&collection->elements, is_backward ? length - 1 - rank : rank);
+    }
+    if (rank >= length || (collection->type == TYPE_HASH && !hash_has(collection, &element))) {
         reply_fail(query, 404, "this element does not exist");
         return;
     }
@@ -148,14 +250,21 @@ static void put_element(struct query *query, const struct collection *collection
     reply_put_range(query, content_of(collection, &element));
 }
 
-static void put_collection(struct query *query, const struct item *item)
+static enum route_step put_content(struct query *query, const struct item *item)
 {
-    const struct collection collection = collection_of_item(item, query->map->time_ms);
-    const bool is_page = query_text(query, PARAMETER_ITEM).size == 0;
-    uint64_t rank;
-    if (reply_needs_number(query, is_page ? PARAMETER_FROM : PARAMETER_ITEM, 0, &rank)) {
-        (is_page ? put_page : put_element)(query, &collection, rank);
+    if (item_is_string(item)) {
+        reply_put_range(query, string_value_of(item));
+        return ROUTE_DONE;
     }
+    if (type_of(item) == TYPE_STREAM) {
+        return streams_put_value(query, item);
+    }
+    const struct collection collection = collection_of_item(item, query->map->time_ms);
+    if (query_text(query, PARAMETER_ITEM).size == 0) {
+        return put_page(query, &collection);
+    }
+    put_element(query, &collection);
+    return ROUTE_DONE;
 }
 
 enum route_step route_value(struct query *query)
@@ -165,13 +274,12 @@ enum route_step route_value(struct query *query)
     if (item == NULL) {
         return ROUTE_DONE;
     }
-    values_put_facts(query, item);
-    if (item_is_string(item)) {
-        reply_put_range(query, string_value_of(item));
-    } else if (type_of(item) == TYPE_STREAM) {
-        streams_put_value(query, item);
-    } else {
-        put_collection(query, item);
+    if (query->scan.report_us != 0 && query->scan.type != type_of(item)) {
+        return reply_fail(query, 503, "the key was replaced during the search; try again");
     }
-    return ROUTE_DONE;
+    const enum route_step step = put_content(query, item);
+    if (step == ROUTE_DONE && query->status == 200) {
+        values_put_facts(query, item);
+    }
+    return step;
 }

@@ -1,22 +1,27 @@
 // The key browser. The fragment of the address holds its state. The list and the value are loaded
-// again every two seconds while somebody sees the page; a search runs only once.
+// again every two seconds while somebody sees the page; a search or type filter runs only once.
 import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
 import {
     becomeVisible, element, fetchData, formatCount, sentenceOf, show, sleep,
 } from './common.js';
 import { Refusal, addressOf, ask, bytesOfText, currentState, link, listState } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
+import './keys_keyboard.js';
 import { drawList, keyspaceName, loadList } from './keys_list.js';
-import { drawHeading, drawValue, loadValue } from './keys_value.js';
+import { forgetLoaded, loadValue } from './keys_load.js';
+import { listPane, showInPane, switchPanes, valuePane } from './keys_panes.js';
+import { keyState } from './keys_rows.js';
+import { drawHeading, drawHelp, drawValue } from './keys_value.js';
 
 const PERIOD_MS = 2000;
 const TYPING_MS = 300;
 
 const place = (id) => document.getElementById(id);
-const field = place('search').elements.text;
+const { text: field, type: typeField } = place('search').elements;
 
 let state = {};
 let page = null; // of the list
+let valueSubject = null; // While it stays the same, the value pane is not cleared for loading.
 let overview = { keyspaces: [], etcd_has_users: true }; // the last response about keyspaces
 const tasks = new Map(); // by name: {identity, stop}
 
@@ -56,9 +61,8 @@ function keepRunning(name, identity, load, onRefusal) {
     }
 }
 
-function showRefusal(id, refusal, heading) {
-    show(place(id), heading,
-        element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal)));
+function drawRefusal(refusal) {
+    return element('p', { role: 'alert', class: 'refusal warning' }, sentenceOf(refusal));
 }
 
 // ---- the parts of the page ----
@@ -80,7 +84,8 @@ function showKeyspaces() {
 }
 
 function showList() {
-    show(place('list'), drawList(page, state, keyspacesToOffer()));
+    showInPane(listPane, addressOf(listState(state)), drawList(page, state, keyspacesToOffer()),
+        page.isDone);
 }
 
 async function loadKeyspaces(db, signal) {
@@ -106,8 +111,6 @@ function watchList() {
     const identity = addressOf(shown);
     if (tasks.get('list')?.identity !== identity) {
         page = { entries: [], isDone: false };
-        place('list').scrollTop = 0;
-        scrollTo(0, 0);
     }
     if (page !== null) {
         showList();
@@ -119,38 +122,56 @@ function watchList() {
                 showList();
             }
         });
-        return !shown.search;
+        return !shown.search && !shown.type;
     }, (refusal) => {
         page = null;
-        showRefusal('list', refusal);
+        showInPane(listPane, identity, drawRefusal(refusal), false);
     });
+}
+
+function setText(input, bytes = '') {
+    if (input !== null && bytesOfText(input.value) !== bytes) {
+        input.value = decodeUtf8(bytes);
+    }
+}
+
+// Expanding a row does not make another view, so the pane does not scroll.
+function showValue(shown, children, isComplete) {
+    const input = place('find');
+    showInPane(valuePane, addressOf({ ...shown, expanded: undefined }), children, isComplete);
+    if (place('find') !== input) {
+        setText(place('find'), shown.find);
+    }
 }
 
 function watchValue() {
     const shown = state;
-    const hasKey = shown.key !== undefined;
-    place('panes').classList.toggle('has-key', hasKey);
-    show(place('value'), hasKey ? [drawHeading(shown), element('progress')]
-        : element('p', { class: 'quiet' }, 'Select a key to see its value.'));
+    const { db, key, item, field: entryField, group } = shown;
+    const subject = addressOf({ db, key, item, entryField, group });
     stopTask('value');
-    if (hasKey) {
-        place('value').scrollTop = 0;
-        scrollTo(0, 0);
+    if (key === undefined) {
+        showValue({}, drawHelp(), true);
+    } else if (subject !== valueSubject) {
+        showValue(shown, [drawHeading(shown), element('progress')], false);
+    }
+    valueSubject = subject;
+    if (key !== undefined) {
         keepRunning('value', addressOf(shown), async (signal) => {
-            const answer = await loadValue(shown, signal);
-            if (!signal.aborted) {
-                show(place('value'), drawValue(answer, shown));
-            }
-            return true;
-        }, (refusal) => showRefusal('value', refusal, drawHeading(shown)));
+            const showAnswer = (answer) => signal.aborted ||
+                showValue(shown, drawValue(answer, shown), !answer.isSearching);
+            showAnswer(await loadValue(shown, signal, showAnswer));
+            return shown.find === undefined;
+        }, (refusal) => showValue(shown, [drawHeading(shown), drawRefusal(refusal)], false));
     }
 }
 
 function showState() {
     state = { db: '0', ...currentState() };
-    if (bytesOfText(field.value) !== (state.search ?? '')) {
-        field.value = decodeUtf8(state.search ?? '');
-    }
+    switchPanes(state.key !== undefined);
+    setText(field, state.search);
+    setText(place('find'), state.find);
+    typeField.value = state.type ?? '';
+    typeField.hidden = state.db === 'etcd';
     showKeyspaces();
     watchKeyspaces();
     watchList();
@@ -178,7 +199,9 @@ function start() {
 let typing = 0;
 
 function search() {
-    const address = addressOf({ db: state.db, search: bytesOfText(field.value) || undefined });
+    const text = bytesOfText(field.value) || undefined;
+    const address = addressOf({ db: state.db, prefix: text ? undefined : state.prefix, search: text,
+        type: typeField.value || undefined });
     clearTimeout(typing);
     if (address === location.hash) {
         stopTask('list'); // Enter repeats a search.
@@ -190,6 +213,30 @@ function search() {
     }
 }
 
+function searchElements() {
+    const find = bytesOfText(place('find')?.value ?? '') || undefined;
+    const address = addressOf({ ...keyState(state), order: state.order, find });
+    clearTimeout(typing);
+    forgetLoaded();
+    if (address === location.hash) {
+        watchValue(); // Enter repeats a search.
+    } else if (state.find === undefined) {
+        location.assign(address);
+    } else {
+        location.replace(address);
+    }
+}
+
+place('value').addEventListener('input', () => {
+    clearTimeout(typing);
+    typing = setTimeout(searchElements, TYPING_MS);
+});
+place('value').addEventListener('keydown', ({ key, target }) => {
+    if (key === 'Enter' && target.id === 'find') {
+        searchElements();
+    }
+});
+typeField.addEventListener('change', search);
 field.addEventListener('input', () => {
     clearTimeout(typing);
     typing = setTimeout(search, TYPING_MS);

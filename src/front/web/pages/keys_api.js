@@ -25,8 +25,9 @@ function encode(parameters) {
 
 // ---- state ----
 
-// Returns {db, prefix, search, start} for the list, and {key, group, item, fingerprint, field,
-// from, groupsFrom, format} for the value.
+// Returns {db, prefix, search, type, start} for the list. The value pane has {key, order, find,
+// from, expanded} for a page of elements, {group, unread, groupsFrom} for a stream's groups,
+// {revision, base} for a diff, and {item, fingerprint, field, format, part} for one value.
 export function currentState() {
     return Object.fromEntries(location.hash.slice(1).split('&').map((pair) => pair.split('='))
         .filter((pair) => pair.length === 2).map(([name, value]) => [name, decode(value)]));
@@ -36,8 +37,8 @@ export function addressOf(state) {
     return `#${encode(state)}`;
 }
 
-export function listState({ db, prefix, search, start }) {
-    return { db, prefix, search, start };
+export function listState({ db, prefix, search, type, start }) {
+    return { db, prefix, search, type, start };
 }
 
 // All navigation uses links, so that the Back button works and every view has an address.

@@ -10,16 +10,44 @@ const UNIT = new RegExp('[ -~]+|[\\xc2-\\xdf][\\x80-\\xbf]|' +
 const HIDDEN = new RegExp('[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]', 'u');
 // The first bytes of a UTF-8 sequence, at the end of the input.
 const PARTIAL = /(?:[\xc2-\xdf]|[\xe0-\xef][\x80-\xbf]?|[\xf0-\xf4][\x80-\xbf]{0,2})$/;
-const JSON_TOKEN = /"(?:[^"\\]|\\.)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
+const JSON_TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"?|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s"{}[\],:]+/g;
 const INDENT_MAX = 40;
+const INDENTED_SIZE_MAX = 8 * 1024 * 1024;
+const ARGUMENTS_MAX = 8192; // of one function call
 const HEX_ROW = 16;
 
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
-const hexOf = (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0');
+const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 const escapeAll = (bytes) => Array.from(bytes, (byte) => `\\x${hexOf(byte)}`).join('');
 
+export function hexOf(bytes) {
+    return Array.from(bytes, (byte) => HEX[byte.charCodeAt(0)]).join('');
+}
+
+export function arrayOf(bytes) {
+    return new Uint8Array(bytes.length).map((_, at) => bytes.charCodeAt(at));
+}
+
+export function bytesOfArray(array) {
+    let bytes = '';
+    for (let at = 0; at < array.length; at += ARGUMENTS_MAX) {
+        bytes += String.fromCharCode(...array.subarray(at, at + ARGUMENTS_MAX));
+    }
+    return bytes;
+}
+
 export function decodeUtf8(bytes) {
-    return decoder.decode(Uint8Array.from(bytes, (byte) => byte.charCodeAt(0)));
+    return decoder.decode(arrayOf(bytes));
+}
+
+export function isUtf8(bytes) {
+    // Decoding adds a replacement character for each invalid sequence.
+    return !/[\x80-\xff]/.test(bytes) ||
+        decodeUtf8(bytes).split('\ufffd').length === bytes.split('\xef\xbf\xbd').length;
+}
+
+export function isBinary(bytes) {
+    return /[^\t\n\r -\xff]/.test(bytes) || !isUtf8(bytes);
 }
 
 // Aligns part of a value to UTF-8 characters. A split character belongs to the part where it ends.
@@ -44,10 +72,15 @@ function runsOf(bytes, keepsLines) {
     return runs;
 }
 
-// Escapes have a colour of their own, which tells them from a backslash in the data.
+// Escapes have their own color, to distinguish them from a backslash in the data.
 function drawRuns(runs) {
     return runs.map(({ text, isEscaped }) =>
         (isEscaped ? element('span', { class: 'escape' }, text) : text));
+}
+
+// Draws bytes on one line.
+export function drawText(bytes) {
+    return drawRuns(runsOf(bytes));
 }
 
 // A name that consists of white space is escaped, or it would be invisible.
@@ -55,10 +88,10 @@ export function drawName(bytes) {
     const isBlank = decodeUtf8(bytes).trim() === '';
     return element('bdi', { class: 'bytes' },
         isBlank ? element('span', { class: 'escape' }, escapeAll(bytes) || '(empty)')
-            : drawRuns(runsOf(bytes)));
+            : drawText(bytes));
 }
 
-function isJson(bytes) {
+export function isJson(bytes) {
     try {
         return /^\s*[{[]/.test(bytes) && JSON.parse(bytes) !== null;
     } catch {
@@ -66,21 +99,27 @@ function isJson(bytes) {
     }
 }
 
-// Changes only white space. Parsing would round large numbers and drop duplicate names.
-function indentJson(bytes) {
+// Changes only white space. Parsing would round large numbers and drop duplicate names. Leaves the
+// bytes as they are if deep nesting would make them too large.
+export function indentJson(bytes) {
     let depth = 0;
+    let text = '';
     const newLine = () => `\n${'  '.repeat(Math.min(depth, INDENT_MAX))}`;
-    return bytes.match(JSON_TOKEN).map((token) => {
+    for (const [token] of bytes.matchAll(JSON_TOKEN)) {
         if (token === '{' || token === '[') {
             depth++;
-            return token + newLine();
-        }
-        if (token === '}' || token === ']') {
+            text += token + newLine();
+        } else if (token === '}' || token === ']') {
             depth--;
-            return newLine() + token;
+            text += newLine() + token;
+        } else {
+            text += token === ',' ? token + newLine() : token + (token === ':' ? ' ' : '');
         }
-        return token === ',' ? token + newLine() : token.replace(/^:$/, ': ');
-    }).join('');
+        if (text.length > INDENTED_SIZE_MAX) {
+            return bytes;
+        }
+    }
+    return text;
 }
 
 function dumpHex(bytes, offset, width) {

@@ -1,10 +1,10 @@
 // The list of the key browser: one level of the prefix tree, or the results of a search.
-import { element, formatAge, formatAmount, formatBytes, formatCount } from './common.js';
+import { element, formatAmount, formatBytes, formatCount } from './common.js';
 import { Refusal, ask, decode, link, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 
 const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys end.
-const ELEMENTS = {
+export const ELEMENTS = {
     hash: ['field'], set: ['member'], zset: ['member'], list: ['element'],
     stream: ['entry', 'entries'],
 };
@@ -12,17 +12,36 @@ const ELEMENTS = {
 const isPattern = (search) => /[*?[]/.test(search);
 const quote = (text) => text.replace(/\\/g, '\\\\');
 
-// Text without wildcards is searched for anywhere in a key.
-function patternOf(search) {
+// Text without wildcards is searched for anywhere in a name.
+export function patternOf(search) {
     return isPattern(search) ? search : `*${quote(search)}*`;
 }
 
+// Returns a text such as "1d 2h 0m 5s", or "4.250s" below a minute.
+export function formatDuration(ms) {
+    const seconds = Math.floor(ms / 1000);
+    const parts = [[seconds / 86400, 'd'], [seconds / 3600 % 24, 'h'], [seconds / 60 % 60, 'm'],
+        [seconds % 60, 's']].map(([count, unit]) => `${Math.floor(count)}${unit}`);
+    return seconds < 60 ? `${(ms / 1000).toFixed(3)}s` : parts.join(' ').replace(/^(0. )+/, '');
+}
+
+// A time beyond the range of Date remains a number.
+export function formatMoment(ms) {
+    return new Date(ms).toJSON()?.replace('T', ' ').replace('Z', ' UTC') ??
+        `Unix time ${Math.floor(ms / 1000)}`;
+}
+
+export function expiryOf({ ttl_ms: ttl, expires_ms: expires }, hasMoment = true) {
+    return `expires in ${formatDuration(ttl)}${hasMoment ? `, at ${formatMoment(expires)}` : ''}`;
+}
+
 // Returns a key's facts as short texts, without those that the user may not know.
-export function factsOf({ type, length, size, ttl_ms: ttl, revision }) {
+export function factsOf(key, hasMoment = false) {
+    const { type, length, size, ttl_ms: ttl, revision } = key;
     return [
         length === undefined ? null : formatAmount(length, ...ELEMENTS[type]),
         size === undefined ? null : formatBytes(size),
-        ttl === undefined ? null : `expires in ${formatAge(ttl)}`,
+        ttl === undefined ? null : expiryOf(key, hasMoment),
         revision === undefined ? null : `revision ${revision}`,
     ].filter((fact) => fact !== null).join(' · ');
 }
@@ -39,29 +58,34 @@ function drawEntry(entry, state) {
     const name = decode(entry.key ?? entry.prefix);
     const shown = drawName(name.slice(state.prefix?.length ?? 0) || name);
     if (entry.key === undefined) {
-        return link({ db: state.db, prefix: name }, { class: 'folder' }, shown,
+        return link({ db: state.db, prefix: name },
+            { class: 'row folder', 'data-id': `prefix ${entry.prefix}` }, shown,
             element('span', { class: 'quiet number' },
                 entry.keys === undefined ? '›' : `${formatAmount(entry.keys, 'key')} ›`));
     }
     return link({ ...listState(state), key: name },
-        { class: 'key', 'aria-current': name === state.key && 'true' }, shown,
+        { class: 'row key', 'data-id': entry.key, 'aria-current': name === state.key && 'true' },
+        shown,
         entry.until === undefined ? drawType(entry.type)
             : element('span', { class: 'pill bad' }, 'deleted'),
         element('small', { class: 'quiet number' }, factsOf(entry)));
 }
 
-function drawPath({ db, prefix = '', search }, isExact) {
+function drawPath({ db, prefix = '', search, type }, isExact) {
     let path = '';
     const parts = (prefix.match(/[^:/]*[:/]|[^:/]+/g) ?? []).map((part) => {
         path += part;
-        return [' › ', link({ db, prefix: path }, {}, drawName(part))];
+        return [' › ', link({ db, type, prefix: path }, {}, drawName(part))];
     });
     return element('h2', {}, link({ db }, {}, 'All keys'),
         search ? [' › ', drawName(isExact ? search : patternOf(search))] : parts);
 }
 
-function drawNoMatch({ db, search }, keyspaces) {
-    return [`No key in ${keyspaceName(db)} matches. The search is case-sensitive.`,
+function drawNoMatch({ db, search, type }, keyspaces) {
+    if (!search) {
+        return `No keys of type ${type} here.`;
+    }
+    return [`No ${type ?? 'key'} in ${keyspaceName(db)} matches. The search is case-sensitive.`,
         keyspaces.filter((other) => other.db !== db && other.keys !== 0).map((other) =>
             link({ db: other.db, search }, {}, `Search in ${keyspaceName(other.db)} ›`))];
 }
@@ -73,7 +97,7 @@ function drawStatus({ entries, total, visited, next, isDone }, state, keyspaces)
             total ? `Searched ${formatCount(visited)} of ${formatAmount(total, 'key')}: ${found}`
                 : 'Loading…'];
     }
-    if (state.search) {
+    if (state.search || state.type) {
         return entries.length === 0 ? drawNoMatch(state, keyspaces)
             : `${found}${next === undefined && state.start === undefined ? '' : ' on this page'}`;
     }
@@ -89,7 +113,7 @@ function drawSearchNote({ refusal }, { search = '' }) {
         return note(`Searched only for this exact name, because ${refusal}.`);
     }
     return isPattern(search)
-        ? note('Read as a pattern, and as an exact name. Escape *, ? and [ with a backslash.')
+        ? note('Read as a pattern and as an exact name. Escape *, ? and [ with a backslash.')
         : null;
 }
 
@@ -107,12 +131,12 @@ export function drawList(page, state, keyspaces) {
 }
 
 // `exact` has the key whose name is the search text, if it exists. It comes first.
-async function scan({ db, prefix, search, start }, exact, signal, onProgress) {
+async function scan({ db, prefix, search, type, start }, exact, signal, onProgress) {
     const keys = search ? { match: patternOf(search) } : { prefix };
     let page = { entries: [], next: start, isDone: false };
     // Keys that begin with the text come next, since they are found without a scan.
     const prefixed = search && !isPattern(search)
-        ? (await ask('keys', { db, match: `${quote(search)}*` }, signal)).entries : [];
+        ? (await ask('keys', { db, type, match: `${quote(search)}*` }, signal)).entries : [];
     const first = [...exact, ...prefixed.filter(({ key }) => key !== exact[0]?.key)];
     const leading = new Set(first.map(({ key }) => key));
     if (first.length > 0 && start === undefined) {
@@ -120,7 +144,7 @@ async function scan({ db, prefix, search, start }, exact, signal, onProgress) {
         onProgress(page);
     }
     do {
-        const part = await ask('keys', { db, ...keys, from: page.next }, signal);
+        const part = await ask('keys', { db, type, ...keys, from: page.next }, signal);
         const entries = [...page.entries, ...part.entries.filter(({ key }) => !leading.has(key))];
         const next = part.next === undefined ? undefined : decode(part.next);
         const isDone = next === undefined || entries.length >= ENTRIES_MIN;
@@ -131,8 +155,8 @@ async function scan({ db, prefix, search, start }, exact, signal, onProgress) {
 
 // Loads a page, in as many requests as that takes. Calls `onProgress` with the page so far.
 export async function loadList(state, signal, onProgress) {
-    const { db, search } = state;
-    const exact = search ? (await ask('keys', { db, key: search }, signal)).entries : [];
+    const { db, search, type } = state;
+    const exact = search ? (await ask('keys', { db, type, key: search }, signal)).entries : [];
     try {
         await scan(state, exact, signal, onProgress);
     } catch (error) {

@@ -5,6 +5,8 @@ page_files = custom_target(
         'cluster_members.js', 'cluster_panels.js', 'cluster_samples.js',
         'common.css', 'common.js', 'icon.svg',
         'keys.css', 'keys.html', 'keys.js', 'keys_api.js', 'keys_bytes.js', 'keys_list.js',
+        'keys_collection.js', 'keys_decode.js', 'keys_diff.js', 'keys_etcd.js', 'keys_keyboard.js',
+        'keys_load.js', 'keys_msgpack.js', 'keys_panes.js', 'keys_range.js', 'keys_rows.js',
         'keys_value.js',
         'login.js',
         'watch.css', 'watch.html', 'watch.js', 'watch_cluster.js', 'watch_labels.js', 'watch_list.js',
