@@ -325,7 +325,7 @@ struct kvapp_word {
  *                             kvapp_client_error says which
  *     KV_ERR_INVALID          wrong arguments, or the store has rejected the command;
  *                             kvapp_client_error has the reason
- *     KV_ERR_WRONG_TYPE       the key has another type of value
+ *     KV_ERR_WRONG_TYPE       the key holds the wrong type of value
  *     KV_ERR_RESULT_GONE      The write was applied, but the connection broke before its result
  *                             arrived, and the servers do not have it any more. They keep results
  *                             of up to 1 KiB, and at most 256 KiB for each client.

@@ -17,7 +17,7 @@ static struct err_texts texts_of(int err)
         KV_ERR_TABLE(KV_ERR_CASE)
 #undef KV_ERR_CASE
     default:
-        return (struct err_texts){"UNKNOWN", "unknown", "an error that this version does not know"};
+        return (struct err_texts){"UNKNOWN", "unknown", "unknown error code"};
     }
 }
 

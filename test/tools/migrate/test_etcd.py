@@ -27,7 +27,7 @@ from tap import case, expect, expect_equal, run, wait_until
 import etcd
 
 ALL = {1: b"\0", 2: b"\0"}
-FOLLOWING = "the cluster follows a source, and takes no other writes"
+FOLLOWING = "the cluster is read-only while it follows a source"
 COMPACTED = "etcdserver: mvcc: required revision has been compacted"
 RAISES_ALARM = re.compile(rb"\x08\x01\x10.{9}\x18\x02", re.DOTALL)
 

@@ -188,7 +188,7 @@ static void errors_say_what_went_wrong_and_what_to_do(void **state)
         enum exit_status exit_status;
     } cases[] = {
         {KV_ERR_TIMEOUT, "get k",
-         "Error: no answer came in time (a:1: refused); check with 'status' that a majority of the "
+         "Error: the request timed out (a:1: refused); check with 'status' that a majority of the "
          "servers is running\n",
          EXIT_NO_ANSWER},
         {KV_ERR_OUTCOME_UNKNOWN, "put k v",
@@ -197,10 +197,10 @@ static void errors_say_what_went_wrong_and_what_to_do(void **state)
          EXIT_NO_ANSWER},
         {KV_ERR_KEY_EMPTY, "put \"\" v",
          "Error: the key is empty; use another key, or upgrade the servers\n", EXIT_USAGE},
-        {KV_ERR_BUSY, "delete k", "Error: too much is in flight; try again (a:1: refused)\n",
+        {KV_ERR_BUSY, "delete k", "Error: the server is busy; try again (a:1: refused)\n",
          EXIT_NO_ANSWER},
         {KV_ERR_CONNECTION, "list",
-         "Error: the connection was refused or broke (a:1: refused); check that the servers are "
+         "Error: the connection was refused or lost (a:1: refused); check that the servers are "
          "running, and that --cluster lists their --bind addresses: the client itself adds 1000, "
          "or --client-port-offset, to the ports\n",
          EXIT_NO_ANSWER},
@@ -271,7 +271,7 @@ static void a_failed_query_for_an_outcome_is_an_error(void **state)
 {
     struct fixture *fixture = *state;
     fake_client_fail(fixture->cli.client, KV_ERR_BUSY, "");
-    assert_string_equal(run(fixture, "cancel 7 12"), "Error: too much is in flight; try again\n");
+    assert_string_equal(run(fixture, "cancel 7 12"), "Error: the server is busy; try again\n");
     assert_int_equal(fixture->exit_status, EXIT_NO_ANSWER);
     assert_string_equal(run(fixture, "outcome 7 x"),
                         "Error: the sequence: \"x\" is not a number in 0..9223372036854775807\n");
@@ -760,7 +760,7 @@ static void outside_the_shell_messages_name_whole_commands(void **state)
     assert_string_equal(run(fixture, "get"), "Usage: kvapp client get <key>\n");
     fake_client_fail(fixture->cli.client, KV_ERR_TIMEOUT, "");
     assert_string_equal(run(fixture, "get k"),
-                        "Error: no answer came in time; check with 'kvapp client status' that a "
+                        "Error: the request timed out; check with 'kvapp client status' that a "
                         "majority of the servers is running\n");
     fake_client_doubt(fixture->cli.client, 7, 12);
     assert_non_null(strstr(run(fixture, "put k v"), "\n'kvapp client outcome 7 12' shows"));

@@ -150,12 +150,12 @@ static void a_key_of_another_type_names_the_command_for_it(void **state)
     (void)run(fixture, "zadd planets 1 earth");
     fake_client_fail(fixture->cli.client, KV_ERR_WRONG_TYPE, "");
     assert_string_equal(run(fixture, "get planets"),
-                        "Error: the key has another type of value (it is a sorted set: "
+                        "Error: the key holds the wrong type of value (it is a sorted set: "
                         "'zrange planets 0 -1 withscores' prints it)\n");
     assert_int_equal(fixture->exit_status, EXIT_NOT);
     (void)run(fixture, "hset planet name earth");
     assert_string_equal(run(fixture, "zscore planet name"),
-                        "Error: the key has another type of value (it is a hash: "
+                        "Error: the key holds the wrong type of value (it is a hash: "
                         "'hgetall planet' prints it)\n");
 }
 

@@ -56,13 +56,35 @@ bool follow_discards_reply(const struct store *store, const struct command *comm
            keyspace_written(command) == FOLLOWED_REDIS;
 }
 
+/* A link's error is replicated state, so its text must be the same in all versions. These are the
+ * released sentences of the statuses that a write can have and that err.h now words differently. */
+static const char *stored_sentence(int status)
+{
+    switch (status) {
+    case KV_ERR_COMMAND_UNKNOWN:
+        return "the command is not known to this version";
+    case KV_ERR_BUSY:
+        return "too much is in flight; try again";
+    case KV_ERR_MALFORMED:
+        return "the bytes do not follow the format";
+    case KV_ERR_FULL:
+        return "no space is left";
+    case KV_ERR_WRONG_TYPE:
+        return "the key has another type of value";
+    case KV_ERR_READ_ONLY:
+        return "the cluster follows a source, and takes no other writes";
+    default:
+        return kvapp_err_sentence(status);
+    }
+}
+
 /* Returns why a write has failed, or nothing. */
 static struct slice failure_of(const struct command *command, const struct reply *reply)
 {
     if (reply->status != 0) {
         const bool is_result =
             reply->status == KV_ERR_NOT_FOUND || reply->status == KV_ERR_CONDITION;
-        return slice_of_string(is_result ? "" : kvapp_err_sentence(reply->status));
+        return slice_of_string(is_result ? "" : stored_sentence(reply->status));
     }
     struct reader reader = reader_of(reply->data);
     struct reply_value value;
