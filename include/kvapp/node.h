@@ -1,6 +1,6 @@
 /*
- * Runs a server inside your program: one member of a cluster. A process can have several of them.
- * Your program talks to the server through the client library (client.h), as to any other server.
+ * Embeds a kvapp server (a node) in your application. A process can run several nodes. The
+ * application accesses a node through the client library (client.h), like any other server.
  *
  *     struct kvapp_node_options options;
  *     kvapp_node_options_init(&options);
@@ -11,22 +11,22 @@
  *     int err = kvapp_node_run(node);   // until kvapp_node_stop or a signal
  *     kvapp_node_free(node);
  *
- * Threads: one thread uses a node. Any thread can create it, but the thread that first calls
- * kvapp_node_run or kvapp_node_step must make all later calls, including kvapp_node_free. Only
- * after the node has ended may another thread free it, and not even then with `handle_signals`.
+ * Threads: a node is not thread-safe. Any thread can create it, but the thread that first calls
+ * kvapp_node_run or kvapp_node_step must make all later calls, including kvapp_node_free. Another
+ * thread may free the node only after it has stopped, and only if `handle_signals` is not set.
  *
  * Callbacks: the node calls your functions (`log`, `audit`, those in `settings`, and a proposal's
- * `done`) in the thread that uses it. These functions must not run, step or free the node: that
- * ends the process. They may call kvapp_node_stop.
+ * `done`) on the thread that runs it. Callbacks must not run, step or free the node, which would
+ * abort the process. They may call kvapp_node_stop.
  *
- * Signals: `handle_signals` says which signals the node handles. Without it, the node handles none.
+ * Signals: the node handles signals only if `handle_signals` is set.
  *
- * Effects on the process: kvapp_node_new makes the process ignore SIGPIPE, unless your program
- * handles it. If a standard stream is closed, kvapp_node_new opens /dev/null in its place, so that
- * no file or connection of the node gets its number.
+ * Effects on the process: kvapp_node_new makes the process ignore SIGPIPE, unless the application
+ * has a handler for it. If a standard stream is closed, kvapp_node_new opens /dev/null in its
+ * place, so that no file or connection of the node gets that file descriptor.
  *
- * After a fork, the child process must not use the nodes of its parent. So a program that becomes a
- * daemon forks first and then creates its nodes.
+ * After a fork, the child process must not use the nodes of its parent. To daemonize, fork before
+ * creating any nodes.
  */
 #ifndef KVAPP_NODE_H
 #define KVAPP_NODE_H
@@ -51,14 +51,14 @@ struct kvapp_timing {
     uint32_t election_max_ms;
     uint32_t network_delay_ms; /* added to every message between members */
     uint32_t client_delay_ms;  /* added to every reply to a client */
-    /* false (fast): the server handles events as they come, and event_loop_ms is the precision of
-     * its timers. true (debug, demo): it handles one batch of events every event_loop_ms, so that
-     * people can watch. */
+    /* false (fast): the server handles events as they arrive, and event_loop_ms is its timer
+     * resolution. true (debug, demo): it handles one batch of events every event_loop_ms, slowly
+     * enough to follow by eye. */
     bool paced;
 };
 
-/* Returns the timing of the mode "fast", "debug" or "demo". Returns 0, or KV_ERR_INVALID for
- * another name. */
+/* Fills in *ret_timing for the mode "fast", "debug" or "demo". Returns 0, or KV_ERR_INVALID if the
+ * name is unknown. */
 KVAPP_PUBLIC int kvapp_timing_mode(const char *name, struct kvapp_timing *ret_timing);
 
 /* ---- options ---- */
@@ -66,37 +66,36 @@ KVAPP_PUBLIC int kvapp_timing_mode(const char *name, struct kvapp_timing *ret_ti
 enum kvapp_io { KVAPP_IO_AUTO, KVAPP_IO_URING, KVAPP_IO_PORTABLE };
 enum kvapp_log_level { KVAPP_LOG_ERROR, KVAPP_LOG_WARN, KVAPP_LOG_INFO, KVAPP_LOG_DEBUG };
 
-/* What a server that is not the leader does with the writes of Redis clients. */
+/* How a server that is not the leader handles writes from Redis clients. */
 enum kvapp_redis_writes {
     KVAPP_REDIS_FORWARD, /* forwards them to the leader */
-    KVAPP_REDIS_MOVED,   /* answers MOVED with the leader's address, as a Redis Cluster does */
-    KVAPP_REDIS_REFUSE,  /* answers READONLY, as a replica does */
+    KVAPP_REDIS_MOVED,   /* replies MOVED with the leader's address, like Redis Cluster */
+    KVAPP_REDIS_REFUSE,  /* replies READONLY, like a Redis replica */
 };
 
 /* Whether Redis clients see a Redis Cluster. */
 enum kvapp_redis_mode {
-    /* They see a cluster, as with KVAPP_REDIS_CLUSTER, but redis_mode in INFO says "standalone".
-     * Some clients read it, and would use only the first database if it said "cluster". */
+    /* Like KVAPP_REDIS_CLUSTER, but INFO reports redis_mode as "standalone", because some clients
+     * use only database 0 if it is "cluster". */
     KVAPP_REDIS_BOTH,
     KVAPP_REDIS_CLUSTER,    /* The servers are a Redis Cluster with one shard. */
     KVAPP_REDIS_STANDALONE, /* There is no Redis Cluster, and CLUSTER returns an error. */
 };
 
-/* The role that a server shows to Redis clients. */
+/* The role that a server reports to Redis clients. */
 enum kvapp_redis_role {
     KVAPP_REDIS_ACTUAL, /* The leader is a master, and the other servers are its replicas. */
-    KVAPP_REDIS_MASTER, /* Each server is a master. Needs KVAPP_REDIS_FORWARD. */
+    KVAPP_REDIS_MASTER, /* Each server is a master. Requires KVAPP_REDIS_FORWARD. */
 };
 
 /* Who may read keys and values through the HTTP port. */
 enum kvapp_browse {
     KVAPP_BROWSE_AUTO, /* users who log in; without a password, only clients on this machine */
     KVAPP_BROWSE_OFF,
-    KVAPP_BROWSE_ANYWHERE, /* Users apply as on the client port, wherever a request comes from. */
+    KVAPP_BROWSE_ANYWHERE, /* any host, with the same permissions as on the client port */
 };
 
-/* Who may use the command DEBUG of Redis's protocol, with which tests delay a server and fill it.
- */
+/* Who may use Redis's DEBUG command, which lets tests stall a server or fill it with keys. */
 enum kvapp_debug_command {
     KVAPP_DEBUG_NO,
     KVAPP_DEBUG_YES,
@@ -106,158 +105,159 @@ enum kvapp_debug_command {
 /* Whether connections are encrypted. */
 enum kvapp_tls {
     KVAPP_TLS_OFF,
-    KVAPP_TLS_ALLOW,   /* TLS and plain connections; without a certificate only plain ones */
+    KVAPP_TLS_ALLOW,   /* TLS and plaintext; only plaintext if there is no certificate */
     KVAPP_TLS_REQUIRE, /* only TLS */
 };
 
 /* Whether clients need a certificate. Other servers always do. */
 enum kvapp_tls_clients {
     KVAPP_TLS_CLIENTS_IGNORED,
-    KVAPP_TLS_CLIENTS_OPTIONAL, /* A client may have none, but a wrong one is refused. */
+    KVAPP_TLS_CLIENTS_OPTIONAL, /* optional, but an invalid certificate is rejected */
     KVAPP_TLS_CLIENTS_REQUIRED,
 };
 
-/* Half of the cores that the process may use, at most 8, and none with one or two cores. */
+/* One network thread for every two available cores, up to 8; none with only one or two cores. */
 #define KVAPP_NETWORK_THREADS_AUTO UINT32_MAX
 
-/* Log or audit lines that your program could not write. */
+/* Log or audit lines that the application could not write. */
 struct kvapp_unwritten {
-    uint64_t missing;    /* how many lines were dropped since the start */
-    uint64_t waiting_ms; /* how long the oldest unwritten line has been waiting; 0: there is none */
-    const char *cause;   /* why it waits */
+    uint64_t missing;    /* the number of lines dropped since startup */
+    uint64_t waiting_ms; /* the age of the oldest unwritten line; 0 if there is none */
+    const char *cause;   /* why that line cannot be written */
 };
 
 /* Defaults are in brackets. kvapp_node_options_init sets them. */
 struct kvapp_node_options {
     uint64_t node_id; /* the id of this server, at most UINT64_MAX / 100 [0: the member of `cluster`
                          whose address is `bind`] */
-    /* The address at which the other members reach this server, its raft address [the address of
-     * `node_id` in `cluster`]. */
+    /* The raft address, at which the other members reach this server [the address of `node_id` in
+     * `cluster`]. */
     const char *bind;
     const char *listen; /* the address to listen on, if it is not `bind` [NULL: `bind`] */
-    /* The raft addresses of all members, the same list for all servers: "A,B,C" or "1=A,2=B,3=C"
-     * [NULL: a new cluster of this server alone]. */
+    /* The raft addresses of all members. The list must be the same on every server: "A,B,C" or
+     * "1=A,2=B,3=C" [NULL: a new single-server cluster]. */
     const char *cluster;
-    /* For a new server that joins a cluster: the raft address of any member. Needs `node_id` and
-     * `bind`, and no `cluster` [NULL]. */
+    /* To join an existing cluster: the raft address of any member. Requires `node_id` and `bind`,
+     * and cannot be combined with `cluster` [NULL]. */
     const char *join;
     /*
-     * For servers that keep their names but may lose their data, such as the pods of Kubernetes
-     * [false]. Needs `cluster`. If the data directory has data, they say which server of which
-     * cluster this is, whatever its id in `cluster`. If it is empty, the server asks all others in
-     * `cluster`. It begins a new cluster only if all of them are new, too. Otherwise it joins with
-     * a new id and replaces the member that has its address, as soon as all other voters are well.
+     * For servers that keep their names but may lose their data, such as Kubernetes pods [false].
+     * Requires `cluster`. If the data directory has data, it determines the node id and the cluster
+     * id, regardless of the id in `cluster`. If it is empty, the server contacts all others in
+     * `cluster`, and creates a new cluster only if they are all empty too. Otherwise it joins with
+     * a new id and replaces the member that has its address, as soon as all other voters are
+     * healthy.
      */
     bool replace_lost;
     const char *data_dir;        /* ["./data"] */
     uint32_t client_port_offset; /* Clients connect to the port of `bind` plus this [1000]. */
     struct kvapp_timing timing;  /* [fast] */
-    enum kvapp_io io;            /* [auto: io_uring if the system allows it] */
-    uint64_t segment_size;       /* bytes of each log file */
-    uint64_t cache_size;         /* bytes of the newest log entries that stay in memory */
+    enum kvapp_io io;            /* [auto: io_uring if it is available] */
+    uint64_t segment_size;       /* the size of each log segment, in bytes */
+    uint64_t cache_size;         /* the size of the cache of recent log entries, in bytes */
     /* The server takes a snapshot when it has applied snapshot_entries entries since the last one,
-     * or snapshot_bytes bytes of entries. In the second case, it first waits until they are as
-     * large as the data in memory. */
+     * or snapshot_bytes bytes of entries. The byte threshold applies only once the entries are also
+     * as large as the data in memory. */
     uint64_t snapshot_entries;
     uint64_t snapshot_bytes;
-    uint64_t snapshot_rate; /* bytes a second at which to send a snapshot to another member */
+    uint64_t snapshot_rate; /* the rate limit for sending snapshots, in bytes per second */
     /* The leader transfers its leadership to a voter with a higher priority [1]. */
     uint32_t priority;
-    /* How this server answers reads whose clients did not choose (see reads.h): leader,
-     * linearizable or lease [leader]. A leader has a lease only while a majority of the voters is
-     * configured with `lease`, and all of them must have the same election timeouts. */
+    /* The default read mode, for clients that do not choose one (see reads.h): leader, linearizable
+     * or lease [leader]. A leader has a lease only while a majority of the voters is configured
+     * with `lease`, and all of them must have the same election timeouts. */
     enum kvapp_reads reads;
     enum kvapp_redis_writes redis_writes;   /* [forward] */
     enum kvapp_redis_mode redis_mode;       /* [both] */
     enum kvapp_redis_role redis_role;       /* [actual] */
     enum kvapp_debug_command debug_command; /* [no] */
-    uint32_t clients_max;                   /* how many clients may be connected [10000] */
-    /* The node closes connections of Redis clients that send nothing for this long [0: never]. */
+    uint32_t clients_max;                   /* maximum number of client connections [10000] */
+    /* Closes Redis connections that have been idle for this long [0: never]. */
     uint64_t client_timeout_ms;
     /*
      * Whether the node handles signals [false]. SIGTERM and SIGINT then stop it cleanly, and SIGHUP
      * calls `reload` of `settings`, if there is one. The node also records the request that causes
-     * a fatal signal, before it passes the signal on, and uses SIGVTALRM for `watchdog_ms`. All
-     * other signals are left to your program.
+     * a fatal signal before it re-raises the signal, and uses SIGVTALRM for `watchdog_ms`. All
+     * other signals are left to the application.
      *
-     *   - Only one node of a process can handle signals.
+     *   - Only one node per process can handle signals.
      *   - The thread that runs the node must also free it.
      *   - Create the node before you start other threads. The node blocks these signals in the
-     *     thread that creates it, and later threads inherit that. An older thread could receive the
-     *     signal, which would end the process at once.
+     *     thread that creates it, and later threads inherit the signal mask. An existing thread
+     *     could receive the signal, which would terminate the process immediately.
      */
     bool handle_signals;
-    /* Takes a line of the log [NULL: there is no log]. */
+    /* Called for each log line [NULL: logging is disabled]. */
     void (*log)(void *context, enum kvapp_log_level level, const char *line);
     void *log_context;
     enum kvapp_log_level log_level; /* [info] */
-    /* The cluster rejects puts while this process uses more bytes of memory [0: no limit]. Without
-     * a limit, it still rejects them when the memory of a machine or control group is nearly full.
-     * In a container, disable transparent huge pages, or freed memory still counts as used.
-     */
+    /* The cluster refuses writes that add data while this process uses more than this many bytes of
+     * memory [0: no limit]. It also refuses them when a machine or cgroup is nearly out of memory.
+     * In a container, disable transparent huge pages, or freed memory still counts as used. */
     uint64_t memory_max;
     /*
-     * The HTTP port for monitoring: a web page of the cluster at /, with links to all others, such
-     * as /metrics and /status. `http_host` is the address to listen on [NULL: there is no such
-     * port]. "" stands for 127.0.0.1, or for the address of `listen` or `bind` if that is another
-     * loopback address. `http_port` 0 stands for the port of the raft address plus 2000; if that
-     * port is taken, the node logs a warning and runs without one. If browsers refuse the port, as
-     * they do with 10080, the node also listens at that port plus 1000.
+     * The HTTP port for monitoring: a cluster overview at /, which links to the other endpoints,
+     * such as /metrics and /status. `http_host` is the address to listen on [NULL: HTTP is
+     * disabled]. "" means 127.0.0.1, or the address of `listen` or `bind` if that is another
+     * loopback address. `http_port` 0 means the port of the raft address plus 2000; if that port is
+     * in use, the node logs a warning and runs without HTTP. If browsers block the port, as they do
+     * with 10080, the node also listens on that port plus 1000.
      */
     const char *http_host;
     uint32_t http_port;
-    int64_t slowlog_us;       /* SLOWLOG keeps requests that took longer [10000]; below 0: none */
-    uint32_t slowlog_entries; /* how many requests SLOWLOG keeps [128] */
-    /* how many keys CLIENT TRACKING remembers for clients with copies [1000000]; 0: no limit */
+    int64_t slowlog_us;       /* the SLOWLOG threshold [10000]; negative: disabled */
+    uint32_t slowlog_entries; /* the maximum length of SLOWLOG [128] */
+    /* The maximum number of keys that CLIENT TRACKING tracks [1000000; 0: no limit]. */
     uint32_t tracking_keys;
-    /* LATENCY keeps events that took at least this long [0: none]. */
+    /* LATENCY records events that take at least this long [0: disabled]. */
     uint32_t latency_monitor_ms;
-    /* Lets clients read and change options of your program, with CONFIG and `kvapp client config`.
-     * Must stay valid as long as the node [NULL: they cannot]. */
+    /* Lets clients read and change the application's options with CONFIG and `kvapp client config`.
+     * Must outlive the node [NULL: disabled]. */
     const struct kvapp_settings *settings;
-    /* Takes a line of the audit log, a JSON object that says who did what: logins, refused
-     * requests, changes of members, options and users, and writes to some keys [NULL: there is no
-     * audit log]. `audit_keys` lists the prefixes of these keys, separated by commas; "*" stands
-     * for all keys [NULL: no writes]. */
+    /* Called for each line of the audit log. A line is a JSON object that records a login, a
+     * refused request, a change to the members, options or users, or a write to an audited key
+     * [NULL: the audit log is disabled]. `audit_keys` lists the prefixes of the audited keys,
+     * separated by commas; "*" means all keys [NULL: no writes]. */
     void (*audit)(void *context, const char *line);
     void *audit_context;
     const char *audit_keys;
-    /* TLS, for clients and between servers. The files are in PEM format, and the node reads them
-     * again when they change. */
+    /* TLS, for clients and between servers. The files are in PEM format, and the node reloads them
+     * when they change. */
     enum kvapp_tls tls;                 /* [off] */
     enum kvapp_tls_clients tls_clients; /* [ignored] */
-    const char *tls_certificate;        /* the file with this server's certificate */
-    const char *tls_key;                /* the file with its key [NULL: `tls_certificate` has it] */
-    /* The file with the authorities that sign the certificates of servers and clients [NULL: the
-     * authorities that the system trusts]. */
+    const char *tls_certificate;        /* this server's certificate file */
+    const char *tls_key;                /* its private key file [NULL: in `tls_certificate`] */
+    /* The file with the CA certificates that are trusted to sign server and client certificates
+     * [NULL: the system's trust store]. */
     const char *tls_authorities;
-    /* If your program writes lines after `log` or `audit` has returned: these functions report
-     * lines that are not written yet, for health checks and metrics. They get log_context and
-     * audit_context [NULL]. */
+    /* For applications that write lines asynchronously, after `log` or `audit` has returned: these
+     * callbacks report the pending lines, for health checks and metrics. They receive log_context
+     * and audit_context [NULL]. */
     void (*log_unwritten)(void *context, struct kvapp_unwritten *ret_unwritten);
     void (*audit_unwritten)(void *context, struct kvapp_unwritten *ret_unwritten);
-    /* The address at which a proxy shows the HTTP port, such as "https://example.com/kvapp/". The
-     * port then answers requests for this name, and below this path [NULL: there is no proxy]. */
+    /* The external URL of the HTTP port behind a reverse proxy, such as
+     * "https://example.com/kvapp/". The port then accepts requests for this host name and under
+     * this path [NULL: no proxy]. */
     const char *http_url;
-    /* A second port for etcd's clients, which also has etcd's JSON gateway. It listens at the
-     * address of the port for clients [0: there is no such port]. */
+    /* An additional port for etcd clients, which also serves etcd's JSON gateway. It listens on the
+     * same address as the client port [0: disabled]. */
     uint32_t etcd_port;
-    /* How often an idle watch of an etcd client gets a progress notification, if it has asked for
-     * them. At least 100 [600000]. */
+    /* The interval between progress notifications for idle etcd watches that request them. At least
+     * 100 [600000]. */
     uint64_t etcd_progress_interval_ms;
-    /* The leader compacts the history of etcd's keyspace that is older than this [3600000; 0:
-     * never], as soon as all history takes so many percent of the memory for the state [10]. */
+    /* The leader compacts etcd history that is older than etcd_history_ms [3600000; 0: never] once
+     * the history uses etcd_history_percent of the memory available for the state [10]. */
     uint64_t etcd_history_ms;
     uint32_t etcd_history_percent;
-    /* Threads that accept, receive, decrypt, encrypt and send for the connections of clients, at
-     * most 64; or KVAPP_NETWORK_THREADS_AUTO [0: the node's own thread does that]. They block all
-     * signals, call none of your functions, and end with the node. */
+    /* The number of threads that handle I/O and TLS for client connections: at most 64, or
+     * KVAPP_NETWORK_THREADS_AUTO [0: the node's own thread handles them]. They block all signals,
+     * never invoke your callbacks, and exit when the node stops. */
     uint32_t network_threads;
-    /* With `handle_signals`: the process aborts when one command has used this much more CPU time
-     * than its work explains, or a sixth of it without a pause, so that the command can be
-     * quarantined [60000; 0: never]. */
+    /* With `handle_signals`: the process aborts when a command exceeds the CPU time expected for
+     * its work by this much, or runs for a sixth of this time without yielding, so that the command
+     * can be quarantined [60000; 0: never]. */
     uint64_t watchdog_ms;
-    /* More host names for which the HTTP port and etcd's gateway answer, separated by commas.
+    /* Additional host names that the HTTP port and etcd's gateway accept, separated by commas.
      * "*.example.com" matches all names in that domain, and "*" every name [NULL: only the names in
      * the other options and in the certificate]. */
     const char *http_names;
@@ -268,19 +268,18 @@ struct kvapp_node_options {
      */
     const struct kvapp_setting *cluster_settings;
     size_t cluster_setting_count;
-    /* While this server leads, only `kvapp client upgrade finish` raises the feature level, and
-     * requests that need a higher level are refused [false: they raise it, up to level 7]. */
+    /* While this server is the leader, only `kvapp client upgrade finish` raises the feature level,
+     * and requests that need a higher level are refused [false: they raise it, up to level 7]. */
     bool hold_feature_level;
-    /* Limits for the requests that this server accepts from etcd clients: the operations in each
-     * branch of a transaction, at most 131072 [128]; and bytes, from 1 KiB to 32 MiB [1.5 MiB]. */
+    /* Limits on etcd requests to this server: the number of operations in each branch of a
+     * transaction, at most 131072 [128]; and the request size, from 1 KiB to 32 MiB [1.5 MiB]. */
     uint32_t etcd_max_txn_ops;
     uint32_t etcd_max_request_bytes;
-    /* The token of an etcd client expires when it has not been used for this long [300000; 0:
-     * never]. */
+    /* An etcd auth token expires after being unused for this long [300000; 0: never]. */
     uint64_t etcd_token_ttl_ms;
-    /* The version that INFO and HELLO announce, such as "8.2.0" [NULL: 7.0.15]. */
+    /* The version that INFO and HELLO report, such as "8.2.0" [NULL: 7.0.15]. */
     const char *redis_version;
-    enum kvapp_browse http_browse; /* who may read keys on the web page [KVAPP_BROWSE_AUTO] */
+    enum kvapp_browse http_browse; /* who may read keys in the console [KVAPP_BROWSE_AUTO] */
     /* Bytes of recent writes that are kept so that Redis replicas can resume [16 MiB]. */
     uint64_t repl_backlog_size;
     /* A command or transaction fails without any effect if its estimated CPU time exceeds this
@@ -289,13 +288,13 @@ struct kvapp_node_options {
     /* A script is stopped without any effect after this much CPU time. The leader's value applies
      * [5000; 0: no limit]. */
     uint32_t script_time_limit_ms;
-    /* The most bytes of log that are retained because an archive lacks them [4 GiB]. */
+    /* The maximum number of log bytes retained until they have been archived [4 GiB]. */
     uint64_t archive_retention;
 };
 
 /* ---- changing options while the node runs ---- */
 
-/* One option of your program. */
+/* One of the application's options. */
 struct kvapp_setting {
     const char *name;
     const char *value; /* "": not set */
@@ -305,21 +304,21 @@ struct kvapp_setting {
 /* Receives one option. `to` is the last argument of `list`. */
 typedef void (*kvapp_setting_fn)(void *to, const struct kvapp_setting *setting);
 
-/* Your program's functions for its options. The node calls them during kvapp_node_run or
+/* Callbacks for the application's options. The node calls them during kvapp_node_run or
  * kvapp_node_step. They may call kvapp_node_change_options. */
 struct kvapp_settings {
     void *context;
-    /* Calls `each` for every option, in the order of names. The names must stay valid. */
+    /* Calls `each` for every option, sorted by name. The names must stay valid. */
     void (*list)(void *context, kvapp_setting_fn each, void *to);
-    /* Changes all of these options, or none if one is wrong. Returns 0; or KV_ERR_NOT_FOUND for an
-     * unknown name, or KV_ERR_INVALID. After an error, `error` has a sentence that names the option
-     * and says what to do. */
+    /* Changes all of these options, or none if any is invalid. Returns 0; or KV_ERR_NOT_FOUND for
+     * an unknown name, or KV_ERR_INVALID. On failure, writes a message to `error` that names the
+     * option and the remedy. */
     int (*change)(void *context, const struct kvapp_setting *settings, size_t count, char *error,
                   size_t error_size);
     /* Writes the changed values into the configuration file. Returns 0; or KV_ERR_INVALID or
-     * KV_ERR_IO, with a sentence in `error`. */
+     * KV_ERR_IO, with a message in `error`. */
     int (*save)(void *context, char *error, size_t error_size);
-    /* Reads the configuration file again. The node calls this after SIGHUP, if `handle_signals` is
+    /* Reloads the configuration file. The node calls this after SIGHUP, if `handle_signals` is
      * set. */
     void (*reload)(void *context);
 };
@@ -332,10 +331,10 @@ struct kvapp_settings {
  * script_time_limit_ms, archive_retention, all fields whose names begin with tls, and
  * network_delay_ms and client_delay_ms of `timing`.
  *
- * A change of `tls` applies to new connections. KVAPP_TLS_REQUIRE also makes the node connect to
- * the other servers again, with TLS; it is refused unless TLS was allowed before.
+ * A change of `tls` applies to new connections. KVAPP_TLS_REQUIRE also makes the node reconnect to
+ * the other servers with TLS; it is refused unless TLS was allowed before.
  *
- * Returns 0; or KV_ERR_INVALID with a sentence in `error`, and nothing has changed.
+ * Returns 0; or KV_ERR_INVALID with a message in `error`, in which case nothing has changed.
  */
 KVAPP_PUBLIC int kvapp_node_change_options(struct kvapp_node *node,
                                            const struct kvapp_node_options *options, char *error,
@@ -344,47 +343,47 @@ KVAPP_PUBLIC int kvapp_node_change_options(struct kvapp_node *node,
 /* Sets every option to its default. */
 KVAPP_PUBLIC void kvapp_node_options_init(struct kvapp_node_options *ret_options);
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 /*
- * Creates a node: checks the options, opens the ports for members and clients, and begins to read
- * the data directory. The node serves nobody before kvapp_node_run or kvapp_node_step. If this
- * machine does not have the address yet, the node opens the ports later, while it runs.
+ * Creates a node: validates the options, opens the peer and client ports, and starts loading the
+ * data directory. The node serves no requests until kvapp_node_run or kvapp_node_step is called. If
+ * the address is not yet assigned to this machine, the node opens the ports later, while it runs.
  *
- * The node keeps a copy of the options and their strings. Returns 0; or an error, with a sentence
- * for the user in `error`.
+ * The node keeps a copy of the options and their strings. Returns 0; or an error code, with a
+ * message for the user in `error`.
  */
 KVAPP_PUBLIC int kvapp_node_new(const struct kvapp_node_options *options, char *error,
                                 size_t error_size, struct kvapp_node **ret_node);
 
 /*
- * Runs the node until it ends: after kvapp_node_stop, after a signal (see `handle_signals`), after
- * SHUTDOWN from a Redis client that may send it, or because of a failure. Returns 0 after a clean
- * end: every acknowledged write is on the disk. Otherwise returns the error, and kvapp_node_error
- * explains it.
+ * Runs the node until it stops: after kvapp_node_stop, after a signal (see `handle_signals`), after
+ * SHUTDOWN from an authorized Redis client, or because of a failure. Returns 0 after a clean
+ * shutdown, with every acknowledged write on disk. Otherwise returns an error code, and
+ * kvapp_node_error returns the message.
  */
 KVAPP_PUBLIC int kvapp_node_run(struct kvapp_node *node);
 
-/* Runs one turn of the node's event loop, for programs with a loop of their own: waits at most
- * wait_ms for work, and does it. Returns 0 while the node runs, KV_ERR_STOPPED after a clean end,
- * or the error that ended the node. */
+/* Runs one iteration of the node's event loop, for applications with their own loop. Waits up to
+ * wait_ms for events, and handles them. Returns 0 while the node runs, KV_ERR_STOPPED after a clean
+ * shutdown, or the error that stopped the node. */
 KVAPP_PUBLIC int kvapp_node_step(struct kvapp_node *node, uint32_t wait_ms);
 
 /*
- * Asks the node to end cleanly, and returns at once. Go on calling kvapp_node_run or
- * kvapp_node_step until the node has ended.
+ * Requests a clean shutdown, and returns immediately. Keep calling kvapp_node_run or
+ * kvapp_node_step until the node has stopped.
  *
- * Only the thread that uses the node may call this. To let another thread stop the node, call
+ * Only the thread that runs the node may call this. To let another thread stop the node, call
  * kvapp_node_step in a loop and check a flag between the calls; the other thread sets the flag. See
  * examples/embed.c.
  */
 KVAPP_PUBLIC void kvapp_node_stop(struct kvapp_node *node);
 
-/* Frees a node. If it still runs, this function first stops it and waits until it has ended. `node`
- * may be NULL. */
+/* Frees a node. If it is still running, first stops it and waits for the shutdown to complete.
+ * `node` may be NULL. */
 KVAPP_PUBLIC void kvapp_node_free(struct kvapp_node *node);
 
-/* Returns a sentence that explains the error which ended the node; "" if there was none. */
+/* Returns the message for the error that stopped the node, or "" if there was none. */
 KVAPP_PUBLIC const char *kvapp_node_error(const struct kvapp_node *node);
 
 /* ---- state and log of a node ---- */
@@ -409,11 +408,11 @@ struct kvapp_entry {
 
 /* Finds a log entry that is in memory. ret_entry->command points into the node's memory, and is
  * valid until the next call with this node. Returns 0; KV_ERR_NOT_FOUND if the log has no such
- * entry; or KV_ERR_NOT_CACHED if it is only on the disk. */
+ * entry; or KV_ERR_NOT_CACHED if it is only on disk. */
 KVAPP_PUBLIC int kvapp_node_entry(const struct kvapp_node *node, uint64_t index,
                                   struct kvapp_entry *ret_entry);
 
-/* A write that your program hands to the leader without a connection. */
+/* A write that the application submits directly to its embedded node, without a connection. */
 struct kvapp_proposal {
     /* Receives the outcome: `status` is 0 or a KV_ERR_ code. `revision` is the entry's index,
      * unless the cluster is a promoted standby site, whose revisions are higher. */
@@ -427,7 +426,7 @@ struct kvapp_proposal {
  * Returns 0 if the node has accepted the command. It then calls `done` exactly once, during a later
  * kvapp_node_run or kvapp_node_step, or during kvapp_node_free. Until then, `proposal` must stay
  * valid. Otherwise returns an error, and `done` is never called: KV_ERR_NOT_LEADER, KV_ERR_BUSY, or
- * an error that says what is wrong with the command.
+ * a validation error for the command.
  */
 KVAPP_PUBLIC int kvapp_node_propose(struct kvapp_node *node, const void *command,
                                     size_t command_size, struct kvapp_proposal *proposal);

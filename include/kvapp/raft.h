@@ -1,7 +1,7 @@
 /*
- * The core of Raft: events go in, effects come out. It does no I/O, reads no clock, knows no
- * payloads and has no globals. Every event brings the time, and random numbers come from a seeded
- * generator. So the same events always have the same effects.
+ * The core of Raft: events go in, effects come out. It does no I/O, reads no clock, never sees
+ * entry payloads and has no globals. Every event carries the current time, and random numbers come
+ * from a seeded generator, so the core is deterministic.
  *
  *     driver:   I/O completes ──► event ──► raft_step ──► effects ──► disk, peers, state machine
  *
@@ -14,27 +14,28 @@
  * After each step, and before the next one, the driver handles the effects in this order:
  *   1. It queues `store` for the disk: first the reset or truncation, then the new entries, and the
  *      term and vote. It reports RAFT_STORED with the ticket once all of this, and everything of
- *      earlier tickets, is durable. It reports tickets in rising order, and may skip all but the
- *      newest one.
- *   2. It sends `messages`. It may send them later, or lose them. It reads the entries of an append
- *      from its log. The core holds back messages that must wait for the disk.
- *   3. It applies the entries up to `commit_index`, and answers the reads that `read_tag` releases.
+ *      earlier tickets, is durable. It reports tickets in increasing order, and may skip all but
+ *      the newest one.
+ *   2. It sends `messages`. It may delay or drop them. It reads the entries of an append from its
+ *      log. The core holds back messages that must wait for the disk.
+ *   3. It applies the entries up to `commit_index`, and serves the reads that `read_tag` releases.
  *
- * The driver makes and transfers snapshots. The core decides which follower needs one, and keeps
+ * The driver creates and transfers snapshots. The core decides which follower needs one, and keeps
  * the log consistent with it:
  *
  *     own        state machine ─► file ─► durable ─► RAFT_COMPACTED ─► the log is compacted
  *     leader     RAFT_SNAPSHOT_REQUEST ─► the driver sends the file ─► RAFT_SNAPSHOT_ENDED
  *     follower   the same message ─► snapshot_wanted ─► file ─► durable ─► RAFT_INSTALLED
  *
- *   - The driver gives its own snapshot the final name only when all tickets from before the start
- *     of the snapshot are stored. Then the term in which its last entry was committed is durable
- *     too. So after a restart, this server follows no leader that lacks an entry of the snapshot.
+ *   - The driver renames a local snapshot to its final name only when all tickets issued before the
+ *     snapshot started are durable. The term in which its last entry was committed is then durable
+ *     too, so after a restart this server never follows a leader that lacks an entry of the
+ *     snapshot.
  *   - For every RAFT_SNAPSHOT_REQUEST that a step sends, the driver reports one
  *     RAFT_SNAPSHOT_ENDED, if the server is still leader.
- *   - A crash may come between the final name of a received snapshot and the reset of the log. Then
- *     the recovered log does not have the snapshot's last entry (index and term), and the driver
- *     discards the log before raft_new, as RAFT_STORE_RESET would have done.
+ *   - The server may crash after renaming a received snapshot but before resetting the log. The
+ *     recovered log then lacks the snapshot's last entry (index and term), and the driver discards
+ *     the log before raft_new, as RAFT_STORE_RESET would have done.
  */
 #ifndef KVAPP_RAFT_H
 #define KVAPP_RAFT_H
@@ -73,18 +74,18 @@ struct raft_run {
 /* ---- membership ---- */
 
 /*
- * A voter counts for the quorum. A learner receives the log and does not count. When it has caught
- * up, the leader makes it a voter, unless it is a permanent learner. While the voters change (joint
- * consensus, §6) there are two sets of voters, and every decision needs a majority of each.
+ * A voter counts toward the quorum. A learner receives the log and does not count. When it has
+ * caught up, the leader makes it a voter, unless it is a permanent learner. While the voters change
+ * (joint consensus, §6) there are two sets of voters, and every decision needs a majority of each.
  *
  * Add a new server as a learner: as a voter it would count before it has the log. The core itself
- * appends the entries that lead through the joint membership, and those that promote learners.
- * After a restart the driver returns the memberships of all entries that hold one, whichever server
+ * appends the entries that enter and leave joint consensus, and those that promote learners. After
+ * a restart the driver passes in the memberships of all membership entries, whichever server
  * created them.
  */
 struct raft_member {
     uint64_t id;       /* not 0 */
-    bool voter;        /* in the new set while the membership is joint, else in the only one */
+    bool voter;        /* is a voter; in a joint membership, of the new set */
     bool voter_old;    /* in the old set; only while the membership is joint */
     bool keep_learner; /* a permanent learner, which is never promoted; not together with `voter` */
 
@@ -99,12 +100,12 @@ struct raft_membership {
     struct raft_member members[RAFT_MEMBERS_MAX]; /* sorted by id */
     bool joint;                                   /* there are two sets of voters */
 
-    /* Also belongs to the driver: the feature level of the cluster. It never falls; 0: the first
-     * release. */
+    /* The cluster's feature level, which also belongs to the driver. It never decreases; 0 means
+     * the first release. */
     uint32_t level;
 };
 
-/* A membership is an entry in the log. It is in force as soon as it is in the log, committed or not
+/* A membership is an entry in the log. It takes effect as soon as it is appended, committed or not
  * (§6). */
 struct raft_logged_membership {
     uint64_t index;
@@ -120,7 +121,7 @@ enum raft_message_type {
     RAFT_APPEND_REQUEST = 2, /* AppendEntries, §5.3; without entries it is a heartbeat */
     RAFT_APPEND_RESPONSE = 3,
     RAFT_SNAPSHOT_REQUEST = 11, /* the leader offers its newest snapshot, §7 */
-    RAFT_TIMEOUT_NOW = 14,      /* start an election at once, thesis 3.10; has only a term */
+    RAFT_TIMEOUT_NOW = 14,      /* start an election now, thesis 3.10; carries only a term */
 };
 
 struct raft_vote_request {
@@ -139,24 +140,24 @@ struct raft_append_request {
     uint64_t prev_index;
     uint64_t prev_term;
     uint64_t commit_index;
-    uint64_t read_round;  /* the newest heartbeat round, which the response returns; thesis 6.4 */
+    uint64_t read_round;  /* the newest heartbeat round, which the response echoes; thesis 6.4 */
     uint64_t entry_count; /* entries prev_index + 1 ... prev_index + entry_count */
     bool removal; /* the append has one committed entry, a membership that removed the receiver */
     size_t run_count;
     struct raft_run runs[RAFT_RUNS_MAX]; /* the entries' terms; counts add up to entry_count */
 };
 
-/* If the append was of an old term, all fields are zero: only the message's term matters then. */
+/* If the request had a stale term, all fields are zero, and only the message's term matters. */
 struct raft_append_response {
     bool success;
     bool lost;            /* the sender lost its log and is not repaired yet */
-    uint64_t prev_index;  /* from the request, to recognise outdated responses */
+    uint64_t prev_index;  /* from the request, to recognize stale responses */
     uint64_t match_index; /* success: the log is durable and equal to the leader's up to here */
-    uint64_t hint_index;  /* failure: the logs can be equal only up to here */
+    uint64_t hint_index;  /* failure: the logs can match at most up to here */
     uint64_t hint_term;   /* failure: the term of the entry at hint_index */
     uint64_t read_round;
-    uint32_t promise_ms; /* the sender votes for no other server for so long after it received this
-                            round; 0: it promises nothing */
+    uint32_t promise_ms; /* how long after this round the sender votes for no other server; 0: no
+                            promise */
 };
 
 struct raft_snapshot_request {
@@ -183,11 +184,11 @@ struct raft_message {
 
 enum raft_event_type {
     RAFT_TICKED,   /* time passed */
-    RAFT_RECEIVED, /* a message arrived, and the checksums of its entries are right */
+    RAFT_RECEIVED, /* a message arrived, and its entries have valid checksums */
     RAFT_PROPOSED, /* the driver has new entries; only for a leader */
     RAFT_READ_ASKED,
     RAFT_STORED,         /* everything up to the ticket is durable */
-    RAFT_COMPACTED,      /* a snapshot is durable, and entries that it covers leave the log */
+    RAFT_COMPACTED,      /* a snapshot is durable, and entries that it covers are discarded */
     RAFT_SNAPSHOT_ENDED, /* leader: the transfer of a snapshot to a follower ended */
     RAFT_INSTALLED,      /* a received snapshot is durable under its final name */
     RAFT_MEMBERSHIP_PROPOSED,
@@ -202,7 +203,7 @@ enum raft_event_type {
 
 struct raft_compacted {
     uint64_t snapshot_index;  /* of the newest durable snapshot; committed and durable in the log */
-    uint64_t compacted_index; /* the last entry that leaves the log; at most snapshot_index */
+    uint64_t compacted_index; /* the last entry to discard; at most snapshot_index */
 };
 
 struct raft_snapshot_ended {
@@ -213,26 +214,26 @@ struct raft_snapshot_ended {
 
 /*
  * A snapshot holds only committed entries, so it is valid in any role and term. The core ignores it
- * if it holds nothing new, or if this server is the leader. The core has installed it when the
+ * if it contains nothing new, or if this server is the leader. The core has installed it when the
  * step's commit_index has reached its last entry. Then the driver loads the state machine from the
- * snapshot before it applies further entries. The log keeps its entries unless the step says
+ * snapshot before it applies further entries. The log keeps its entries unless the step sets
  * RAFT_STORE_RESET.
  */
 struct raft_installed {
     uint64_t index; /* of the last entry in the snapshot */
     uint64_t term;  /* of that entry */
-    /* The membership in force at that index, from the server that made the snapshot; borrowed for
-     * the step. */
+    /* The membership in effect at that index, from the server that created the snapshot; borrowed
+     * for the step. */
     const struct raft_membership *membership;
 };
 
 struct raft_event {
     enum raft_event_type type;
-    uint64_t now_ms; /* monotonic; never less than in the event before */
+    uint64_t now_ms; /* monotonic; never less than in the previous event */
     union {
         const struct raft_message *message; /* RAFT_RECEIVED; borrowed for the step */
         uint64_t propose_count;             /* RAFT_PROPOSED: entries last_index + 1 ... */
-        uint64_t read_tag;     /* RAFT_READ_ASKED: a number for the read, greater than all before */
+        uint64_t read_tag;     /* RAFT_READ_ASKED: the read's tag, greater than all earlier tags */
         uint64_t ticket;       /* RAFT_STORED */
         uint64_t commit_index; /* RAFT_COMMIT_RECALLED */
         struct raft_compacted compacted;
@@ -240,11 +241,11 @@ struct raft_event {
         struct raft_installed installed;
         /* RAFT_TRANSFER_ASKED: the new leader; 0: the most up-to-date voter. */
         uint64_t transfer_to;
-        /* RAFT_MEMBERSHIP_PROPOSED: the wanted members, in any order, not joint. A voter can become
-         * a learner only as a permanent learner. Borrowed for the step. */
+        /* RAFT_MEMBERSHIP_PROPOSED: the desired members, in any order, not joint. A voter can
+         * become a learner only as a permanent learner. Borrowed for the step. */
         const struct raft_membership *membership;
     };
-    /* RAFT_RECEIVED: the memberships among the entries of an append, indexes rising. Borrowed for
+    /* RAFT_RECEIVED: the memberships among the entries of an append, in index order. Borrowed for
      * the step. */
     const struct raft_logged_membership *memberships;
     size_t membership_count;
@@ -283,7 +284,7 @@ struct raft_effects {
     size_t message_count;
     struct raft_message messages[RAFT_MESSAGES_MAX];
 
-    /* The driver may answer all reads with tags up to read_tag once it has applied the entry
+    /* The driver may serve all reads with tags up to read_tag once it has applied the entry
      * read_index. read_tag is 0 if the step released no reads. */
     uint64_t read_tag;
     uint64_t read_index;
@@ -301,18 +302,18 @@ struct raft_effects {
     enum raft_role role;
     bool role_changed; /* role, term or leader changed in this step. When a leader steps down, the
                           driver must fail the reads that were not released. */
-    /* Another membership is in force, or the one in force is now committed. The driver connects to
-     * new members at once. It closes the connections to removed members only after the commit, and
-     * after it has sent this step's messages, which tell them of their removal. */
+    /* A different membership is in effect, or the current one is now committed. The driver connects
+     * to new members immediately. It closes the connections to removed members only after the
+     * commit, and after it has sent this step's messages, which notify them of their removal. */
     bool membership_changed;
-    /* The newest membership is committed and no longer has this server: it may stop. */
+    /* The newest membership is committed and no longer includes this server, which may now stop. */
     bool removed;
     bool repaired;    /* the repair of a lost log is complete: the driver may forget
                          raft_restored.lost_until */
     uint64_t wake_ms; /* the latest time for the next RAFT_TICKED. The driver first passes on all
-                         messages that arrived by then, so that the core does not overlook its
+                         messages that arrived by then, so that the core does not time out on a live
                          leader. If a tick is a heartbeat or more late, a leader assumes that this
-                         server was paused. It then asks the other servers before it steps down. */
+                         server was paused. It then checks for a quorum before it steps down. */
 };
 
 /* ---- creating and stepping ---- */
@@ -320,20 +321,20 @@ struct raft_effects {
 struct raft_config {
     uint64_t id; /* the id of this server; not 0 */
 
-    /* The initial membership, in force while the log has none. It is the same on every server of a
-     * new cluster, and empty on a server that joins later. In any order, not joint. */
+    /* The initial membership, in effect until the log contains one. It is the same on every server
+     * of a new cluster, and empty on a server that joins later. In any order, not joint. */
     struct raft_membership membership;
 
     uint64_t seed; /* for random election timeouts */
     uint64_t heartbeat_ms;
     uint64_t election_min_ms; /* heartbeat < min < max */
     uint64_t election_max_ms;
-    uint64_t disk_stall_ms; /* a leader steps down when a ticket has been waiting for so long */
+    uint64_t disk_stall_ms; /* a leader steps down when a ticket has been pending for this long */
 
     /*
-     * Without any entry in its log, this server becomes leader only if all voters vote for it. So
-     * once a cluster has had a leader, every member durably has a term above 0. That proves to a
-     * server which starts without data that it has lost them.
+     * While its log is empty, this server becomes leader only if all voters vote for it. So once a
+     * cluster has had a leader, every member durably has a term above 0. A server that starts
+     * without data can thus detect that it has lost its data.
      */
     bool first_leader_needs_all;
 
@@ -343,17 +344,17 @@ struct raft_config {
      * that made this promise, for RAFT_LEASE_PERCENT of the promised time from when it sent the
      * request that they replied to.
      *
-     * That is safe while the speeds of any two clocks in the cluster differ by at most a half, for
-     * example one 20 % too slow and one 20 % too fast. Pauses count: a clock that stops while
-     * others continue breaks it. So does a restart with a shorter election_min_ms before the longer
-     * one has passed.
+     * This is safe as long as the rates of any two clocks in the cluster differ by at most 50%, for
+     * example one 20% slow and one 20% fast. A clock that stops while others keep running violates
+     * this assumption. It is also unsafe to restart with a shorter election_min_ms before the
+     * longer one has elapsed.
      */
     bool lease;
 
-    /* Appends with entries that may be in flight to one follower, 1...256. */
+    /* The maximum number of non-empty appends in flight to one follower, 1...256. */
     uint64_t window_appends;
     uint64_t append_entries_max; /* maximum number of entries in one append */
-    uint64_t uncommitted_max;    /* uncommitted entries that a leader accepts */
+    uint64_t uncommitted_max;    /* maximum number of uncommitted entries on a leader */
 
     /* Returns the last of the entries first ... last that fits in one append together with the
      * entries before it; at least `first`. It must have no side effects. Entries that the driver
@@ -367,7 +368,7 @@ struct raft_config {
 /* What the driver recovered from the disk. For a new server all fields are zero, except that
  * first_index is 1. */
 struct raft_restored {
-    uint64_t term; /* may be lower than the term of the last entry, if a crash came between the two
+    uint64_t term; /* may be lower than the term of the last entry, after a crash between the two
                       writes; the core then uses the entry's term */
     uint64_t voted_for;
     uint64_t snapshot_index; /* the last entry in the newest snapshot, and the commit index at the
@@ -380,7 +381,7 @@ struct raft_restored {
     const struct raft_run *runs;
     size_t run_count;
     const struct raft_membership *snapshot_membership; /* NULL: no snapshot */
-    /* Those in the log, indexes rising; borrowed for the call. */
+    /* The memberships in the log, in index order; borrowed for the call. */
     const struct raft_logged_membership *memberships;
     size_t membership_count;
 
@@ -403,8 +404,8 @@ void raft_free(struct raft *raft);
  *   KV_ERR_NOT_LEADER  Only a leader accepts proposals, reads, membership changes, transfers and
  *                      requests for heartbeats or to step down.
  *   KV_ERR_BUSY        Too many entries are uncommitted (uncommitted_max), or a transfer is in
- *                      progress. For a membership change also: this term's no-op or the membership
- *                      in force is not committed yet.
+ *                      progress. For a membership change also: this term's no-op or the current
+ *                      membership is not committed yet.
  *   KV_ERR_INVALID     The message is for another server, or contradicts itself or committed
  *                      entries. Or the compacted entries are not committed, not durable or in no
  *                      snapshot. Or the membership is impossible, changes nothing, or needs a joint
@@ -429,22 +430,22 @@ uint64_t raft_base_index(const struct raft *raft);    /* the last compacted entr
 uint64_t raft_term_at(const struct raft *raft, uint64_t index);
 /* The match index of a member; 0 if it is unknown or this server is not leader. */
 uint64_t raft_match_index(const struct raft *raft, uint64_t id);
-/* How many proposed entries the core would accept now; 0 if this server is not leader or transfers
- * leadership. */
+/* How many proposed entries the core would accept now; 0 if this server is not the leader or is
+ * transferring leadership. */
 uint64_t raft_room(const struct raft *raft);
-/* The membership in force, with the index of its entry, or 0 for the initial one. Borrowed until
+/* The membership in effect, with the index of its entry, or 0 for the initial one. Borrowed until
  * the next step, as is the result of raft_membership_at. */
 const struct raft_logged_membership *raft_membership(const struct raft *raft);
 /* Returns NULL if the server is not a member. */
 const struct raft_member *raft_find_member(const struct raft_membership *membership, uint64_t id);
-/* The membership that was in force when the log ended at `index`, which must not be before the
+/* The membership that was in effect when the log ended at `index`, which must not be before the
  * base. */
 const struct raft_membership *raft_membership_at(const struct raft *raft, uint64_t index);
 /* How many elections this server has started since raft_new. */
 uint64_t raft_election_count(const struct raft *raft);
 /* Whether this server lost its log and is not repaired yet. */
 bool raft_is_repairing(const struct raft *raft);
-/* Whether the leader lease holds at now_ms, so that the leader may answer a read at the current
+/* Whether the leader lease holds at now_ms, so that the leader may serve a read at the current
  * commit index without a heartbeat round. The driver must read the clock for now_ms after the read
  * arrived. now_ms must not be lower than in the last event. */
 bool raft_lease_holds(const struct raft *raft, uint64_t now_ms);
@@ -453,10 +454,10 @@ bool raft_lease_holds(const struct raft *raft, uint64_t now_ms);
 uint64_t raft_read_term(const struct raft *raft);
 /*
  * Leader: returns the read index for a request of server `from`, in which `term` counts as that
- * server's reply to a heartbeat round. Returns 0 if no quorum has confirmed the leadership yet.
- * Then the driver steps RAFT_READ_ASKED, and may call this again until that read is released.
- * `tag` is the tag of that read, or a lower one that is higher than all tags from before the
- * request arrived; 0: there is none yet.
+ * server's reply to a heartbeat round. Returns 0 if no quorum has confirmed the leadership yet. The
+ * driver then submits RAFT_READ_ASKED, and may call this again until that read is released. `tag`
+ * is the tag of that read, or a lower one that is higher than all tags from before the request
+ * arrived; 0: there is none yet.
  */
 uint64_t raft_follower_read_index(const struct raft *raft, uint64_t from, uint64_t term,
                                   uint64_t tag);
@@ -464,8 +465,8 @@ uint64_t raft_follower_read_index(const struct raft *raft, uint64_t from, uint64
 uint64_t raft_transfer_target(const struct raft *raft);
 
 /* Asserts all invariants: those of the state, and those between the state now and at the last call
- * (the term and the commit index never fall, the vote of a term never changes, ...). In builds with
- * assertions (NDEBUG is not defined) every step ends with this check. */
+ * (the term and the commit index never decrease, the vote of a term never changes, ...). In builds
+ * with assertions (NDEBUG is not defined) every step ends with this check. */
 void raft_check(struct raft *raft);
 
 #endif

@@ -1,24 +1,25 @@
 /*
- * How a read is answered, what it costs, and what it relies on:
+ * Read modes:
  *
- *     leader        by the leader, after a quorum has confirmed that     one heartbeat round
- *                   it still leads
- *     linearizable  by any server: it gets the read index from the       one heartbeat round and
- *                   leader, and answers once it has applied that entry   one request to the leader
- *     lease         by the leader at once, while it has a lease          nothing, but it relies on
- *                   (raft_config.lease)                                  the servers' clocks
- *     stale         by any server at once, from its own state, which     nothing
- *                   may be old; the reply says how old
+ *     mode          served by                                            cost
+ *     leader        the leader, after a quorum has confirmed that it is  one heartbeat round
+ *                   still the leader
+ *     linearizable  any server, after it has fetched the read index      one heartbeat round and
+ *                   from the leader and applied that entry               one request to the leader
+ *     lease         the leader, immediately, while it holds a lease      none, but relies on the
+ *                   (raft_config.lease)                                  servers' clock rates
+ *     stale         any server, immediately, from its local state; the   none
+ *                   reply says how stale that state may be
  *
- * All but stale reads return the newest acknowledged value. A leader without a lease, because the
- * lease was not renewed in time or leases are disabled, answers as for `leader`. The numbers are
- * part of the protocol.
+ * Every mode except `stale` is linearizable: a read sees all writes that were acknowledged before
+ * it began. If the leader's lease has expired or leases are disabled, `lease` falls back to
+ * `leader`. The enum values are part of the protocol.
  */
 #ifndef KVAPP_READS_H
 #define KVAPP_READS_H
 
 enum kvapp_reads {
-    KVAPP_READS_DEFAULT = 0, /* as the server or the client is configured */
+    KVAPP_READS_DEFAULT = 0, /* the mode configured on the server or the client */
     KVAPP_READS_LEADER = 1,
     KVAPP_READS_LINEARIZABLE = 2,
     KVAPP_READS_LEASE = 3,
