@@ -94,11 +94,11 @@ void sim_world_observe(struct sim_world *world, struct sim_observer *observer);
     FAULT(LINK, "links changed")                                                                   \
     FAULT(LOSS, "segments lost")                                                                   \
     FAULT(CLOG, "connections clogged")                                                             \
-    FAULT(BLOCK, "connections held up by a blocked link")                                          \
+    FAULT(BLOCK, "connections stalled by a blocked link")                                          \
     FAULT(LATE, "segments that outlived their sender")                                             \
-    FAULT(FRAGMENT, "sends cut into segments")                                                     \
+    FAULT(FRAGMENT, "sends split into segments")                                                   \
     FAULT(CORRUPTION, "segments corrupted")                                                        \
-    FAULT(CUT, "connections cut in mid-stream")                                                    \
+    FAULT(CUT, "connections cut mid-stream")                                                       \
     FAULT(BREAK, "connections timed out")                                                          \
     FAULT(RESET, "connections reset")                                                              \
     FAULT(HALF_OPEN, "connections left half-open")                                                 \
@@ -117,12 +117,12 @@ void sim_world_observe(struct sim_world *world, struct sim_observer *observer);
     FAULT(SECTOR_KEPT, "unsynced sectors kept")                                                    \
     FAULT(SECTOR_LOST, "unsynced sectors lost")                                                    \
     FAULT(SECTOR_TORN, "unsynced sectors torn")                                                    \
-    FAULT(SECTOR_GARBAGE, "unsynced sectors turned to garbage")                                    \
-    FAULT(SECTOR_RUINED, "physical sectors ruined")                                                \
+    FAULT(SECTOR_GARBAGE, "unsynced sectors corrupted")                                            \
+    FAULT(SECTOR_RUINED, "physical sectors destroyed")                                             \
     FAULT(NAME_KEPT, "unsynced names kept")                                                        \
     FAULT(NAME_LOST, "unsynced names lost")                                                        \
-    FAULT(BIT_ROT, "bits rotten")                                                                  \
-    FAULT(BROKEN_PAGE, "pages that cannot be read any more")                                       \
+    FAULT(BIT_ROT, "bits flipped")                                                                 \
+    FAULT(BROKEN_PAGE, "unreadable pages")                                                         \
     FAULT(WIPE, "disks wiped")                                                                     \
     FAULT(RESTORE, "old disks restored")
 

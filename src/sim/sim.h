@@ -56,18 +56,18 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(PRE_VOTE_YIELDED, "a pre-candidate that yields to a candidate")                              \
     X(DEPOSED, "a leader deposed by a higher term")                                                \
     X(QUORUM_LOST, "a leader that steps down without a majority")                                  \
-    X(DISK_LOST, "a leader that steps down for its stalled disk")                                  \
-    X(SILENT, "a silent member asked to connect anew")                                             \
+    X(DISK_LOST, "a leader that steps down because its disk stalls")                               \
+    X(SILENT, "a silent member asked to reconnect")                                                \
     X(TRUNCATED, "a follower's log truncated")                                                     \
     X(OLD_TERM_COMMITTED, "entries of an older term committed by a newer one")                     \
     X(RESTORED, "a state restored from a snapshot")                                                \
     X(INSTALLED, "a snapshot installed over a shorter log")                                        \
-    X(TORN_TAIL, "a torn tail cut at a start")                                                     \
+    X(TORN_TAIL, "a torn tail removed at startup")                                                 \
     X(SET_ASIDE, "a damaged log set aside")                                                        \
     X(REPAIRED, "a lost log repaired")                                                             \
-    X(DISK_FAILED, "a server ended by its failing disk")                                           \
-    X(DISK_FULL, "a server that goes on with a full disk")                                         \
-    X(PUT_REFUSED, "a put refused for want of space")                                              \
+    X(DISK_FAILED, "a server stopped by a disk failure")                                           \
+    X(DISK_FULL, "a server that keeps running with a full disk")                                   \
+    X(PUT_REFUSED, "a write refused for lack of space")                                            \
     X(NO_MEMORY, "an entry that waited for memory, and was applied")                               \
     X(EVICTED, "keys that a full cache evicted")                                                   \
     X(EVICTION_AWAITED, "a write that waited for evictions")                                       \
@@ -77,83 +77,84 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(HOLD_RELEASED, "such an entry held by the leader, and released again")                       \
     X(HELD_SNAPSHOT, "such an entry skipped by a snapshot from the leader")                        \
     X(READ_FROM_DISK, "entries applied from the disk")                                             \
-    X(FED_FROM_DISK, "a follower fed from the disk")                                               \
+    X(FED_FROM_DISK, "a follower replicated to from disk")                                         \
     X(WINDOW_FULL, "a window of appends filled")                                                   \
     X(SEGMENT_CHANGED, "a log of more than one segment")                                           \
     X(THREAD_OVERTAKEN, "a network thread overtaken by another one")                               \
     X(CLIENT_PAUSED, "a client held back by its server")                                           \
-    X(DUPLICATE, "a repeated write answered from its session")                                     \
-    X(STALE, "a repeated write older than what its session keeps")                                 \
+    X(DUPLICATE, "a retried write answered from its session")                                      \
+    X(STALE, "a retried write older than what its session keeps")                                  \
     X(OUTCOME_UNKNOWN, "a write whose outcome stays unknown")                                      \
     X(TIMEOUT, "a request that timed out")                                                         \
-    X(CONDITION, "a condition that did not hold")                                                  \
+    X(CONDITION, "a condition that was not met")                                                   \
     X(NO_LEADER, "a cluster without a leader for a second")                                        \
     X(TWO_LEADERS, "two leaders of different terms at once")                                       \
     X(LEADER_PAUSED, "a paused leader that wakes up replaced")                                     \
     X(ALL_DOWN, "all servers down at once")                                                        \
     X(LEASE, "a leader with a lease")                                                              \
-    X(OLD_ANSWER, "a stale read that was behind")                                                  \
+    X(OLD_ANSWER, "a stale read that returned old data")                                           \
     X(JOINT_LEFT, "a joint membership entered and left")                                           \
     X(LEADER_REMOVED, "a leader removed")                                                          \
     X(PROMOTED, "a learner promoted")                                                              \
     X(MOVED, "a member moved to another address")                                                  \
-    X(CHANGE_INTERRUPTED, "a change of members interrupted by an election")                        \
-    X(REMOVED_ENDED, "a removed server that ended")                                                \
-    X(WIPED_REFUSED, "a server refused for its wiped disk")                                        \
-    X(BEGINS_NOTHING, "an empty server that begins no new cluster")                                \
-    X(TRANSFERRED, "a leader that hands over")                                                     \
-    X(TRANSFER_FAILED, "a leader that was asked to hand over, and leads on")                       \
+    X(CHANGE_INTERRUPTED, "a membership change interrupted by an election")                        \
+    X(REMOVED_ENDED, "a removed server that stopped")                                              \
+    X(WIPED_REFUSED, "a server refused because its disk was wiped")                                \
+    X(BEGINS_NOTHING, "an empty server that does not create a new cluster")                        \
+    X(TRANSFERRED, "a leadership transfer")                                                        \
+    X(TRANSFER_FAILED, "a leadership transfer that timed out")                                     \
     X(CHANGE_ANSWERED, "an operator told that a change is done")                                   \
-    X(LOG_WITHHELD, "a leader that keeps its log for a member that catches up")                    \
-    X(LOG_GIVEN_UP, "a leader that does so no longer, for it would be too much")                   \
+    X(LOG_WITHHELD, "a leader that retains its log for a member that is catching up")              \
+    X(LOG_GIVEN_UP, "a leader that stops retaining a log that is too large")                       \
     X(UPGRADED, "an operator told that an upgrade is finished")                                    \
     X(SNAPSHOT_IN_CHANGE, "a log that begins within a joint membership")                           \
     X(JOINED_BY_SNAPSHOT, "a server that joined by a snapshot")                                    \
     X(LEADER_JUMPED, "a leader whose wall clock jumps")                                            \
-    X(TIME_JUDGED, "a time that the clocks of a majority hold")                                    \
-    X(EXPIRED, "a key that went by its time")                                                      \
-    X(PURGED, "an entry that only tells the time")                                                 \
-    X(EXPIRED_READ, "a key not found since its time had come")                                     \
-    X(FIELD_EXPIRED, "a field of a hash that went by its time")                                    \
-    X(FORWARDED, "a client of Redis answered by a server that does not lead")                      \
-    X(CLUSTERDOWN, "a client of Redis told that there is no leader")                               \
+    X(TIME_JUDGED, "a cluster time backed by a majority's clocks")                                 \
+    X(EXPIRED, "a key that expired")                                                               \
+    X(PURGED, "an entry that only advances the time")                                              \
+    X(EXPIRED_READ, "a key not found because it had expired")                                      \
+    X(FIELD_EXPIRED, "a hash field that expired")                                                  \
+    X(FORWARDED, "a Redis client served by a follower")                                            \
+    X(CLUSTERDOWN, "a Redis client told that there is no leader")                                  \
     X(LINK_LOST, "a forwarded write whose outcome stays unknown")                                  \
-    X(EXECUTED, "a transaction of Redis that was executed")                                        \
-    X(WATCH_CONFLICT, "a transaction of Redis that was not, for a key that it watches")            \
-    X(TOO_OLD, "a second database refused, since a member is too old for it")                      \
+    X(EXECUTED, "a Redis transaction that was executed")                                           \
+    X(WATCH_CONFLICT, "a Redis transaction aborted by a watched key")                              \
+    X(TOO_OLD, "a second database refused because a member is too old for it")                     \
     X(SERIES, "entries that were applied as one")                                                  \
     X(UPLOADED, "a value that was written in parts")                                               \
     X(JOINED_PARTS, "a transaction that was logged in parts")                                      \
-    X(STOPPED_BY_LIMIT, "a transaction that met a limit and had no effect (tiny limits only)")     \
-    X(PARTS_DROPPED, "parts that were removed, since their client had left")                       \
+    X(STOPPED_BY_LIMIT, "a transaction that hit a limit and had no effect (tiny limits only)")     \
+    X(PARTS_DROPPED, "parts that were removed because their client disconnected")                  \
     X(PARTS_EXPIRED, "parts that were removed after a minute")                                     \
     X(PARTS_IN_SNAPSHOT, "a snapshot with parts of an unfinished write")                           \
     X(LARGE_ELEMENT, "a large element that passed through a list, a hash and a stream")            \
-    X(SCRIPT, "a script of Redis that was run")                                                    \
-    X(FUNCTION, "a function of Redis that was run")                                                \
+    X(SCRIPT, "a Redis script that was run")                                                       \
+    X(FUNCTION, "a Redis function that was run")                                                   \
     X(MESSAGE, "a message published and received")                                                 \
     X(LARGE_MESSAGE, "a large message received at another server")                                 \
     X(MIXED, "a script between other commands in a pipeline")                                      \
-    X(SCRIPT_MESSAGE, "a message of a script received at a follower")                              \
-    X(COPY, "a copy that a follower called outdated")                                              \
-    X(RIGHTS, "a write that a follower refused after its right was taken")                         \
+    X(SCRIPT_MESSAGE, "a script's message received at a follower")                                 \
+    X(COPY, "a client-side cache invalidated by a follower")                                       \
+    X(RIGHTS, "a write that a follower refused after its permission was revoked")                  \
     X(REPLAYED_ALONE, "a restarted server that replayed its log without a leader")                 \
     X(REPLAY_AWAITED, "a restarted server that needs a leader to know what it had applied")        \
     X(STALE_ALONE, "a stale read at a restarted server without a leader")                          \
     X(LOGIN_KEPT, "a changed password that a restarted server still knows")                        \
-    X(CHANGE_STREAM, "the stream of changes, checked, and followed at a follower")                 \
-    X(ETCD_TXN, "a Txn of etcd that writes")                                                       \
-    X(ETCD_OLD_REVISION, "a Range of etcd at an old revision")                                     \
-    X(ETCD_COMPACTED, "a read of etcd refused for its compacted revision")                         \
-    X(ETCD_RESUMED, "a watch of etcd that resumed at another server")                              \
-    X(ETCD_PROGRESS, "a watch of etcd told of its progress")                                       \
-    X(ETCD_WATCH_COMPACTED, "a watch of etcd canceled for its compacted revision")                 \
-    X(ETCD_LEASE_KEYS, "a lease of etcd that ended with several keys")                             \
-    X(ETCD_LEASE_INHERITED, "a lease of etcd ended by a later leader")                             \
-    X(ETCD_AUTH_ALONE, "a stranger to etcd refused by a restarted server without a leader")        \
-    X(ETCD_LOCK, "a lock of etcd taken with a token")                                              \
-    X(ETCD_LOCK_KEPT, "a lock of etcd kept while a server restarted")                              \
-    X(FOLLOWED_ONCE, "a repeated transaction of a migration that was refused")                     \
+    X(CHANGE_STREAM, "the change stream checked, and read at a follower")                          \
+    X(ETCD_TXN, "an etcd Txn that writes")                                                         \
+    X(ETCD_OLD_REVISION, "an etcd Range at an old revision")                                       \
+    X(ETCD_COMPACTED, "an etcd read refused because its revision was compacted")                   \
+    X(ETCD_RESUMED, "an etcd watch that resumed at another server")                                \
+    X(ETCD_PROGRESS, "an etcd watch that got a progress notification")                             \
+    X(ETCD_WATCH_COMPACTED, "an etcd watch canceled because its revision was compacted")           \
+    X(ETCD_LEASE_KEYS, "an etcd lease that ended with several keys")                               \
+    X(ETCD_LEASE_INHERITED, "an etcd lease ended by a later leader")                               \
+    X(ETCD_AUTH_ALONE,                                                                             \
+      "an etcd client without a token refused by a restarted server without a leader")             \
+    X(ETCD_LOCK, "an etcd lock acquired with a token")                                             \
+    X(ETCD_LOCK_KEPT, "an etcd lock held while a server restarted")                                \
+    X(FOLLOWED_ONCE, "a repeated migration transaction that was refused")                          \
     X(REPLICA_RESUMED, "a Redis replica that resumed at another, restarted server")                \
     X(ARCHIVE_NOTED, "an archiver's position logged, so that servers retain the log")              \
     X(ARCHIVE_GAP, "an archive that began a new chain after a gap")                                \
@@ -164,9 +165,9 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(REWOUND_SERIES, "such a range with a series")                                                \
     X(REWOUND_ROUNDED, "a rewind into a series that was rounded down")                             \
     X(WAITED, "a client that waited for an element and got it")                                    \
-    X(WAITED_AGAIN, "the same, under another leader than before")                                  \
-    X(WAITED_IN_VAIN, "a client that waited until its time was up")                                \
-    X(WAIT_REFUSED, "a client that cannot wait, since memory is full")                             \
+    X(WAITED_AGAIN, "such a client whose wait spanned a failover")                                 \
+    X(WAITED_IN_VAIN, "a client whose wait timed out")                                             \
+    X(WAIT_REFUSED, "a client that cannot wait because memory is full")                            \
     X(WAIT_WRONG_TARGET, "a client that waits to move an element to a hash")                       \
     X(WAIT_STOPPED, "a server stopped while its clients wait")                                     \
     X(WAIT_HUNG, "a server that hangs while its clients wait")

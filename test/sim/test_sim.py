@@ -109,7 +109,7 @@ def beyond_the_fault_budget_every_reply_is_correct():
     out = expect_well(release(), "--seeds", BEYOND_SEEDS, "--beyond",
                       "--faults", "io-error,rot,power,kill,stall")
     for words, least in (("a damaged log set aside", 1),
-                         ("a server ended by its failing disk", 20)):
+                         ("a server stopped by a disk failure", 20)):
         if int(re.search(r"(\d+)  " + words, out).group(1)) < least:
             raise AssertionError(out)
 

@@ -93,7 +93,7 @@ int sim_disk_flip(struct sim_host *host, const char *path, uint64_t offset, unsi
         sim_page_cache_flip(&inode->content, offset, bit);
         host->disk.damage++;
         sim_fault(host->world, host, SIM_FAULT_BIT_ROT);
-        SIM_TRACE(host->world, host, "bit %u of %s at %llu rots", bit, path,
+        SIM_TRACE(host->world, host, "bit %u of %s at %llu flips", bit, path,
                   (unsigned long long)offset);
     }
     return err;
@@ -138,7 +138,7 @@ int sim_disk_break(struct sim_host *host, const char *path, uint64_t offset)
         sim_page_cache_break(&inode->content, offset);
         host->disk.damage++;
         sim_fault(host->world, host, SIM_FAULT_BROKEN_PAGE);
-        SIM_TRACE(host->world, host, "the page of %s at %llu breaks", path,
+        SIM_TRACE(host->world, host, "the page of %s at %llu becomes unreadable", path,
                   (unsigned long long)offset);
     }
     return err;
@@ -186,5 +186,5 @@ void sim_disk_restore(struct sim_host *host, const struct sim_image *image)
     host->disk.damage = damage;
     host->mapped_generation++;
     sim_fault(host->world, host, SIM_FAULT_RESTORE);
-    SIM_TRACE(host->world, host, "its disk is an old one");
+    SIM_TRACE(host->world, host, "its disk is replaced by an old copy");
 }

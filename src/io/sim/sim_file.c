@@ -198,8 +198,9 @@ static int64_t perform(struct sim_file_work *work)
 
 static const char *kind_words(const struct sim_file_work *work)
 {
-    static const char *const words[] = {"opens",   "reads",   "writes",          "syncs", "sizes",
-                                        "renames", "unlinks", "makes directory", "lists"};
+    static const char *const words[] = {"opens", "reads",   "writes",  "syncs",
+                                        "sizes", "renames", "unlinks", "creates directory",
+                                        "lists"};
     return words[work->task.request.kind];
 }
 

@@ -77,7 +77,7 @@ void sim_clock_rate(struct sim_host *host, int32_t ppm)
     clock_anchor(host);
     host->clock.rate_ppm = ppm;
     sim_fault(host->world, host, SIM_FAULT_CLOCK_RATE);
-    SIM_TRACE(host->world, host, "the clocks go %+d ppm", ppm);
+    SIM_TRACE(host->world, host, "the clocks drift by %+d ppm", ppm);
 }
 
 void sim_clock_jump(struct sim_host *host, int64_t ms)

@@ -287,7 +287,7 @@ static void on_give_up(struct sim_event *event)
     pipe->ended = true;
     drop_all(pipe);
     sim_fault(connection->world, sender_of(pipe), SIM_FAULT_BREAK);
-    SIM_TRACE(connection->world, sender_of(pipe), "gives a connection to %s up",
+    SIM_TRACE(connection->world, sender_of(pipe), "gives up on a connection to %s",
               receiver_of(pipe)->address);
     if (sender != NULL) {
         sim_stream_break(sender, -ETIMEDOUT);
@@ -338,7 +338,7 @@ static void bytes_arrive(struct sim_pipe *pipe, size_t size)
     struct sim_host *host = receiver_of(pipe);
     const uint8_t *bytes = pipe->bytes.data + pipe->first + pipe->arrived;
     sim_note(world, host, SIM_RECORD_ARRIVAL, size, hash_bytes(bytes, size));
-    SIM_TRACE(world, host, "gets %zu bytes from %s", size, sender_of(pipe)->address);
+    SIM_TRACE(world, host, "receives %zu bytes from %s", size, sender_of(pipe)->address);
     if (pipe->connection->ends[side_of(pipe)] == NULL) {
         sim_fault(world, host, SIM_FAULT_LATE);
     }

@@ -86,7 +86,8 @@ static bool check_mark(struct archive_client *archiver)
         log->committed[mark->index].is_in_series ||
         log->committed[mark->index].digest != mark->digest) {
         simulation_fail(archiver->simulation, "archive",
-                        "the mark at %" PRIu64 " is not a whole state of the cluster", mark->index);
+                        "the mark at %" PRIu64 " is not a consistent state of the cluster",
+                        mark->index);
     }
     return !simulation_failed(archiver->simulation);
 }

@@ -192,8 +192,8 @@ static void check_trees(struct simulation *simulation)
         if (node != NULL && node->shared.state == NODE_SERVING &&
             node->memory.beside_state > node->memory.held) {
             simulation_fail(simulation, "cache",
-                            "%s counts %" PRIu64 " bytes of trees that nothing holds", server->name,
-                            node->memory.beside_state);
+                            "%s counts %" PRIu64 " bytes of trees that are no longer referenced",
+                            server->name, node->memory.beside_state);
         }
     }
 }

@@ -90,7 +90,7 @@ void durability_after_recovery(struct simulation *simulation, struct server *ser
                             "%s had reported entries up to %" PRIu64
                             " as durable, but recovers entry %" PRIu64 " %s",
                             server->name, before->durable, i + 1,
-                            i >= view->log_count ? "not at all" : "as another one");
+                            i >= view->log_count ? "as missing" : "with different contents");
             return;
         }
     }

@@ -19,8 +19,8 @@ static void fail(const struct operation_note *note, const char *property, const 
 {
     simulation_fail(note->pipeline->simulation, property,
                     "operation %" PRIu64
-                    " of client %zu, %s of key %zu, answered %s, count %" PRIu64
-                    "; asked at %" PRIu64 ", logged at %" PRIu64 ": %s",
+                    " of client %zu, %s of key %zu, returned %s, count %" PRIu64
+                    "; sent at %" PRIu64 ", logged at %" PRIu64 ": %s",
                     note->number, note->actor + 1, operation_name(note->operation), note->key,
                     kvapp_err_name(note->status), note->count, note->index_min, note->logged, why);
 }

@@ -119,7 +119,7 @@ const struct record *reference_log_add(struct reference_log *log, struct slice e
     if (known->previous_term != previous_term) {
         simulation_fail(simulation, "log-matching",
                         "%s has entry %" PRIu64 ":%" PRIu64 " after an entry of term %" PRIu64
-                        ", another server after one of term %" PRIu64,
+                        ", but another server has it after one of term %" PRIu64,
                         who, index, entry.term, previous_term, known->previous_term);
         return NULL;
     }
@@ -179,7 +179,7 @@ static void apply(struct reference_log *log, struct committed *committed)
         reply.count != expected->count || !slice_equal(reply.data, expected->data)) {
         simulation_fail(log->simulation, "model",
                         "applying entry %" PRIu64 " returns status %d, revision %" PRIu64
-                        ", count %" PRIu64 "; the model says %d, %" PRIu64 ", %" PRIu64,
+                        ", count %" PRIu64 "; the model expects %d, %" PRIu64 ", %" PRIu64,
                         entry.index, reply.status, reply.revision, reply.count, expected->status,
                         expected->revision, expected->count);
     }

@@ -345,10 +345,11 @@ static void check_commit(struct simulation *simulation, struct server *server)
         if (index > log->committed_count) {
             reference_log_commit(log, record, server);
         } else if (log->committed[index].record != record) {
-            simulation_fail(
-                simulation, "commit",
-                "%s commits %" PRIu64 ":%" PRIu64 ", but committed was %" PRIu64 ":%" PRIu64,
-                server->name, index, record->term, index, log->committed[index].record->term);
+            simulation_fail(simulation, "commit",
+                            "%s commits %" PRIu64 ":%" PRIu64
+                            ", but the committed entry is %" PRIu64 ":%" PRIu64,
+                            server->name, index, record->term, index,
+                            log->committed[index].record->term);
         }
         if (simulation_failed(simulation)) {
             return;
@@ -368,7 +369,7 @@ static void check_level(struct simulation *simulation, const struct record *newe
         if (!member->was_new && !member->joins) {
             simulation_fail(simulation, "level",
                             "entry %" PRIu64 " sets the feature level %" PRIu32
-                            ", which %s has never understood",
+                            ", which %s has never supported",
                             newest->index, membership->level, member->name);
             return;
         }
@@ -437,7 +438,7 @@ static void check_applied(struct simulation *simulation, struct server *server)
     if (digest != simulation->reference_log->committed[applied].digest) {
         simulation_fail(
             simulation, "apply",
-            "%s has the digest %016" PRIx64 " at %" PRIu64 ", the reference has %016" PRIx64,
+            "%s has the digest %016" PRIx64 " at %" PRIu64 ", but the reference has %016" PRIx64,
             server->name, digest, applied, simulation->reference_log->committed[applied].digest);
     }
 }

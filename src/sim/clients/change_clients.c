@@ -151,7 +151,7 @@ static void check_copy(struct change_clients *clients, const struct map *map, ui
     }
     if (copied != stored) {
         simulation_fail(clients->simulation, "changes",
-                        "after entry %" PRIu64 " there is a key that the stream does not name",
+                        "after entry %" PRIu64 " there is a key that is missing from the stream",
                         index);
     }
 }
@@ -237,8 +237,8 @@ static void check_received(struct change_clients *clients, struct slice id, bool
     }
     if (at == clients->id_count || !is_id(id, clients->ids[at])) {
         simulation_fail(clients->simulation, "changes",
-                        "the consumer gets the change %.*s, which is not its next one",
-                        (int)id.size, (const char *)id.data);
+                        "the consumer gets the change %.*s, which is out of order", (int)id.size,
+                        (const char *)id.data);
         return;
     }
     clients->read_count = at + 1;

@@ -393,7 +393,7 @@ static void fail(const struct operation_note *note, const char *why)
 {
     simulation_fail(note->pipeline->simulation, "exactly-once",
                     "operation %" PRIu64 " of client %zu, %s of key %zu, logged at %" PRIu64
-                    "; asked at %" PRIu64 ", answered %s, count %" PRIu64 ": %s",
+                    "; sent at %" PRIu64 ", returned %s, count %" PRIu64 ": %s",
                     note->number, note->actor + 1, operation_name(note->operation), note->key,
                     note->logged, note->index_min, kvapp_err_name(note->status), note->count, why);
 }
@@ -559,7 +559,7 @@ bool redis_pipeline_applied(struct workload *workload, uint64_t index,
     }
     if (!matched) {
         simulation_fail(workload->simulation, "integrity",
-                        "entry %" PRIu64 " is not what a client of Redis sent", index);
+                        "entry %" PRIu64 " is not what a Redis client sent", index);
     }
     return true;
 }

@@ -85,7 +85,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     const struct kvapp_node *node = link->server == NULL ? NULL : link->server->node;
     if (clients->step == LAST_STEP && reply.kind != '-') {
         simulation_fail(link->simulation, "rights",
-                        "guest %" PRIu64 " has written after its right was taken", clients->user);
+                        "guest %" PRIu64 " wrote after its permission was revoked", clients->user);
     } else if (clients->step == LAST_STEP && redis_reply_starts_with(&reply, "NOPERM") &&
                node != NULL && node->core.role != RAFT_LEADER) {
         simulation_reached(link->simulation, REACHED_RIGHTS);

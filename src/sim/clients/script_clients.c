@@ -171,7 +171,7 @@ static void check_count(struct script_clients *clients, enum expected_kind kind,
     clients->count++;
     if (reply->kind != ':' || reply->number != clients->count) {
         simulation_fail(clients->simulation, "exactly-once",
-                        "counter %" PRIu64 " of the worker is %" PRId64 ", and must be %" PRId64,
+                        "counter %" PRIu64 " of the worker is %" PRId64 " instead of %" PRId64,
                         clients->counter, reply->number, clients->count);
     }
     if (kind != EXPECT_SCRIPT && clients->has_script) {
@@ -192,7 +192,7 @@ static void check_reply(struct script_clients *clients, enum expected_kind kind,
     }
     if (kind == EXPECT_PONG && clients->has_copy && clients->copy != clients->count) {
         simulation_fail(simulation, "tracking",
-                        "the worker has counted to %" PRId64 ", and still has the copy %" PRId64,
+                        "the worker has counted to %" PRId64 ", but still caches %" PRId64,
                         clients->count, clients->copy);
     } else if (kind == EXPECT_COPY) {
         clients->has_copy = true;
@@ -200,7 +200,7 @@ static void check_reply(struct script_clients *clients, enum expected_kind kind,
         if ((!reply->null && !number_parse(reply->text, &clients->copy)) ||
             (clients->copy != clients->count && simulation->cluster->reads != KVAPP_READS_STALE)) {
             simulation_fail(simulation, "linearizability",
-                            "the worker has counted to %" PRId64 ", and reads %" PRId64,
+                            "the worker has counted to %" PRId64 ", but reads %" PRId64,
                             clients->count, clients->copy);
         }
     } else if (kind != EXPECT_PONG) {
@@ -280,7 +280,7 @@ static bool applied(void *state, const struct client_entry *entry)
                                              command_first(command).key, index, &until);
     if (version != NULL && number_parse(version->value, &count) && count >= HALF_DONE) {
         simulation_fail(clients->simulation, "integrity",
-                        "entry %" PRIu64 " has only a part of a transaction", index);
+                        "entry %" PRIu64 " has only part of a transaction", index);
     }
     return true;
 }
@@ -340,7 +340,7 @@ static void take_message(struct script_clients *clients, struct slice text)
     if (!number_parse_digits(text, &number) || number >= clients->message_count ||
         clients->messages[number].received == clients->subscription) {
         simulation_fail(clients->simulation, "subscription",
-                        "the listener gets the message %.*s twice, or nobody has published it",
+                        "the listener gets the message %.*s twice, or it was never published",
                         (int)text.size, (const char *)text.data);
         return;
     }

@@ -73,7 +73,7 @@ static void take_message(struct subscription_clients *clients, struct slice text
         !number_parse_digits(slice_of(text.data + at + 1, text.size - at - 1), &number) ||
         connection == 0 || connection > clients->publishing_count ||
         number > clients->publishings[connection - 1].sent) {
-        simulation_fail(clients->simulation, "subscription", "nobody published the message %.*s",
+        simulation_fail(clients->simulation, "subscription", "no client published the message %.*s",
                         (int)text.size, (const char *)text.data);
         return;
     }

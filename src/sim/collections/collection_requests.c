@@ -299,11 +299,11 @@ static void end_without_element(struct collection_requests *requests,
     if (request->logged != 0) {
         fail(requests, request, "exactly-once", "it got nothing, but an element was taken for it");
     } else if (request->has_met_hash) {
-        fail(requests, request, "waits", "it was not told of its wrong target");
+        fail(requests, request, "waits", "it got no error for its destination of the wrong type");
     } else if (request->timeout_ms == 0 || waited_us * 5 / 4 < request->timeout_ms * 1000) {
         fail(requests, request, "redis", "it should have waited longer");
     } else if (since != 0 && since <= request->index_min) {
-        fail(requests, request, "waits", "it got nothing, but there were elements all the time");
+        fail(requests, request, "waits", "it got nothing, but elements were available throughout");
     }
 }
 
@@ -343,7 +343,7 @@ static size_t end(struct collection_requests *requests, struct collection_reques
     if (request->logged == 0) {
         fail(requests, request, "durability", "no committed entry contains it");
     } else if (request->has_failed || memcmp(bytes.data, expected.data, common) != 0) {
-        fail(requests, request, "linearizability", "the reply is not that of its entry");
+        fail(requests, request, "linearizability", "the reply does not match its entry");
     } else if (common < expected.size) {
         return 0;
     }
@@ -532,7 +532,8 @@ bool collection_requests_applied(struct collection_requests *requests, uint64_t 
         return true; /* Another client was faster, so the wait goes on. */
     }
     if (request->has_met_hash) {
-        fail(requests, request, "waits", "it went on waiting with its wrong target");
+        fail(requests, request, "waits",
+             "it kept waiting although its destination has the wrong type");
     }
     if (request->kind == REQUEST_WAIT && reply->data.data[0] == VALUE_ERROR) {
         request->has_met_hash = true;

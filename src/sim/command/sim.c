@@ -126,9 +126,10 @@ static int run_one(struct sim_plan *plan)
         sim_print_failure(&plan->options, &result);
         return SIM_BROKEN;
     }
-    printf("seed %" PRIu64 " is well: %u servers, %.3f s, %" PRIu64 " steps, %" PRIu64
+    printf("seed %" PRIu64 " passed: %u servers, %.3f s, %" PRIu64 " steps, %" PRIu64
            " operations, %" PRIu64 " answered, %" PRIu64 " commits, %" PRIu64 " elections, %" PRIu64
-           " crashes, hash %016" PRIx64 "\nfaults ",
+           " crashes, hash %016" PRIx64 "\n"
+           "faults ",
            plan->first, result.servers, (double)result.time_us / 1e6, result.step,
            result.operations, result.answered, result.commits, result.elections, result.crashes,
            result.hash);
@@ -156,7 +157,7 @@ static int watch(const struct options *options, const struct sim_plan *plan)
     } else {
         recipe.scene = scene_find(options->values[OPTION_SCENE].text);
         if (recipe.scene == NULL) {
-            return refuse("--scene must be one of those that kvapp sim --help names");
+            return refuse("--scene must be one of the scenes listed in kvapp sim --help");
         }
     }
     return watch_serve(&recipe, (uint16_t)options_number(options, OPTION_PORT));
@@ -173,7 +174,7 @@ int sim_main(const struct options *options)
         return watch(options, &plan);
     }
     if (options_given(options, OPTION_SCENE) || options_given(options, OPTION_PORT)) {
-        return refuse("--scene and --port belong to --watch, which shows a cluster on a web page");
+        return refuse("--scene and --port require --watch, which shows a cluster on a web page");
     }
     /* Each seed would otherwise get its memory from the system again, page by page. */
     (void)mallopt(M_MMAP_THRESHOLD, FREED_KEPT / 2);

@@ -106,7 +106,7 @@ static struct simulation_result process_died(void)
     return (struct simulation_result){
         .failed = true,
         .property = "assertion",
-        .sentence = "the process ended; its last message is above",
+        .sentence = "the process crashed; its last message is above",
     };
 }
 

@@ -42,7 +42,7 @@ void sim_print_progress(const struct sim_totals *totals)
 {
     if (isatty(STDERR_FILENO)) {
         (void)fprintf(stderr,
-                      "\r%" PRIu64 " seeds, %.1f a second, %.1f virtual hours, %" PRIu64
+                      "\r%" PRIu64 " seeds, %.1f per second, %.1f virtual hours, %" PRIu64
                       " elections, %" PRIu64 " crashes, %" PRIu64 " commits ",
                       totals->seeds, rate(totals), (double)totals->virtual_us / 3.6e9,
                       totals->sum.elections, totals->sum.crashes, totals->sum.commits);
@@ -56,7 +56,7 @@ void sim_print_totals(const struct sim_totals *totals)
     if (isatty(STDERR_FILENO)) {
         (void)fprintf(stderr, "\r\033[K");
     }
-    printf("runs         %" PRIu64 " in %.1f s, %.1f a second\n", totals->seeds, totals->seconds,
+    printf("runs         %" PRIu64 " in %.1f s, %.1f per second\n", totals->seeds, totals->seconds,
            rate(totals));
     printf("simulated    %.2f hours, %" PRIu64 " turns\n", (double)totals->virtual_us / 3.6e9,
            sum->step);
@@ -65,7 +65,7 @@ void sim_print_totals(const struct sim_totals *totals)
     printf("servers      %" PRIu64 " elections, %" PRIu64 " crashes\n", sum->elections,
            sum->crashes);
     if (sum->undecided > 0) {
-        printf("undecided    %" PRIu64 " histories of keys\n", sum->undecided);
+        printf("undecided    %" PRIu64 " key histories\n", sum->undecided);
     }
     printf("faults\n");
     for (size_t i = 0; i < SIM_FAULT_COUNT; i++) {

@@ -67,7 +67,7 @@ static void check_not_older(const struct unary_call *unary, int64_t revision)
     int64_t *shown = &shown_of(unary->client)->at[server->number];
     if (revision < unary->shown.at[server->number]) {
         simulation_fail(unary->client->history->simulation, "restart",
-                        "%s answers a read at revision %" PRId64 ", after one at %" PRId64,
+                        "%s serves a read at revision %" PRId64 ", after one at %" PRId64,
                         server->name, revision, unary->shown.at[server->number]);
     }
     *shown = revision > *shown ? revision : *shown;
@@ -222,10 +222,10 @@ static const char *find_missing(const void *state)
 {
     const struct etcd_clients *clients = state;
     static const char *const missing[] = {
-        [AWAIT_LEASES] = "a lease does not end",
-        [READ_ALL] = "a Range gets no answer",
+        [AWAIT_LEASES] = "a lease does not expire",
+        [READ_ALL] = "a Range gets no response",
         [AWAIT_EVENTS] = "a watch does not get its events",
-        [COMPACT_ALL] = "a Compact gets no answer",
+        [COMPACT_ALL] = "a Compact gets no response",
     };
     for (size_t i = 0; i < CLIENTS; i++) {
         if (clients->clients[i].farewell != FINISHED) {

@@ -101,8 +101,8 @@ static int on_stream_closed(nghttp2_session *session, int32_t stream, uint32_t e
     struct grpc_call *call = nghttp2_session_get_stream_user_data(session, stream);
     if (call != NULL && !call->needs_leader &&
         strcmp(call->message, "etcdserver: no leader") == 0) {
-        simulation_fail(link->link.simulation, "etcd", "a call that requires no leader gets \"%s\"",
-                        call->message);
+        simulation_fail(link->link.simulation, "etcd",
+                        "a call that does not require a leader gets \"%s\"", call->message);
     }
     if (call != NULL) {
         end_call(call);

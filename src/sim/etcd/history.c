@@ -47,8 +47,8 @@ static void end_leases(struct etcd_history *history, const struct record *record
         if (lease.renewed->term != record->term) {
             simulation_reached(simulation, REACHED_ETCD_LEASE_INHERITED);
         }
-        SIMULATION_TRACE(simulation, "etcd", "entry %" PRIu64 " ends lease %" PRId64, record->index,
-                         id);
+        SIMULATION_TRACE(simulation, "etcd", "entry %" PRIu64 " expires lease %" PRId64,
+                         record->index, id);
     }
 }
 
@@ -60,13 +60,12 @@ static void apply_request(struct etcd_history *history, const struct record *rec
     struct etcd_note *note = number - 1 < history->note_count ? history->notes[number - 1] : NULL;
     if (note == NULL || !slice_equal(request, buf_slice(&note->request.bytes))) {
         simulation_fail(simulation, "integrity",
-                        "entry %" PRIu64 " has a request that no client of etcd sent",
-                        record->index);
+                        "entry %" PRIu64 " has a request that no etcd client sent", record->index);
         return;
     }
     if (note->applied != 0 || note->is_refused) {
         simulation_fail(simulation, "exactly-once",
-                        "entry %" PRIu64 " has etcd's request %" PRIu64 ", which was %s before",
+                        "entry %" PRIu64 " has etcd request %" PRIu64 ", which was %s before",
                         record->index, number, note->is_refused ? "refused" : "applied");
         return;
     }
@@ -111,7 +110,7 @@ static void check_write(struct etcd_history *history, const struct etcd_note *no
     if (note->applied == 0 || !slice_equal(buf_slice(&history->found), buf_slice(&note->answer))) {
         simulation_fail(history->simulation, "etcd", "request %" PRIu64 ", %s, gets %.*s; %s%.*s",
                         note->number, api_path(note->request.call), TEXT(history->found),
-                        note->applied == 0 ? "it has no committed entry" : "the model says ",
+                        note->applied == 0 ? "it has no committed entry" : "the model expects ",
                         TEXT(note->answer));
     }
     history->known = note->applied > history->known ? note->applied : history->known;
@@ -141,8 +140,8 @@ static void check_read(struct etcd_history *history, const struct etcd_note *not
     }
     answer_at(history, note, note->known);
     simulation_fail(history->simulation, "etcd",
-                    "request %" PRIu64 ", %s, gets %.*s, which was right at no moment that counts; "
-                    "when it was sent, the model said %.*s",
+                    "request %" PRIu64 ", %s, gets %.*s, which was never correct while it was in "
+                                       "flight; when it was sent, the model expected %.*s",
                     note->number, api_path(note->request.call), TEXT(history->found),
                     TEXT(history->expected));
 }
@@ -198,7 +197,7 @@ void etcd_history_check_error(struct etcd_history *history, struct etcd_note *no
     note->is_refused = is_refusal(status, message) && !is_cut_off;
     if (note->is_refused && note->applied != 0) {
         simulation_fail(simulation, "exactly-once",
-                        "etcd's request %" PRIu64 " was applied, but gets \"%s\"", note->number,
+                        "etcd request %" PRIu64 " was applied, but gets \"%s\"", note->number,
                         message);
     } else if (note->is_refused || status == GRPC_UNAVAILABLE) {
         SIMULATION_TRACE(simulation, "etcd", "request %" PRIu64 " ends with status %d: %s",

@@ -172,7 +172,7 @@ static void check_peek(struct lock_client *client)
     if (client->has_response &&
         ((clients->closed_at & bit) != 0 || (clients->setup == PEEK && !client->is_serializable))) {
         simulation_fail(clients->simulation, "restart",
-                        "%s answers a Range without a token, although auth was enabled",
+                        "%s serves a Range without a token, although auth was enabled",
                         server->name);
     } else if (strcmp(client->call.message, no_user) == 0) {
         clients->closed_at |= bit;
@@ -221,7 +221,7 @@ static enum action check_lock(struct lock_client *client)
         simulation_fail(simulation, "lock",
                         "lease %" PRId64 " got the lock at revision %" PRId64 ", but its key is %s",
                         client->lease, client->won_revision,
-                        place == PLACE_NONE ? "missing then" : "not the oldest one");
+                        place == PLACE_NONE ? "missing at that revision" : "not the oldest one");
     }
     if (place == PLACE_NONE) {
         return CHECK_LEASE;
@@ -367,7 +367,7 @@ static const char *find_missing(const void *state)
     const struct lock_clients *clients = state;
     for (size_t i = 1; i < CLIENTS; i++) {
         if (clients->all[i].action != FINISHED) {
-            return "a Lock gets no answer";
+            return "a Lock gets no response";
         }
     }
     return NULL;

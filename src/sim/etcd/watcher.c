@@ -142,7 +142,7 @@ static void check_message(struct watcher *watcher, struct sim_watch *watch, stru
     if (is_created != (watch->state == SIM_WATCH_ASKED) ||
         (is_created && revision < watch->known_revision)) {
         simulation_fail(watcher->history->simulation, "watch",
-                        "watch %" PRId64 " was asked for at revision %" PRId64
+                        "watch %" PRId64 " was requested at revision %" PRId64
                         ", and gets %s at revision %" PRId64,
                         watch->id, watch->known_revision,
                         is_created ? "`created`" : "a message before `created`", revision);
@@ -176,7 +176,7 @@ static void on_message(struct grpc_call *call, struct slice message)
     } else {
         simulation_fail(history->simulation, "watch",
                         "a message has the id %" PRId64 " and the revision %" PRId64
-                        ", of which one does not exist",
+                        ", one of which does not exist",
                         id, api_revision(message));
     }
 }

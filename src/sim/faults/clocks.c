@@ -175,7 +175,7 @@ void clocks_check_entry(struct clocks *clocks, struct record *record, const stru
         const struct stamp *stamp = &record->stamp;
         simulation_fail(simulation, "time",
                         "%s writes entry %" PRIu64 ":%" PRIu64 " with the time %" PRIu64
-                        ", %s; right is %" PRIu64 ", the entry before has %" PRIu64,
+                        ", %s; the true time is %" PRIu64 ", and the previous entry has %" PRIu64,
                         who, record->index, record->term, time_ms, wrong, stamp->true_us / 1000,
                         previous == NULL ? 0 : previous->stamp.time_ms);
     }
@@ -187,7 +187,7 @@ void clocks_check_commit(struct clocks *clocks, const struct record *record)
     if (!stamp->is_begin && is_behind(clocks, stamp)) {
         simulation_fail(clocks->simulation, "time",
                         "entry %" PRIu64 ":%" PRIu64 " has a time that was %" PRIu64
-                        " ms behind; the clocks' rates, and that nobody led, explain %" PRIu64,
+                        " ms behind; clock drift and time without a leader explain only %" PRIu64,
                         record->index, record->term, stamp->true_us / 1000 - stamp->time_ms,
                         allowed_lag_us(clocks, stamp) / 1000);
     }
@@ -211,8 +211,8 @@ void clocks_check_expired(const struct clocks *clocks, const struct record *reco
     simulation_reached(clocks->simulation, REACHED_EXPIRED);
     if (!clocks->majority_jumped && lived_us + more_us < due_us) {
         simulation_fail(clocks->simulation, "expiry",
-                        "entry %" PRIu64 ":%" PRIu64 " ends %.*s, which entry %" PRIu64
-                        " wrote %" PRIu64 " ms before, to live for %" PRIu64 " ms",
+                        "entry %" PRIu64 ":%" PRIu64 " expires %.*s, which entry %" PRIu64
+                        " wrote %" PRIu64 " ms earlier with a TTL of %" PRIu64 " ms",
                         record->index, record->term, (int)expired->key.size,
                         (const char *)expired->key.data, written->index, lived_us / 1000,
                         due_us / 1000);
@@ -255,11 +255,12 @@ void clocks_check_read(const struct clocks *clocks, const struct stamp *asked, s
         explained_us = us > explained_us ? us : explained_us;
     }
     if (1000 * expires_ms + explained_us + ROUNDING_US < asked->true_us) {
-        simulation_fail(clocks->simulation, "expiry",
-                        "a read finds %.*s, whose time had come %" PRIu64
-                        " ms before it was asked; its leader lacked %" PRIu64 " ms at most",
-                        (int)key.size, (const char *)key.data, asked->true_us / 1000 - expires_ms,
-                        explained_us / 1000);
+        simulation_fail(
+            clocks->simulation, "expiry",
+            "a read finds %.*s, which had expired %" PRIu64
+            " ms before the read was sent; the leader's clock lagged by at most %" PRIu64 " ms",
+            (int)key.size, (const char *)key.data, asked->true_us / 1000 - expires_ms,
+            explained_us / 1000);
     }
 }
 
@@ -288,9 +289,9 @@ void clocks_check_end(struct clocks *clocks, const struct server *leader)
     simulation_reached(simulation, REACHED_TIME_JUDGED);
     if (is_ahead(&stamp) || is_behind(clocks, &stamp)) {
         simulation_fail(simulation, "time",
-                        "at the end %s takes %" PRIu64 " for the time, and right is %" PRIu64
-                        ", of which the clocks' rates explain %" PRIu64 " ms less or %" PRIu64
-                        " ms more",
+                        "at the end, %s has the cluster time %" PRIu64
+                        ", but the true time is %" PRIu64 "; clock drift explains at most %" PRIu64
+                        " ms behind or %" PRIu64 " ms ahead",
                         leader->name, stamp.time_ms, stamp.true_us / 1000, stamp.behind_us / 1000,
                         stamp.ahead_us / 1000);
     }

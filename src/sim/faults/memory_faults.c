@@ -59,7 +59,7 @@ static void schedule(struct memory_faults *faults, struct sim_event *event, uint
 static void take_memory(struct memory_faults *faults, const struct server *victim)
 {
     faults->victim = victim;
-    SIMULATION_TRACE(faults->simulation, victim->name, "has its memory taken by another program");
+    SIMULATION_TRACE(faults->simulation, victim->name, "loses its free memory to another process");
 }
 
 static void inject(struct sim_event *event)
@@ -181,8 +181,9 @@ void memory_faults_check_size(struct memory_faults *faults, const struct server 
     }
     if (state > faults->room + faults->reserve) {
         simulation_fail(faults->simulation, "memory",
-                        "%s has a state of %" PRIu64 " bytes; puts had to be rejected from %" PRIu64
-                        " on, and above %" PRIu64 " the system kills it",
+                        "%s has a state of %" PRIu64
+                        " bytes; writes should have been refused above %" PRIu64
+                        ", and the kernel kills it above %" PRIu64,
                         server->name, state, faults->room, faults->room + faults->reserve);
     }
 }
@@ -214,9 +215,8 @@ static void expect(struct memory_faults *faults, enum operation operation, bool 
         simulation_advance(simulation, sim_world_now(simulation->world) + SECOND_US / 10);
     }
     if ((note->status == KV_ERR_FULL) != refused || note->outcome == OUTCOME_OPEN) {
-        simulation_fail(simulation, "memory", "%s, a %s is answered %s", when,
-                        operation_name(operation),
-                        note->outcome == OUTCOME_OPEN ? "never" : kvapp_err_name(note->status));
+        simulation_fail(simulation, "memory", "%s, a %s gets %s", when, operation_name(operation),
+                        note->outcome == OUTCOME_OPEN ? "no reply" : kvapp_err_name(note->status));
     }
 }
 

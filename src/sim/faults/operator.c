@@ -129,8 +129,9 @@ static void check_change_committed(const struct operators *operators)
         if (!holds(committed->membership, &request->edits[i])) {
             char text[MEMBERSHIP_TEXT_SIZE];
             simulation_fail(simulation, "membership",
-                            "an operator is told that its change is done, also to server %" PRIu64
-                            ", but the committed members are those of %" PRIu64 ": %s",
+                            "an operator is told that its change to server %" PRIu64
+                            " is done, but the committed membership is that of entry %" PRIu64
+                            ": %s",
                             request->edits[i].id, committed->index,
                             membership_text(committed->membership, text));
         }
@@ -144,9 +145,9 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct simulation *simulation = operators->simulation;
     command->busy = false;
     SIMULATION_TRACE(simulation, "operator", "%s: %s",
-                     command == &operators->change             ? "the change of members"
+                     command == &operators->change             ? "the membership change"
                      : command->request.verb == ADMIN_TRANSFER ? "the transfer"
-                                                               : "the end of the upgrade",
+                                                               : "upgrade finish",
                      kvapp_err_name(reply->status));
     if (command->request.verb == ADMIN_UPGRADE && reply->status == 0) {
         simulation_reached(simulation, REACHED_UPGRADED);
@@ -367,7 +368,7 @@ static void inject_membership(struct operators *operators)
         draw_edits(operators, &command->request);
         if (is_safe(operators, &command->request)) {
             char text[MEMBERSHIP_TEXT_SIZE];
-            SIMULATION_TRACE(simulation, "operator", "wants the members %s",
+            SIMULATION_TRACE(simulation, "operator", "requests the membership %s",
                              membership_text(&operators->wanted, text));
             send_command(command);
             return;
@@ -378,13 +379,14 @@ static void inject_membership(struct operators *operators)
 static void inject_transfer(struct operators *operators)
 {
     const uint64_t id = simulation_chance(operators->simulation, 30) ? 0 : draw_member(operators);
-    SIMULATION_TRACE(operators->simulation, "operator", "wants %" PRIu64 " to lead", id);
+    SIMULATION_TRACE(operators->simulation, "operator",
+                     "requests a leadership transfer to %" PRIu64, id);
     CHECK(operator_transfer(operators, id));
 }
 
 static void inject_upgrade(struct operators *operators)
 {
-    SIMULATION_TRACE(operators->simulation, "operator", "ends the upgrade");
+    SIMULATION_TRACE(operators->simulation, "operator", "finishes the upgrade");
     operators->transfer.request = (struct admin_request){.verb = ADMIN_UPGRADE};
     send_command(&operators->transfer);
 }

@@ -65,7 +65,7 @@ static void take_message(struct large_messages *clients, struct slice text)
     uint64_t number = 0;
     if (text.size < DIGITS || !number_parse_digits(slice_of(text.data, DIGITS), &number) ||
         number >= clients->sent_count || !is_whole(clients, number, text)) {
-        simulation_fail(simulation, "subscription", "nobody published this message of %zu bytes",
+        simulation_fail(simulation, "subscription", "no client published this message of %zu bytes",
                         text.size);
         return;
     }

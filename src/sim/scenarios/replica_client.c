@@ -84,8 +84,8 @@ static void check_command(struct replica_client *client, struct slice command)
     if (bytes == NULL || client->offset + command.size > bytes->size ||
         !slice_equal(command, slice_of(bytes->data + client->offset, command.size))) {
         simulation_fail(client->link.simulation, "replication",
-                        "%s sends other bytes at offset %" PRIu64 " of stream %s than the "
-                        "committed entries have",
+                        "%s sends bytes at offset %" PRIu64
+                        " of stream %s that differ from the committed entries",
                         client->link.server->name, client->offset, client->id);
     }
     client->offset += command.size;

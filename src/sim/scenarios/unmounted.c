@@ -130,8 +130,8 @@ static void begin(struct unmounted *unmounted)
         return;
     }
     SIMULATION_TRACE(simulation, "faults",
-                     "%s keeps its disk; others start without, with the list %s", data_server->name,
-                     simulation->cluster->unmounted_list);
+                     "%s keeps its disk; the others start without theirs, with the list %s",
+                     data_server->name, simulation->cluster->unmounted_list);
     for (size_t i = 0; i < simulation->cluster->count; i++) {
         if ((chosen >> i & 1) != 0) {
             cluster_unmount(&simulation->cluster->servers[i],

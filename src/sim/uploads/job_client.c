@@ -157,7 +157,7 @@ static void check_replies(struct job_client *client, struct slice replies)
     }
     if (!slice_equal(replies, buf_slice(&wanted))) {
         simulation_fail(simulation, "exactly-once",
-                        "job %u of %zu bytes: `%s` has a wrong reply of %zu bytes",
+                        "job %u of %zu bytes: `%s` gets a wrong reply of %zu bytes",
                         client->job_number, client->job.size, step->requests[0], replies.size);
     }
     buf_done(&wanted);

@@ -160,7 +160,7 @@ static void take_read(struct upload_client *client, const struct redis_reply *re
     const struct slice value = reply->null ? slice_of(NULL, 0) : reply->text;
     if (reply->kind != '-' && !slice_equal(value, buf_slice(&client->stored))) {
         simulation_fail(simulation, "exactly-once",
-                        "%s has %zu bytes, and must have the %zu that were uploaded", client->key,
+                        "%s has %zu bytes instead of the %zu that were uploaded", client->key,
                         value.size, client->stored.size);
     }
     if (simulation_chance(simulation, 20)) {
@@ -197,7 +197,7 @@ static size_t on_received(struct redis_link *link, struct slice bytes)
     } else if (client->step == NEXT_READ) {
         take_read(client, &replies[0]);
     } else if (client->step == NEXT_LEAVE) {
-        simulation_fail(link->simulation, "integrity", "half of a request has got a reply");
+        simulation_fail(link->simulation, "integrity", "an incomplete request got a reply");
     } else {
         take_outcome(client, &replies[last]);
     }

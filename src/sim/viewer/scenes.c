@@ -89,7 +89,7 @@ static const struct scene_step figure_8[] = {
     SAY(SCENE_LEADS, 200, "{1} is the leader. Keep an eye on the next entry in the logs."),
     ORDER(200, WATCH_CUT, SCENE_FIRST, SCENE_THIRD,
           "(a) {1} can now reach only {2}. A client writes a value, and both store it. Two of five "
-          "are no majority, so the entry is not committed."),
+          "are not a majority, so the entry is not committed."),
     ORDER(0, WATCH_CUT, SCENE_FIRST, SCENE_FOURTH, NULL),
     ORDER(0, WATCH_CUT, SCENE_FIRST, SCENE_FIFTH, NULL),
     ORDER(50, WATCH_WRITE, 0, 1, NULL),

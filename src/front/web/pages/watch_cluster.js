@@ -69,7 +69,7 @@ function endRequest(cluster, event) {
     if (request === undefined) {
         return cluster;
     }
-    const words = { OK: 'OK', OUTCOME_UNKNOWN: 'in doubt' }[result] ??
+    const words = { OK: 'OK', OUTCOME_UNKNOWN: 'unknown' }[result] ??
         result.toLowerCase().replaceAll('_', ' ');
     return { ...cluster, client: { request, result: words } };
 }

@@ -19,8 +19,8 @@ static void fail(struct simulation *simulation, const struct operation_note *not
 {
     simulation_fail(simulation, "linearizability",
                     "operation %" PRIu64
-                    " of client %zu, %s of key %zu, answered %s, revision %" PRIu64
-                    ", count %" PRIu64 "; asked at %" PRIu64 ", committed up to %" PRIu64 ": %s",
+                    " of client %zu, %s of key %zu, returned %s, revision %" PRIu64
+                    ", count %" PRIu64 "; sent at %" PRIu64 ", committed up to %" PRIu64 ": %s",
                     note->number, note->actor + 1, operation_name(note->operation), note->key,
                     kvapp_err_name(note->status), note->revision, note->count, note->index_min,
                     simulation->reference_log->committed_count, why);
@@ -176,7 +176,7 @@ static void check_write_at(struct simulation *simulation, const struct operation
     }
     struct committed *committed = &simulation->reference_log->committed[index];
     if (!same_command(simulation, note, committed->record)) {
-        fail(simulation, note, "the entry at that index is another command");
+        fail(simulation, note, "the entry at that index is a different command");
     } else if (committed->claimed) {
         fail(simulation, note, "another request already got the reply of that entry");
     } else if (committed->reply.repeated) {

@@ -205,7 +205,7 @@ static void start_process(struct replay *replay)
 {
     int ends[2];
     if (socketpair(AF_UNIX, SOCK_STREAM, 0, ends) != 0) {
-        end_replay(replay, "the system gives no socket for the run");
+        end_replay(replay, "cannot create a socket for the run");
         return;
     }
     const pid_t process = fork();
@@ -216,7 +216,7 @@ static void start_process(struct replay *replay)
     (void)close(ends[1]);
     if (process < 0) {
         (void)close(ends[0]);
-        end_replay(replay, "the system gives no process for the run");
+        end_replay(replay, "cannot create a process for the run");
         return;
     }
     replay->process = process;
@@ -253,7 +253,7 @@ void replay_advance(struct replay *replay, uint64_t until_us)
         start_process(replay);
     }
     if (replay->event_count > EVENTS_MAX || replay->text.size > TEXT_MAX) {
-        end_replay(replay, "the time line is full: go back, or begin another scene");
+        end_replay(replay, "the timeline is full: go back, or start another scene");
     }
     if (replay->process != 0 && replay->now_us < until_us) {
         (void)destination_write(replay->socket, slice_of(&until_us, sizeof until_us));

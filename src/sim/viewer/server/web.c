@@ -108,9 +108,9 @@ static void answer_order(struct web *web, const uint64_t *numbers, enum watch_ve
         .other = (uint32_t)numbers[3],
     };
     if (numbers[0] > replay_now_us(web->replay)) {
-        answer_text(answer, 400, "the run has not come so far yet");
+        answer_text(answer, 400, "the run has not reached that time yet");
     } else if (!replay_order(web->replay, &order)) {
-        answer_text(answer, 400, "these are too many orders for one run: begin a scene again");
+        answer_text(answer, 400, "too many actions for one run: restart the scene");
     } else {
         web->number++;
         answer_text(answer, 200, "done");
@@ -209,7 +209,7 @@ static void answer_request(struct web *web, const struct http_request *request,
     const struct page_file *file =
         pages_find(is_root ? slice_of_string("/watch.html") : request->path);
     if (!is_own_host(request->host)) {
-        answer_text(answer, 421, "open the address that kvapp sim has printed");
+        answer_text(answer, 421, "open the address that kvapp sim printed");
     } else if (file != NULL && request->method != HTTP_OTHER) {
         answer->status = 200;
         answer->type = file->type;
@@ -220,8 +220,8 @@ static void answer_request(struct web *web, const struct http_request *request,
         (is_word(request->path, "/lessons") ? lessons_write : scenes_write)(&answer->body);
     } else if (!knows_secret(web, request->authorization)) {
         answer_text(answer, 403,
-                    "the secret is missing: open the address that kvapp sim has "
-                    "printed, with everything behind its #");
+                    "the secret is missing: open the address that kvapp sim printed, including the "
+                    "part after the #");
     } else {
         answer_secret(web, request, words, count, answer);
     }
@@ -321,9 +321,9 @@ static int listen_on(struct web *web, uint16_t port)
     char text[32];
     struct io_address address;
     if (browsers_refuse_port(port)) {
-        (void)fprintf(
-            stderr, "kvapp sim: browsers refuse port %u: choose another one, or leave --port out\n",
-            port);
+        (void)fprintf(stderr,
+                      "kvapp sim: browsers refuse port %u: choose another one, or omit --port\n",
+                      port);
         return KV_ERR_ADDRESS;
     }
     (void)snprintf(text, sizeof text, "127.0.0.1:%u", port);
@@ -353,7 +353,7 @@ int watch_serve(const struct watch_recipe *recipe, uint16_t port)
         return 1;
     }
     if (recipe->scene == NULL) {
-        printf("looking for the end of this run\n");
+        printf("simulating to find the end of this run\n");
         (void)fflush(stdout);
         const uint64_t end_us = replay_find_end(recipe);
         web.recipe.from_us = end_us > LAST_US ? end_us - LAST_US : 0;
