@@ -62,12 +62,12 @@ const char *address_advice(struct slice address)
     for (size_t i = 0; i < address.size; i++) {
         const char byte = (char)address.data[i];
         if (byte == ' ' || byte == ';') {
-            return ", and commas between addresses";
+            return ", with commas between addresses";
         }
         colons += byte == ':';
         others += byte != ':' && strchr("0123456789abcdefABCDEF", byte) == NULL;
     }
-    return colons > 1 && others == 0 ? ", and brackets around an IPv6 address: [::1]:8080" : "";
+    return colons > 1 && others == 0 ? ", with brackets around an IPv6 address: [::1]:8080" : "";
 }
 
 enum address_zeros address_check_zeros(const char *address,
@@ -109,9 +109,10 @@ static int parse_member(const char *part, size_t size, bool numbered, uint64_t p
     if (numbered) {
         const char *equals = memchr(part, '=', size);
         if (equals == NULL) {
-            return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                             "member \"%.*s\" has no id, but others have: name all or none", shown,
-                             text);
+            return EXPLAINED(
+                KV_ERR_INVALID, error, error_size,
+                "member \"%.*s\" has no id, but others do: give ids for all members or for none",
+                shown, text);
         }
         ret_member->id = parse_number(part, (size_t)(equals - part), ID_MAX);
         if (ret_member->id == 0) {
@@ -124,13 +125,12 @@ static int parse_member(const char *part, size_t size, bool numbered, uint64_t p
     }
     uint64_t port = 0;
     if (size >= ADDRESS_SIZE_MAX || find_port(address, size, &port) == NULL) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         text == part
-                             ? "\"%.*s\" is not an address: host:port with a port in "
-                               "1..65535 is needed%s"
-                             : "what is before \"%.*s\" does not belong to an address: write "
-                               "only host:port%s",
-                         shown, text, address_advice(slice_of(address, size)));
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            text == part
+                ? "\"%.*s\" is not an address: expected host:port (port 1 to 65535)%s"
+                : "the text before \"%.*s\" is not part of an address: write only host:port%s",
+            shown, text, address_advice(slice_of(address, size)));
     }
     memcpy(ret_member->address, address, size);
     ret_member->address[size] = '\0';
@@ -152,7 +152,7 @@ int address_list_parse(const char *text, struct address_list *ret_members, char 
         }
         if (size == 0) {
             return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                             "the list of members \"%.*s\" has an empty part",
+                             "the list of members \"%.*s\" has an empty element",
                              strchr(text, '@') == NULL ? 200 : 0, text);
         }
         if (members.count == MEMBERS_MAX) {

@@ -6,6 +6,6 @@
 
 _Noreturn void assert_failed(const char *condition, const char *file, int line)
 {
-    last_words("kvapp: bug: %s:%d: %s does not hold", file, line, condition);
+    last_words("kvapp: bug: %s:%d: assertion failed: %s", file, line, condition);
     abort();
 }

@@ -49,7 +49,7 @@ bool log_terms_append(struct log_terms *terms, uint64_t term, uint64_t count)
     }
     if (term > last_term || terms->count == 0) {
         if (log_terms_reserve(terms, 1) != 0) {
-            memory_exhausted("the terms of the log");
+            memory_exhausted("the table of log terms");
         }
         terms->runs[terms->count++] =
             (struct log_terms_run){.first = terms->last + 1, .term = term};

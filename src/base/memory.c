@@ -23,7 +23,7 @@ static _Thread_local uint64_t *counter_in_use;
  * a status. */
 _Noreturn void memory_exhausted(const char *what)
 {
-    last_words("kvapp: out of memory: %s could not be had", what);
+    last_words("kvapp: out of memory: cannot allocate %s", what);
     abort();
 }
 

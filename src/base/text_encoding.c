@@ -73,5 +73,5 @@ const char *text_decode(struct slice bytes, struct buf *out)
     return text_decode_utf16(rest, encoding, out) == rest.size
                ? NULL
                : "this is UTF-16 text that ends in the middle of a character; save the file again, "
-                 "best as UTF-8";
+                 "preferably as UTF-8";
 }

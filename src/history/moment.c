@@ -162,7 +162,8 @@ static const struct history_base *find_base(struct moment *moment, struct moment
         }
         if (found != NULL && target.kind != MOMENT_END &&
             history->ranges[found->range].chain != range->chain) {
-            (void)history_fail(history, "%s: several chains have that %s; choose one with --chain",
+            (void)history_fail(history,
+                               "%s: several chains contain that %s; choose one with --chain",
                                history->name, noun);
             return NULL;
         }
@@ -234,8 +235,9 @@ bool moment_load(struct moment *moment, struct history *history, struct moment_t
     }
     if (is_etcd && etcd_revision_of(moment) != target.value) {
         return history_fail(history,
-                            "%s: etcd revision %" PRIu64 " has no state of its own, because entry "
-                            "%" PRIu64 " went on to etcd revision %" PRIu64 "; use --to-revision",
+                            "%s: etcd revision %" PRIu64
+                            " has no state of its own, because entry %" PRIu64
+                            " advanced to etcd revision %" PRIu64 "; use --to-revision",
                             history->name, target.value, kv_applied_index(moment->state.kv),
                             etcd_revision_of(moment));
     }

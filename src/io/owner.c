@@ -47,9 +47,10 @@ void io_explain_refusal(int64_t result, const char *directory, const char *path,
 {
     text[0] = '\0';
     if (result == -EROFS) {
-        (void)snprintf(text, size,
-                       "; a service of systemd needs the directory in ReadWritePaths=, a container "
-                       "needs a volume there, and a disk may have become read-only after errors");
+        (void)snprintf(
+            text, size,
+            "; under systemd, add the directory to ReadWritePaths=; in a container, mount a volume "
+            "there; otherwise check whether disk errors made the file system read-only");
     }
     if (result != -EACCES && result != -EPERM) {
         return;
@@ -65,26 +66,24 @@ void io_explain_refusal(int64_t result, const char *directory, const char *path,
     if (is_visible && about.st_uid == geteuid() && (about.st_mode & needed) == needed) {
         text[0] = '\0'; /* Something else forbids it, such as AppArmor. */
     } else if (is_visible && about.st_uid == geteuid()) {
-        (void)snprintf(text, size, "; %s has the permissions %04o: `chmod -R u+rwX %s` mends that",
-                       found, (unsigned)about.st_mode & 07777, directory);
+        (void)snprintf(text, size, "; %s has mode %04o: run `chmod -R u+rwX %s`", found,
+                       (unsigned)about.st_mode & 07777, directory);
     } else if (is_visible && strlen(found) < strlen(directory)) {
-        (void)snprintf(
-            text, size,
-            "; %s belongs to %s, and this process runs as %s: make the directory as root, "
-            "by `install -d -o %s %s`",
-            found, owner, self, self, directory);
+        (void)snprintf(text, size,
+                       "; %s belongs to %s, but this process runs as %s: create the directory as "
+                       "root with `install -d -o %s %s`",
+                       found, owner, self, self, directory);
     } else if (is_visible && about.st_uid != 0) {
         /* A service may need the files, while this user only wants to look at them. */
         (void)snprintf(text, size,
-                       "; %s belongs to %s, and this process runs as %s: run it as %s, or, if %s "
-                       "does not need the files any more, call `chown -R %s: %s` as root",
+                       "; %s belongs to %s, but this process runs as %s: run it as %s, or, if %s "
+                       "no longer needs the files, run `chown -R %s: %s` as root",
                        found, owner, self, owner, owner, self, directory);
     } else if (is_visible) {
         (void)snprintf(
             text, size,
-            "; %s belongs to %s, and this process runs as %s: `chown -R %s: %s`, as root, "
-            "mends that",
-            found, owner, self, self, directory);
+            "; %s belongs to %s, but this process runs as %s: run `chown -R %s: %s` as root", found,
+            owner, self, self, directory);
     }
     free(found);
 }

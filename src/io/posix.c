@@ -35,7 +35,7 @@ const char *io_error_sentence(int64_t result)
         return "its host name does not resolve";
     }
     if (result == IO_ERR_NAME_SILENT) {
-        return "its host name does not resolve: no name server answers";
+        return "its host name does not resolve: no name server responds";
     }
     if (result == IO_ERR_TLS) {
         return "TLS failed";

@@ -107,8 +107,8 @@ static bool use_pair(const struct io_tls *tls, SSL_CTX *context, struct tls_file
     if (!tls_file_sort(file->certificates, key)) {
         char cause[256];
         (void)snprintf(cause, sizeof cause,
-                       "it does not belong to the certificate in %s: use two files that were made "
-                       "together",
+                       "it does not match the certificate in %s: use the key that was created with "
+                       "that certificate",
                        tls_shown_path(path));
         return refuse("key", tls->files[KEY] != NULL ? tls->files[KEY] : path, cause, reason, size);
     }
@@ -118,7 +118,7 @@ static bool use_pair(const struct io_tls *tls, SSL_CTX *context, struct tls_file
     X509_free(certificate);
     const char *cause = ERR_reason_error_string(ERR_peek_error());
     return is_used ||
-           refuse("certificate", path, cause == NULL ? "OpenSSL refuses it" : cause, reason, size);
+           refuse("certificate", path, cause == NULL ? "OpenSSL rejects it" : cause, reason, size);
 }
 
 static bool use_certificate(const struct io_tls *tls, SSL_CTX *context, char *reason, size_t size)
@@ -130,18 +130,20 @@ static bool use_certificate(const struct io_tls *tls, SSL_CTX *context, char *re
     bool is_used = false;
     if (path == NULL) {
         return key_path == NULL ||
-               refuse("key", key_path, "no certificate is named to which it belongs", reason, size);
+               refuse("key", key_path, "no certificate is configured for it", reason, size);
     }
     if (!tls_file_read(path, tls->library, &file) || sk_X509_num(file.certificates) == 0) {
-        (void)refuse("certificate", path,
-                     file.key != NULL ? "it has only a key; are the two files mixed up?"
-                                      : file.cause,
-                     reason, size);
+        (void)refuse(
+            "certificate", path,
+            file.key != NULL
+                ? "it contains only a key; check whether the certificate and key files are swapped"
+                : file.cause,
+            reason, size);
     } else if (key_path != NULL &&
                (!tls_file_read(key_path, tls->library, &key_file) || key_file.key == NULL)) {
         (void)refuse("key", key_path, key_file.cause, reason, size);
     } else if (key_path == NULL && file.key == NULL) {
-        (void)snprintf(reason, size, "no file with a key is named, and there is none in %s", path);
+        (void)snprintf(reason, size, "no key file is configured, and %s contains no key", path);
     } else {
         is_used =
             use_pair(tls, context, &file, key_path != NULL ? key_file.key : file.key, reason, size);
@@ -170,8 +172,8 @@ static bool use_authorities(const struct io_tls *tls, SSL_CTX *context, char *re
         (void)SSL_CTX_add_client_CA(context, authority);
     }
     if (!is_read) {
-        (void)refuse("authorities", path,
-                     file.key != NULL ? "it has only a key; their certificate is in another file"
+        (void)refuse("CA certificates", path,
+                     file.key != NULL ? "it contains only a key; use the CA's certificate file"
                                       : file.cause,
                      reason, size);
     }
@@ -200,7 +202,7 @@ static void judge(const struct io_tls *tls, SSL_CTX *trusting, struct tls_verdic
 static int read_files(struct io_tls *tls, char *reason, size_t reason_size)
 {
     ERR_clear_error();
-    (void)snprintf(reason, reason_size, "OpenSSL does not work");
+    (void)snprintf(reason, reason_size, "OpenSSL cannot be initialized");
     tls->context = SSL_CTX_new_ex(tls->library, NULL, TLS_method());
     const bool is_read = tls->context != NULL && use_rules(tls->context) &&
                          use_certificate(tls, tls->context, reason, reason_size) &&
@@ -286,10 +288,10 @@ static int check_members(const struct io_tls *present, const struct io_tls *next
         if ((after.flaws & ~before.flaws & IO_TLS_UNTRUSTED) != 0) {
             members->refused = i;
             (void)snprintf(reason, reason_size,
-                           "another server has a certificate (%s) of an authority (%s) that is no "
-                           "longer in %s, and would be locked out: first give it a new certificate",
+                           "another server has a certificate (%s) from a CA (%s) that is no longer "
+                           "in %s, and would be locked out: give it a new certificate first",
                            after.subject, after.issuer,
-                           next->files[AUTHORITIES] == NULL ? "those that the system trusts"
+                           next->files[AUTHORITIES] == NULL ? "the system's trust store"
                                                             : next->files[AUTHORITIES]);
             return KV_ERR_IO;
         }
@@ -330,9 +332,9 @@ int io_tls_check_next(const struct io_tls *present, const struct io_tls *next,
     members->lack_authority = (of_members.flaws & ~old_flaws & IO_TLS_UNTRUSTED) != 0;
     if (members->lack_authority) {
         (void)snprintf(reason, reason_size,
-                       "the certificate in %s (%s) is signed by an authority (%s) that the other "
-                       "servers may not know yet: let --tls-ca of all servers name a file with the "
-                       "old and the new authority, and then send each one SIGHUP",
+                       "the certificate in %s (%s) is signed by a CA (%s) that the other servers "
+                       "may not trust yet: on all servers, put both the old and the new CA in the "
+                       "--tls-ca file, and then send each server SIGHUP",
                        options.certificate, of_members.subject, of_members.issuer);
         return KV_ERR_IO;
     }

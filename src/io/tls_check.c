@@ -13,7 +13,7 @@
 void tls_write_name(const X509_NAME *name, char text[TLS_NAME_SIZE])
 {
     if (X509_NAME_get_text_by_NID(name, NID_commonName, text, TLS_NAME_SIZE) < 0) {
-        (void)snprintf(text, TLS_NAME_SIZE, "without a name");
+        (void)snprintf(text, TLS_NAME_SIZE, "unnamed");
     }
     for (char *at = text; *at != '\0'; at++) {
         if ((unsigned char)*at < ' ' || *at == 0x7f) {
@@ -182,12 +182,11 @@ static void explain_time(const struct tls_verdict *verdict, const char *path, ui
     char now[TLS_MOMENT_SIZE];
     tls_write_moment(limit->ms, moment);
     tls_write_moment(now_ms, now);
-    (void)snprintf(text, size, "%s%s%sthe certificate in %s %s %s, and the clock here says %s: %s",
-                   is_authority ? "the authority (" : "", limit->authority,
-                   is_authority ? ") of " : "", path,
-                   has_begun ? "expired on" : "is not valid before", moment, now,
-                   has_begun ? "replace it, or set the clock right"
-                             : "set the clock right, or wait until then");
+    (void)snprintf(text, size, "%s%s%sthe certificate in %s %s %s, and the local time is %s: %s",
+                   is_authority ? "the CA (" : "", limit->authority, is_authority ? ") of " : "",
+                   path, has_begun ? "expired on" : "is not valid before", moment, now,
+                   has_begun ? "replace it, or correct the clock"
+                             : "correct the clock, or wait until then");
 }
 
 static void explain_trust(const struct tls_verdict *verdict, const struct io_tls_options *options,
@@ -203,22 +202,22 @@ static void explain_trust(const struct tls_verdict *verdict, const struct io_tls
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
     case X509_V_ERR_CERT_UNTRUSTED:
         (void)snprintf(text, size,
-                       "the certificate in %s (%s) is signed by an authority (%s) that is not in "
-                       "%s: use one of the servers' authority, or first add the new authority to "
-                       "--tls-ca of all servers and clients",
+                       "the certificate in %s (%s) is signed by a CA (%s) that is not in %s: use a "
+                       "certificate from the servers' CA, or first add the new CA to --tls-ca on "
+                       "all servers and clients",
                        path, verdict->subject, verdict->issuer,
-                       options->authorities == NULL ? "those that the system trusts"
+                       options->authorities == NULL ? "the system's trust store"
                                                     : options->authorities);
         break;
     case X509_V_ERR_INVALID_PURPOSE:
-        (void)snprintf(text, size,
-                       "the certificate in %s (%s) is not for servers: `kvapp cert` makes one that "
-                       "is",
-                       path, verdict->subject);
+        (void)snprintf(
+            text, size,
+            "the certificate in %s (%s) is not a server certificate: create one with `kvapp cert`",
+            path, verdict->subject);
         break;
     default:
-        (void)snprintf(text, size, "other servers refuse the certificate in %s (%s): %s", path,
-                       verdict->subject, X509_verify_cert_error_string(verdict->err));
+        (void)snprintf(text, size, "other servers would reject the certificate in %s (%s): %s",
+                       path, verdict->subject, X509_verify_cert_error_string(verdict->err));
         break;
     }
 }
@@ -234,7 +233,7 @@ void tls_verdict_explain(const struct tls_verdict *verdict, unsigned flaws,
     } else if ((flaws & IO_TLS_OTHER_NAME) != 0) {
         (void)snprintf(text, size,
                        "the certificate in %s (%s) is not valid for %s, the name of this server in "
-                       "--bind or --cluster: `kvapp cert` makes one that is",
+                       "--bind or --cluster: create a matching one with `kvapp cert`",
                        options->certificate, verdict->subject, options->host);
     } else {
         text[0] = '\0';

@@ -27,7 +27,7 @@ static const char *find(const struct sentence *table, size_t count, int reason)
 
 /* ---- the handshake ---- */
 
-#define REFUSED "the other side refused the certificate of this one"
+#define REFUSED "the other side rejected this side's certificate"
 
 /* If this side's certificate has expired or is not valid yet, writes that and returns true. The
  * other side's alert does not say whether the time or a name was wrong. */
@@ -43,7 +43,7 @@ static bool explain_own_time(const SSL *session, uint64_t now_ms, char text[TLS_
     }
     tls_write_moment(begins_ms > now_ms ? begins_ms : ends_ms, moment);
     tls_write_moment(now_ms, now);
-    (void)snprintf(text, TLS_ERROR_SIZE, REFUSED ": it %s %s, and the clock here says %s",
+    (void)snprintf(text, TLS_ERROR_SIZE, REFUSED ": it %s %s, and the local time is %s",
                    begins_ms > now_ms ? "is not valid before" : "expired on", moment, now);
     return true;
 }
@@ -51,25 +51,25 @@ static bool explain_own_time(const SSL *session, uint64_t now_ms, char text[TLS_
 void tls_explain_failure(const SSL *session, uint64_t now_ms, char text[TLS_ERROR_SIZE])
 {
     static const struct sentence sentences[] = {
-        {SSL_R_WRONG_VERSION_NUMBER, "the other side does not speak TLS here"},
-        {SSL_R_HTTP_REQUEST, "the other side does not speak TLS here"},
-        {SSL_R_UNSUPPORTED_PROTOCOL, "the other side speaks neither TLS 1.2 nor 1.3"},
-        {SSL_R_TLSV1_ALERT_PROTOCOL_VERSION, "the other side speaks neither TLS 1.2 nor 1.3"},
+        {SSL_R_WRONG_VERSION_NUMBER, "the other side does not speak TLS on this port"},
+        {SSL_R_HTTP_REQUEST, "the other side does not speak TLS on this port"},
+        {SSL_R_UNSUPPORTED_PROTOCOL, "the other side supports neither TLS 1.2 nor 1.3"},
+        {SSL_R_TLSV1_ALERT_PROTOCOL_VERSION, "the other side supports neither TLS 1.2 nor 1.3"},
         {SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE,
-         "the other side showed no certificate, and one is required"},
+         "the other side presented no certificate, but one is required"},
         {SSL_R_TLSV13_ALERT_CERTIFICATE_REQUIRED,
-         "the other side requires a certificate, and this one has shown none"},
+         "the other side requires a certificate, but this side presented none"},
         {SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE,
          "the other side refused the handshake; it may require a certificate"},
         {SSL_R_SSLV3_ALERT_BAD_CERTIFICATE,
-         REFUSED ": it is not valid for the name that the other side expects, or not yet valid by "
-                 "the clock there"},
-        {SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE, REFUSED ": it is for another purpose"},
+         REFUSED ": it is not valid for the name that the other side expects, or not yet valid "
+                 "according to the other side's clock"},
+        {SSL_R_SSLV3_ALERT_UNSUPPORTED_CERTIFICATE, REFUSED ": it is not valid for this purpose"},
         {SSL_R_SSLV3_ALERT_CERTIFICATE_REVOKED, REFUSED ": it is revoked"},
         {SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED, REFUSED ": it has expired, or is not yet valid"},
         {SSL_R_SSLV3_ALERT_CERTIFICATE_UNKNOWN, REFUSED},
-        {SSL_R_TLSV1_ALERT_UNKNOWN_CA, REFUSED ": it does not trust the authority that signed it"},
-        {SSL_R_TLSV1_ALERT_ACCESS_DENIED, REFUSED ": it may not connect"},
+        {SSL_R_TLSV1_ALERT_UNKNOWN_CA, REFUSED ": it does not trust the CA that signed it"},
+        {SSL_R_TLSV1_ALERT_ACCESS_DENIED, REFUSED ": access is denied"},
     };
     const unsigned long code = ERR_peek_error();
     const int reason = ERR_GET_REASON(code);
@@ -107,9 +107,9 @@ static void explain_time(X509_STORE_CTX *check, const char *subject, char text[T
     tls_write_moment((uint64_t)now_s * 1000, now);
     const bool is_authority = X509_STORE_CTX_get_error_depth(check) > 0;
     (void)snprintf(text, TLS_ERROR_SIZE,
-                   "the other side's certificate (%s) %s%s%s%s %s, and the clock here says %s",
-                   subject, is_authority ? "is signed by an authority (" : "",
-                   is_authority ? name : "", is_authority ? ") that " : "",
+                   "the other side's certificate (%s) %s%s%s%s %s, and the local time is %s",
+                   subject, is_authority ? "is signed by a CA (" : "", is_authority ? name : "",
+                   is_authority ? ") that " : "",
                    has_expired ? "expired on" : "is not valid before", moment, now);
 }
 
@@ -143,14 +143,15 @@ void tls_explain_refusal(X509_STORE_CTX *check, const char *name, char text[TLS_
     case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
     case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
-        (void)snprintf(text, TLS_ERROR_SIZE, "%s (%s) is signed by an authority (%s) that %s",
-                       which, subject, issuer, "this side does not trust");
+        (void)snprintf(text, TLS_ERROR_SIZE, "%s (%s) is signed by a CA (%s) that %s", which,
+                       subject, issuer, "this side does not trust");
         break;
     case X509_V_ERR_INVALID_PURPOSE:
-        (void)snprintf(text, TLS_ERROR_SIZE, "%s (%s) is for another purpose", which, subject);
+        (void)snprintf(text, TLS_ERROR_SIZE, "%s (%s) is not valid for this purpose", which,
+                       subject);
         break;
     default:
-        (void)snprintf(text, TLS_ERROR_SIZE, "%s (%s) is refused: %s", which, subject,
+        (void)snprintf(text, TLS_ERROR_SIZE, "%s (%s) was rejected: %s", which, subject,
                        X509_verify_cert_error_string(err));
         break;
     }

@@ -53,8 +53,8 @@ static int read_all(int file, struct buf *out)
 static bool read_bytes(const char *path, struct tls_file *file, struct buf *out)
 {
     if (secret_is_in(slice_of_string(path))) {
-        return explain(file, "it has the text of a key or certificate, and the path of a file is "
-                             "needed");
+        return explain(
+            file, "it contains the text of a key or certificate, but must be the path of a file");
     }
     if (path[0] == '\0') {
         return explain(file, "the path is empty");
@@ -65,7 +65,7 @@ static bool read_bytes(const char *path, struct tls_file *file, struct buf *out)
         (void)close(descriptor);
     }
     if (err == EACCES) {
-        return explain(file, "%s: the user of this process needs the right to read it",
+        return explain(file, "%s: make it readable by the user that runs this process",
                        io_error_sentence(-err));
     }
     if (err != 0) {
@@ -117,11 +117,10 @@ static bool take_key(struct tls_file *file, struct slice der, OSSL_LIB_CTX *libr
 
 static void explain_password(const char *path, struct tls_file *file)
 {
-    (void)explain(
-        file,
-        "it is protected by a password; `openssl pkey -in %.200s -out new-key.pem` writes "
-        "one without",
-        path);
+    (void)explain(file,
+                  "it is protected by a password; `openssl pkey -in %.200s -out new-key.pem` "
+                  "writes an unencrypted copy",
+                  path);
 }
 
 /* ---- DER ---- */
@@ -140,12 +139,12 @@ static void take_der(const char *path, struct slice der, OSSL_LIB_CTX *library,
     X509_SIG *encrypted = d2i_X509_SIG(NULL, &at, (long)der.size);
     if (package != NULL) {
         (void)explain(file,
-                      "it is in the format PKCS #12, and PEM is needed: `openssl pkcs12 -nodes -in "
+                      "it is in PKCS #12 format, but PEM is required: `openssl pkcs12 -nodes -in "
                       "%.200s -out new.pem` converts it",
                       path);
     } else if (list != NULL) {
         (void)explain(file,
-                      "it is in the format PKCS #7, and PEM is needed: `openssl pkcs7 -inform DER "
+                      "it is in PKCS #7 format, but PEM is required: `openssl pkcs7 -inform DER "
                       "-print_certs -in %.200s -out new.pem` converts it",
                       path);
     } else if (encrypted != NULL) {
@@ -253,13 +252,13 @@ static bool label_ends_with(struct slice label, const char *word)
 static void explain_label(const char *path, struct slice label, struct tls_file *file)
 {
     if (label_ends_with(label, "CERTIFICATE REQUEST")) {
-        (void)explain(file, "it has only the request for a certificate; an authority has to sign "
-                            "that, and to give the certificate back");
+        (void)explain(file, "it contains only a certificate signing request; have a CA sign it, "
+                            "and use the resulting certificate");
     } else if (label_ends_with(label, "PUBLIC KEY")) {
-        (void)explain(file, "it has only a public key");
+        (void)explain(file, "it contains only a public key");
     } else if (label_ends_with(label, "PKCS7")) {
         (void)explain(file,
-                      "it is in the format PKCS #7; `openssl pkcs7 -print_certs -in %.200s -out "
+                      "it is in PKCS #7 format; `openssl pkcs7 -print_certs -in %.200s -out "
                       "new.pem` converts it",
                       path);
     }
@@ -299,7 +298,7 @@ static bool take_blocks(const char *path, struct slice text, OSSL_LIB_CTX *libra
         found = next_block(&text, &block);
     }
     if (found == -1) {
-        return explain(file, "its end is missing, as if it were half written");
+        return explain(file, "it is truncated, or is still being written");
     }
     return found == 0;
 }
@@ -313,7 +312,7 @@ bool tls_file_read(const char *path, OSSL_LIB_CTX *library, struct tls_file *ret
     *ret_file = (struct tls_file){.certificates = sk_X509_new_null()};
     bool is_read = read_bytes(path, ret_file, &bytes);
     if (is_read) {
-        (void)explain(ret_file, "it has none in PEM format");
+        (void)explain(ret_file, "none was found in PEM format");
         drop_zeros_of_utf16(&bytes);
         if (find(buf_slice(&bytes), "-----BEGIN ", &at)) {
             is_read = take_blocks(path, buf_slice(&bytes), library, ret_file);

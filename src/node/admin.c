@@ -133,11 +133,12 @@ static void follow_proposal(struct kvapp_node *node, struct admin_wait *wait, in
         redirect(wait);
     } else if (err == KV_ERR_BUSY) {
         answer(node, wait, err,
-               "a change of the members or of the leader is under way: try again when it is done",
+               "a membership change or leadership transfer is in progress: try again when it has "
+               "finished",
                NULL);
     } else {
         answer(node, wait, err,
-               err == KV_ERR_INVALID ? "the change changes nothing" : kvapp_err_sentence(err),
+               err == KV_ERR_INVALID ? "the change would have no effect" : kvapp_err_sentence(err),
                NULL);
     }
 }
@@ -161,7 +162,7 @@ static void change(struct kvapp_node *node, struct admin_wait *wait)
 {
     if (newest_members(node)->joint) {
         answer(node, wait, KV_ERR_BUSY,
-               "a change of the members is under way: try again when it is done", NULL);
+               "a membership change is in progress: try again when it has finished", NULL);
         return;
     }
     struct plan_question question = admin_plan_question(node);
@@ -221,11 +222,11 @@ static void follow_change(struct kvapp_node *node, struct admin_wait *wait)
         answer(node, wait, 0, "", NULL);
     } else if (node->core.role != RAFT_LEADER || raft_term(node->core.raft) != wait->term) {
         answer(node, wait, KV_ERR_OUTCOME_UNKNOWN,
-               "leadership was lost, outcome unknown: list the members to see", NULL);
+               "leadership was lost, outcome unknown: check with `kvapp client member list`", NULL);
     } else if (shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
         answer(node, wait, KV_ERR_OUTCOME_UNKNOWN,
-               "no majority stored the change within 30 s, outcome unknown: list the members to "
-               "see",
+               "no majority stored the change within 30 s, outcome unknown: check with `kvapp "
+               "client member list`",
                NULL);
     }
 }
@@ -245,11 +246,11 @@ static void transfer(struct kvapp_node *node, struct admin_wait *wait)
     } else if (err == KV_ERR_NOT_LEADER) {
         redirect(wait);
     } else if (err == KV_ERR_BUSY) {
-        answer(node, wait, err, "leadership is being transferred already", NULL);
+        answer(node, wait, err, "a leadership transfer is already in progress", NULL);
     } else {
         char sentence[64] = "there is no other voter";
         if (target != 0) {
-            (void)snprintf(sentence, sizeof sentence, "node %" PRIu64 " is no voter", target);
+            (void)snprintf(sentence, sizeof sentence, "node %" PRIu64 " is not a voter", target);
         }
         answer(node, wait, err, sentence, NULL);
     }
@@ -263,8 +264,9 @@ static void follow_transfer(struct kvapp_node *node, struct admin_wait *wait)
     } else if ((leads && raft_transfer_target(node->core.raft) == 0) ||
                shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
         answer(node, wait, KV_ERR_TIMEOUT,
-               leads ? "the other server did not take over in time: this one leads on"
-                     : "no leader was elected in time",
+               leads
+                   ? "the other server did not take over in time, so this server remains the leader"
+                   : "no leader was elected in time",
                NULL);
     }
 }
@@ -282,7 +284,7 @@ static void follow_snapshot(struct kvapp_node *node, struct admin_wait *wait)
         answer(node, wait, 0, "", NULL);
     } else if (shared_now_ms(&node->shared) >= wait->from.deadline_ms) {
         answer(node, wait, KV_ERR_TIMEOUT,
-               "the snapshot is not on the disk yet; it goes on: ask again", NULL);
+               "the snapshot is still being written: try again to keep waiting for it", NULL);
     }
 }
 
@@ -330,7 +332,8 @@ void admin_submit(struct kvapp_node *node, const struct request *request,
             return;
         }
     }
-    answer(node, &taken, KV_ERR_BUSY, "too many such requests wait already: try again", NULL);
+    answer(node, &taken, KV_ERR_BUSY, "too many administrative requests are pending: try again",
+           NULL);
 }
 
 static void execute(struct kvapp_node *node, struct admin_wait *wait)
@@ -401,7 +404,7 @@ void admin_stop(struct kvapp_node *node)
     for (size_t i = 0; i < ADMIN_WAITING_MAX; i++) {
         struct admin_wait *wait = &node->admin.waits[i];
         if (wait->state != ADMIN_NONE) {
-            answer(node, wait, KV_ERR_STOPPED, "this server stops", NULL);
+            answer(node, wait, KV_ERR_STOPPED, "this server is shutting down", NULL);
         }
     }
 }

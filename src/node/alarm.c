@@ -86,7 +86,7 @@ static void watch_leader(struct kvapp_node *node, uint64_t now_ms)
             warn_leaderless(node, (now_ms - alarm->since_ms) / 1000);
         }
     } else if (alarm->is_logged && node->core.leader != 0) {
-        TRACE(&node->trace, TRACE_INFO, "there is a leader again, after %" PRIu64 " s without one",
+        TRACE(&node->trace, TRACE_INFO, "the cluster has a leader again after %" PRIu64 " s",
               (now_ms - alarm->since_ms) / 1000);
         alarm->is_logged = false;
     }
@@ -98,7 +98,7 @@ static void warn_silent(const struct kvapp_node *node, const struct raft_member 
                         uint64_t seconds)
 {
     TRACE(&node->trace, TRACE_WARN,
-          "node %" PRIu64 " at %s has taken no part for %" PRIu64
+          "node %" PRIu64 " at %s has been unavailable for %" PRIu64
           " s, so the cluster tolerates fewer failures: start it, or, if its disk is lost, replace "
           "it: `kvapp client member replace %" PRIu64 " NEW=HOST:PORT`",
           member->id, member->address, seconds, member->id);

@@ -185,12 +185,12 @@ void disk_full_step(struct kvapp_node *node)
         node->disk_full.since_us = now_us;
         node->disk_full.pause_us = PAUSE_MIN_US;
         TRACE(&node->trace, TRACE_WARN,
-              "the disk is full, there is no space for the log's next segment: as leader this "
-              "server transfers leadership or rejects puts; free some space, and the server "
-              "resumes automatically");
+              "the disk is full, so the next log segment cannot be allocated: if this server is "
+              "the leader, it transfers leadership or refuses writes. Free some disk space; the "
+              "server then resumes automatically");
         node->snapshot.retry_us = 0;
     } else if (!is_full && node->disk_full.is_full) {
-        TRACE(&node->trace, TRACE_INFO, "the disk has space again");
+        TRACE(&node->trace, TRACE_INFO, "disk space is available again");
     }
     node->disk_full.is_full = is_full;
     node->disk_full.has_ignored_entries = node->disk_full.has_ignored_entries && is_full;
@@ -213,11 +213,10 @@ static bool takes_nothing(const struct disk_full *full, size_t size)
 void disk_full_refuse(struct disk_full *full, const struct request *request)
 {
     request_fail(request, KV_ERR_FULL,
-                 full->is_full
-                     ? "the leader's disk is full, and its log has no room even for deletes: free "
-                       "some space on the disk; reads go on"
-                     : "the disks of a majority are full, and their logs have no room even for "
-                       "deletes: free some space on one of them; reads go on");
+                 full->is_full ? "the leader's disk is full, so even deletes are refused (reads "
+                                 "still work): free some disk space"
+                               : "the disks of a majority are full, so even deletes are refused "
+                                 "(reads still work): free some space on them");
 }
 
 static bool disk_is_full(const struct kvapp_node *node)
@@ -258,12 +257,10 @@ bool disk_full_rejects(struct kvapp_node *node, const struct request *request, s
         memory_refuse(&node->memory, request);
         return true;
     }
-    request_fail(
-        request, KV_ERR_FULL,
-        !node->disk_full.is_full
-            ? "the disks of a majority are full: puts are refused until one has "
-              "space again; reads and deletes go on"
-            : "the leader's disk is full: puts are refused until it has space again; reads and "
-              "deletes go on");
+    request_fail(request, KV_ERR_FULL,
+                 !node->disk_full.is_full ? "the disks of a majority are full: writes are refused "
+                                            "until space is freed; reads and deletes still work"
+                                          : "the leader's disk is full: writes are refused until "
+                                            "space is freed; reads and deletes still work");
     return true;
 }

@@ -164,7 +164,7 @@ static void check_leader(const struct kvapp_node *node, struct health *health)
             node->core.leader);
     } else if (health_list_absent(node, absent, sizeof absent) == 0) {
         add(health, HEALTH_NO_LEADER, node->config.id,
-            "no leader is known, although all voters are connected: an election is under way");
+            "no leader is known, although all voters are connected: an election is in progress");
     } else {
         add(health, HEALTH_NO_LEADER, node->config.id,
             "no leader is known, and this server cannot reach %s: start them or fix the network",
@@ -178,8 +178,8 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
     uint64_t member = 0;
     if (state_machine_lacks_memory(&node->machine)) {
         add(health, HEALTH_MEMORY_FULL, node->config.id,
-            "node %" PRIu64 " has no memory to apply entry %" PRIu64
-            " of the log: add memory, and the server resumes automatically or after a restart",
+            "node %" PRIu64 " does not have enough memory to apply log entry %" PRIu64
+            ": add memory; the server then resumes automatically or after a restart",
             node->config.id, kv_applied_index(node->machine.kv) + 1);
         return;
     }
@@ -193,7 +193,7 @@ static void check_memory(const struct kvapp_node *node, struct health *health)
         memory_advise(MEMORY_CLIENTS, memory->clients.buffers, text, sizeof text);
         add(health, HEALTH_MEMORY_LOW, node->config.id,
             "node %" PRIu64
-            " has no memory for large requests and replies, so they are delayed; %s",
+            " does not have enough memory for large requests and replies, so they are delayed; %s",
             node->config.id, text);
     }
 }
@@ -381,7 +381,7 @@ static void check_serving(struct kvapp_node *node, struct health *health)
     if (node->disk_full.is_full) {
         add(health, HEALTH_DISK_FULL, node->config.id,
             "the disk of node %" PRIu64
-            " is full: free some space, and the server resumes automatically",
+            " is full: free some space; the server then resumes automatically",
             node->config.id);
     }
     if (quarantine_explain_held(node, sentence)) {

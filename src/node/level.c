@@ -52,14 +52,15 @@ bool level_explain(const struct kvapp_node *node, const struct raft_member *memb
     }
     if (known == 0) {
         (void)snprintf(sentence, sentence_size,
-                       "node %" PRIu64 " at %s has not connected since the leader "
-                       "started, so its version is not known: start it, or remove it",
+                       "node %" PRIu64 " at %s has not connected since the leader started, so its "
+                                       "version is unknown: start it, or remove it",
                        member->id, member->address);
         return true;
     }
     (void)snprintf(sentence, sentence_size,
-                   "node %" PRIu64 " at %s runs an older version of kvapp, which "
-                   "understands feature level %" PRIu32 ", not %" PRIu32 ": upgrade it first",
+                   "node %" PRIu64
+                   " at %s runs an older version of kvapp, which supports feature level %" PRIu32
+                   ", not %" PRIu32 ": upgrade it first",
                    member->id, member->address, known, needed);
     return true;
 }
@@ -144,7 +145,8 @@ bool level_rejects_write(struct kvapp_node *node, const struct request *request,
         return level_rejects(node, request, encoded_command_level(command));
     }
     request_fail(request, KV_ERR_REFUSED,
-                 "the cluster remembers backups only after `kvapp client upgrade finish`");
+                 "the cluster cannot record backups at its feature level: run `kvapp client "
+                 "upgrade finish` first");
     return true;
 }
 
@@ -167,5 +169,5 @@ void level_step(struct kvapp_node *node)
     if (committed >= LEVEL_SECTORS) {
         storage_use_sector_layout(node->core.storage);
     }
-    TRACE(&node->trace, TRACE_INFO, "the cluster works at feature level %" PRIu32, committed);
+    TRACE(&node->trace, TRACE_INFO, "the cluster is at feature level %" PRIu32, committed);
 }

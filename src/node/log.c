@@ -87,7 +87,7 @@ static void write_held(struct log *log, struct log_line *line, uint64_t now_us)
 {
     char text[1100];
     uint64_t minutes = (now_us - line->since_us + PAUSE_MIN_US - 1) / PAUSE_MIN_US;
-    (void)snprintf(text, sizeof text, "%.1000s (%" PRIu64 " like this in %" PRIu64 " min)",
+    (void)snprintf(text, sizeof text, "%.1000s (%" PRIu64 " similar in the last %" PRIu64 " min)",
                    (const char *)line->text.data, line->held, minutes == 0 ? 1 : minutes);
     log->write(log->context, line->level, text);
     line->held = 0;

@@ -9,7 +9,7 @@
 enum { STATUS_DELAY_MS = 1000 };
 
 const char replay_sentence[] =
-    "this server has not caught up since it started: ask another one, or wait for a leader";
+    "this server has not caught up since it started: use another server, or wait for a leader";
 
 /* The seed keeps a mark from being used with another data directory. */
 static uint64_t checksum_of(const struct replay_mark *mark, uint64_t cluster_id,

@@ -69,15 +69,14 @@ static void fail(struct kvapp_node *node, uint64_t own)
 {
     const struct digests *digests = &node->digest;
     char sentence[sizeof node->error];
-    (void)snprintf(
-        sentence, sizeof sentence,
-        "at entry %" PRIu64 " the state of this server has the digest %016" PRIx64
-        " and that of the leader, node %" PRIu64 ", has %016" PRIx64
-        ": one of the two is wrong, and this server stops. Started again, it sets its log and "
-        "snapshots aside and is rebuilt by the others. When more servers than this one stop so, "
-        "leave them stopped and compare: 'kvapp client status' shows digests, 'kvapp inspect' "
-        "those of snapshots",
-        digests->held.index, own, digests->held_from, digests->held.digest);
+    (void)snprintf(sentence, sizeof sentence,
+                   "state digest mismatch at entry %" PRIu64 ": this server has %016" PRIx64
+                   ", but the leader, node %" PRIu64 ", has %016" PRIx64
+                   ". This server is shutting down. After a restart, it moves its log and "
+                   "snapshots aside and recovers from the other servers. If several servers stop "
+                   "with this error, leave them stopped and compare the digests with `kvapp client "
+                   "status` and, for snapshots, `kvapp inspect`",
+                   digests->held.index, own, digests->held_from, digests->held.digest);
     node_fail(node, KV_ERR_DIVERGED, sentence);
 }
 

@@ -125,8 +125,8 @@ static void give_up_read(struct state_machine *machine)
         const struct evidence evidence = watchdog_paused_evidence(node);
         quarantine_on_death(node, CRASH_MEMORY, &evidence);
         shared_stop(machine->shared, KV_ERR_NO_MEMORY,
-                    "a read needs more memory than this server can get: it stops, and can be "
-                    "started again at once");
+                    "a read needs more memory than this server can allocate: the server is "
+                    "shutting down, and can be restarted immediately");
     }
 }
 
@@ -136,15 +136,15 @@ static void note_memory(struct state_machine *machine)
         machine->missing_since_ms = shared_now_ms(machine->shared);
         if (machine->present == STATE_CALL_APPLY) {
             TRACE(machine->shared->trace, TRACE_WARN,
-                  "there is no memory to go on with entry %" PRIu64
-                  ": this server waits until it has more, and does not lead",
+                  "not enough memory to apply entry %" PRIu64
+                  ": this server waits for memory, and cannot be the leader meanwhile",
                   kv_applied_index(machine->kv) + 1);
         } else {
             TRACE(machine->shared->trace, TRACE_WARN,
-                  "there is no memory for a read: this server waits");
+                  "not enough memory for a read: waiting for memory");
         }
     } else if (machine->missing == 0 && machine->missing_since_ms != 0) {
-        TRACE(machine->shared->trace, TRACE_INFO, "there is memory again after %" PRIu64 " ms",
+        TRACE(machine->shared->trace, TRACE_INFO, "memory is available again after %" PRIu64 " ms",
               shared_now_ms(machine->shared) - machine->missing_since_ms);
         machine->missing_since_ms = 0;
     }

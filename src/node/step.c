@@ -203,8 +203,8 @@ static void stop_if_unreadable(struct kvapp_node *node, uint64_t now_ms)
     if (node->core.leader == 0 && now_ms - node->core.leaderless_ms >= UNREADABLE_MS &&
         storage_is_unreadable(node->core.storage)) {
         node_fail(node, KV_ERR_IO,
-                  "the log or a snapshot cannot be read, and no leader answers that could replace "
-                  "it: this server stops, and the next start tries to read it again");
+                  "the log or a snapshot cannot be read, and no leader is reachable to replace it: "
+                  "this server is shutting down, and will try to read it again after a restart");
     }
 }
 
@@ -334,8 +334,8 @@ void step_snapshot_received(struct kvapp_node *node, const struct storage_snapsh
     cluster_clock_reach(&node->clock, io_now_us(node->io), time_ms);
     if (step_event(node, event) != 0) {
         node_fail(node, KV_ERR_DAMAGED,
-                  "the snapshot that was received contradicts what is known "
-                  "to be committed: one of the two servers is damaged");
+                  "the received snapshot contradicts the committed log: the data of this server or "
+                  "of the sender is damaged");
     }
 }
 

@@ -144,8 +144,7 @@ static void read_again(struct node_tls *own, bool is_retry)
         return;
     }
     own->refused[0] = '\0';
-    TRACE(own->shared->trace, TRACE_INFO, "TLS: read the certificate in %s again",
-          own->certificate);
+    TRACE(own->shared->trace, TRACE_INFO, "TLS: reloaded the certificate in %s", own->certificate);
     own->next_warning_ms = 0;
     warn(own);
 }
@@ -212,22 +211,20 @@ static int check_mode(const struct node_tls *own, const struct kvapp_node_option
     /* While a server runs, its options may be set one after the other. */
     if (own->shared->state == NODE_STARTING && options->tls_certificate == NULL && wants_tls) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "there are options for TLS, but no certificate, without which every "
-                         "connection would be plain");
+                         "TLS options are set, but there is no certificate, so all connections "
+                         "would be unencrypted");
     }
     if (options->tls != KVAPP_TLS_REQUIRE) {
         return 0;
     }
     if (options->tls_certificate == NULL) {
-        return EXPLAINED(
-            KV_ERR_INVALID, error, error_size,
-            "TLS needs a certificate: --tls-cert, --tls-key and --tls-ca name its files");
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "TLS needs a certificate: set --tls-cert, --tls-key and --tls-ca");
     }
     if (own->shared->state == NODE_SERVING && own->mode == KVAPP_TLS_OFF) {
-        return EXPLAINED(
-            KV_ERR_INVALID, error, error_size,
-            "clients and servers without TLS would be cut off: set tls to allow first, "
-            "and to require when all of them use it");
+        return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                         "clients and servers without TLS would be locked out: set tls to allow "
+                         "first, and to require once all of them use TLS");
     }
     return 0;
 }
@@ -289,7 +286,7 @@ int node_tls_change(struct node_tls *own, const struct kvapp_node_options *optio
     }
     if (own->shared->state == NODE_STARTING && files.certificate != NULL && !is_on) {
         TRACE(own->shared->trace, TRACE_WARN,
-              "every connection is plain: there is a certificate, but TLS is off");
+              "all connections are unencrypted: a certificate is configured, but TLS is off");
     }
     own->mode = is_on ? options->tls : KVAPP_TLS_OFF;
     own->clients = clients[options->tls_clients];

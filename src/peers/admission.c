@@ -66,8 +66,9 @@ static void finish(struct kvapp_node *node, uint64_t cluster_id)
 
 static void begin_cluster(struct kvapp_node *node)
 {
-    TRACE(&node->trace, TRACE_INFO,
-          "no server in --cluster has data: a new cluster begins when all of them are connected");
+    TRACE(
+        &node->trace, TRACE_INFO,
+        "no server in --cluster has data: a new cluster is created once all of them are connected");
     finish(node, node->config.cluster_id);
 }
 
@@ -77,11 +78,11 @@ static void put_answer(const struct kvapp_node *node, size_t place, struct buf *
     const char *address = node->config.members.at[place].address;
     const char *state = "has no data either";
     if (!is_fresh(node, answer)) {
-        state = "does not answer";
+        state = "does not respond";
     } else if (answer->state == ADMISSION_REFUSED) {
         state = "has data";
     } else if (answer->cluster_id != node->config.cluster_id) {
-        state = "has another list of servers in --cluster";
+        state = "has a different --cluster list";
     }
     buf_print(out, "%s%s %s%s%s%s", out->size == 0 ? "" : "; ", address, state,
               answer->text[0] == '\0' ? "" : " (", answer->text,
@@ -103,10 +104,11 @@ static void report(struct kvapp_node *node)
             put_answer(node, i, &text);
         }
     }
-    TRACE(&node->trace, TRACE_WARN,
-          "the data directory %s is empty. This server waits until no other server has data, or "
-          "until the leader lets it replace the one that had its address: %.*s",
-          node->config.data_dir, (int)text.size, (const char *)text.data);
+    TRACE(
+        &node->trace, TRACE_WARN,
+        "the data directory %s is empty. This server is waiting until all others report that they "
+        "have no data, or until the leader lets it replace the member that had its address: %.*s",
+        node->config.data_dir, (int)text.size, (const char *)text.data);
     buf_done(&text);
 }
 
@@ -198,8 +200,8 @@ int admission_answered(struct kvapp_node *node, struct slice payload)
     if (response.state == ADMISSION_ADMITTED) {
         TRACE(&node->trace, TRACE_WARN,
               "the data directory is empty. This server joins cluster %016" PRIx64
-              " as node %" PRIu64 ", gets the data from the others, and takes the place of the "
-              "member that had its address",
+              " as node %" PRIu64
+              ", copies the data from the others, and replaces the member that had its address",
               response.cluster_id, response.id);
         node->config.id = response.id;
         memcpy(node->config.join, node->peers->join.address, sizeof node->config.join);
@@ -272,16 +274,15 @@ static void explain_no_leader(struct kvapp_node *node, const char *address,
     }
     const size_t lost = count_lost(node, address);
     if (voters == 0 || voters - lost > voters / 2) {
-        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE, "and no leader at the moment");
+        (void)snprintf(ret_text, REFUSAL_TEXT_SIZE, "but currently no leader");
         return;
     }
-    (void)snprintf(
-        ret_text, REFUSAL_TEXT_SIZE,
-        "%zu of %zu servers have empty data directories, so there is no leader. Are disks "
-        "not mounted? Then mount them and start these servers again. If the data are "
-        "lost: `kvapp recover` makes a new cluster from the directory that is left, and "
-        "`kvapp restore` from a backup",
-        lost, voters);
+    (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
+                   "%zu of %zu servers have empty data directories, so there is no leader. If "
+                   "their disks are not mounted, mount them and restart these servers. If the data "
+                   "is lost, rebuild the cluster from the remaining directory with `kvapp "
+                   "recover`, or from a backup with `kvapp restore`",
+                   lost, voters);
     if (node->peers->admission.warned_term != raft_term(node->core.raft) + 1) {
         node->peers->admission.warned_term = raft_term(node->core.raft) + 1;
         TRACE(&node->trace, TRACE_WARN, "%s", ret_text);

@@ -87,10 +87,10 @@ static void warn(struct kvapp_node *node, uint64_t id, uint64_t cluster_id, cons
     }
     node->alarms.new_cluster_refused = true;
     TRACE(&node->trace, TRACE_WARN,
-          "the log here is empty, but node %" PRIu64 " of cluster %016" PRIx64
-          " at %s has data: this server begins no new cluster without it. Is a disk not mounted "
-          "here? Stop this server, mount the disk and start it again. If a new cluster is wanted, "
-          "stop that node first, then start this server again",
+          "this server's log is empty, but node %" PRIu64 " of cluster %016" PRIx64
+          " at %s has data, so this server will not create a new cluster. If its disk is not "
+          "mounted, stop this server, mount the disk and restart. To create a new cluster anyway, "
+          "stop that node first, then restart this server",
           id, cluster_id, address);
 }
 

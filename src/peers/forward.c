@@ -414,9 +414,8 @@ static void end_expired(struct kvapp_node *node, uint64_t until_ms, const char *
     }
 }
 
-static const char lost_sentence[] =
-    "the leader was lost or did not answer, outcome unknown: the write may or may not have taken "
-    "effect";
+static const char lost_sentence[] = "the leader was lost or did not reply, outcome unknown: the "
+                                    "write may or may not have taken effect";
 
 /* Whether this server would know by now if the request's entry was applied. Otherwise a snapshot
  * may have replaced it, or the leader has yet to send the answer. */
@@ -574,7 +573,8 @@ void forward_expire(struct kvapp_node *node)
 void forward_stop(struct kvapp_node *node)
 {
     end_expired(node, UINT64_MAX,
-                "this server stops, outcome unknown: the write may or may not have taken effect");
+                "this server is shutting down, outcome unknown: the write may or may not have "
+                "taken effect");
 }
 
 void forwards_start(struct kvapp_node *node, uint64_t random)

@@ -139,8 +139,8 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
         request_fail(&taken, KV_ERR_BUSY, NULL);
     } else if (request.has_users && !user_changes_are_known(node, request.users)) {
         request_fail(&taken, KV_ERR_BUSY,
-                     "this server has not yet applied the newest change of a user: try again, or "
-                     "use another server");
+                     "this server has not yet applied the latest change to the users: try again, "
+                     "or use another server");
     } else {
         submit_here(&taken, request.command);
     }

@@ -43,9 +43,9 @@ int handshake_check_member(const struct kvapp_node *node, const struct peer_hell
     if (member != NULL && member->incarnation != 0 && member->incarnation != hello->incarnation) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
                          "node %" PRIu64
-                         " has another data directory than the cluster knows of it: was its disk "
-                         "wiped or replaced? What it acknowledged is lost there; replace it by a "
-                         "server with a new id (member replace) that starts with --join",
+                         " has a different data directory than before, so it lacks the writes that "
+                         "it acknowledged. If its disk was wiped or replaced, use `kvapp client "
+                         "member replace`, and start the server with a new id and --join",
                          hello->from);
     }
     return 0;
@@ -71,10 +71,10 @@ static int check_log(const struct kvapp_node *node, const struct peer_hello *hel
     }
     return EXPLAINED(
         KV_ERR_OUTDATED, ret_text, REFUSAL_TEXT_SIZE,
-        "node %" PRIu64 " comes back in term %" PRIu64 " with a log up to entry %" PRIu64
-        ", but has acknowledged entry %" PRIu64 " in term %" PRIu64
-        ": its data directory is an older copy. Replace it by a server with a new id "
-        "(member replace) that starts with --join",
+        "node %" PRIu64 " reconnected in term %" PRIu64 " with a log up to entry %" PRIu64
+        ", but had acknowledged entry %" PRIu64 " in term %" PRIu64
+        ": its data directory is an outdated copy. Use `kvapp client member replace`, and start "
+        "the server with a new id and --join",
         hello->from, hello->term, hello->last_index, match, raft_term(node->core.raft));
 }
 
@@ -85,17 +85,17 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     const struct kvapp_node *node = inbound->node;
     if (hello->protocol_min > PEER_PROTOCOL_MAX || hello->protocol_max < PEER_PROTOCOL_MIN) {
         return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
-                         "this server speaks peer protocol %d to %d, not %u to %u",
+                         "this server supports peer protocol %d to %d, not %u to %u",
                          PEER_PROTOCOL_MIN, PEER_PROTOCOL_MAX, hello->protocol_min,
                          hello->protocol_max);
     }
     const uint32_t level = node->core.raft == NULL ? 0 : level_of(newest_members(node));
     if (hello->protocol_max < level) {
-        return EXPLAINED(
-            KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
-            "node %" PRIu64 " runs an older version of kvapp, which understands feature "
-            "level %u: the cluster has level %" PRIu32 ", so start a newer version there",
-            hello->from, hello->protocol_max, level);
+        return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
+                         "node %" PRIu64 " runs an older version of kvapp, which supports feature "
+                                         "level %u, but the cluster is at level %" PRIu32
+                         ": upgrade that server",
+                         hello->from, hello->protocol_max, level);
     }
     int err = inbound_check_tls(inbound, hello, ret_text);
     if (err != 0 || hello->purpose == PEER_JOIN) {
@@ -104,22 +104,22 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     if (hello->cluster_id != node->cluster_id) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
                          "this server belongs to cluster %016" PRIx64 ", not %016" PRIx64
-                         ": do the lists of members differ? A new server of a cluster that runs is "
-                         "started with --join and an empty directory",
+                         ": check that all servers have the same --cluster list. To add a server "
+                         "to a running cluster, start it with --join and an empty data directory",
                          node->cluster_id, hello->cluster_id);
     }
     if (hello->to != node->config.id || hello->from == node->config.id) {
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
-                         "node %" PRIu64 " looks for node %" PRIu64
-                         " here, but this is node %" PRIu64,
+                         "node %" PRIu64 " expects node %" PRIu64
+                         " at this address, but this is node %" PRIu64,
                          hello->from, hello->to, node->config.id);
     }
     if (has_lost_its_id(node, hello)) {
         /* Not KV_ERR_REMOVED, which would stop a new server that is only being moved. */
         return EXPLAINED(KV_ERR_FOREIGN, ret_text, REFUSAL_TEXT_SIZE,
                          "the id %" PRIu64
-                         " now belongs to a new server at %.150s: stop this one if "
-                         "it was removed, or else start it at that address",
+                         " now belongs to a new server at %.150s: stop the old server if it was "
+                         "removed, or else start it at that address",
                          hello->from, node_member(&node->core, hello->from)->address);
     }
     err = handshake_check_member(node, hello, ret_text);
@@ -159,7 +159,7 @@ static void note_refusal(struct kvapp_node *node, const struct peer_hello *hello
 {
     struct refusal *refusal = find_slot(node, hello);
     if (refusal->err != err) {
-        TRACE(&node->trace, TRACE_WARN, "a server was refused: %s", text);
+        TRACE(&node->trace, TRACE_WARN, "refused a server: %s", text);
     }
     refusal->err = err;
     refusal->last_index = hello->last_index;

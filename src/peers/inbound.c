@@ -112,7 +112,7 @@ void inbound_recheck_members(struct kvapp_node *node)
         if (inbound->from != 0 && !inbound->closing &&
             handshake_check_member(node, &hello, text) != 0) {
             TRACE(&node->trace, TRACE_WARN,
-                  "closing the connection of a server that is not accepted any more: %s", text);
+                  "closing the connection from a server that is no longer accepted: %s", text);
             start_close(inbound);
         }
     }
@@ -176,10 +176,10 @@ static void refuse_bytes(struct inbound *inbound, size_t size, int error)
     char peer[ADDRESS_SIZE_MAX];
     io_stream_peer(inbound->stream, peer);
     TRACE(&inbound->node->trace, TRACE_WARN,
-          "the connection of %s to the raft port is closed: %s%s%s", peer,
-          inbound_wants_tls(inbound) ? "it begins with TLS, and this server has no certificate"
+          "closed the connection from %s to the peer port: %s%s%s", peer,
+          inbound_wants_tls(inbound) ? "it uses TLS, but this server has no certificate"
                                      : kvapp_err_sentence(error),
-          may_be_client ? "; if it is a client: they are served at " : "",
+          may_be_client ? "; clients must connect to " : "",
           may_be_client ? inbound->node->config.client_address : "");
     if (step == WRONG_PORT_CLOSE) {
         start_close(inbound);
@@ -241,7 +241,7 @@ static void on_accepted(struct io_accept *accept, struct io_stream *stream, int6
 {
     struct kvapp_node *node = CONTAINER_OF(accept, struct peers, accept)->node;
     if (stream == NULL) {
-        TRACE(&node->trace, TRACE_WARN, "cannot accept the connection of another server: %s",
+        TRACE(&node->trace, TRACE_WARN, "cannot accept a connection from another server: %s",
               io_error_sentence(error));
         return;
     }
@@ -291,7 +291,7 @@ bool inbound_is_connected(const struct peers *peers, uint64_t from)
 
 void inbound_reject(struct kvapp_node *node, uint64_t from, const char *reason)
 {
-    TRACE(&node->trace, TRACE_WARN, "a message of node %" PRIu64 " was refused: %s", from, reason);
+    TRACE(&node->trace, TRACE_WARN, "rejected a message from node %" PRIu64 ": %s", from, reason);
     inbound_close(node->peers, from, PEER_MESSAGES);
 }
 

@@ -47,7 +47,8 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
         return;
     }
     if (welcome->cluster_id == 0) {
-        outbound_close(&node->peers->join, "it has no data yet, and waits for others itself");
+        outbound_close(&node->peers->join,
+                       "it has no data yet, and is itself waiting for other servers");
         return;
     }
     if (node->core.raft != NULL) { /* The answer for join_verify. */
@@ -60,8 +61,8 @@ void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome)
     node->cluster_id = welcome->cluster_id;
     TRACE(&node->trace, TRACE_INFO,
           "joining cluster %016" PRIx64 " of node %" PRIu64
-          " at %s; if this server is no member yet, "
-          "add it by `kvapp client --cluster %s member add %" PRIu64 "=%s`",
+          " at %s; if this server is not a member yet, add it with `kvapp client --cluster %s "
+          "member add %" PRIu64 "=%s`",
           welcome->cluster_id, welcome->id, node->config.join, node->config.join, node->config.id,
           node->config.address);
     stop_asking(&node->peers->join);

@@ -109,7 +109,7 @@ static int take_refusal(struct outbound *outbound, const struct peer_welcome *we
     if (outbound->refused != welcome->status) {
         outbound->refused = welcome->status;
         outbound->is_failure_logged = true;
-        TRACE(&node->trace, TRACE_WARN, "the server at %s refused this one: %.*s",
+        TRACE(&node->trace, TRACE_WARN, "the server at %s refused this server: %.*s",
               outbound->address, (int)welcome->text.size, (const char *)welcome->text.data);
     }
     outbound->refusing_cluster = welcome->cluster_id;
@@ -185,8 +185,8 @@ static int take_frame(void *context, const struct frame *frame)
 static const char *frame_error_sentence(const struct outbound *outbound, int err)
 {
     return outbound->state == OUTBOUND_HANDSHAKE && err == KV_ERR_MALFORMED
-               ? "that is not the port for members; use the address in the other server's "
-                 "--bind, not the one for clients"
+               ? "that is not a peer port; use the other server's --bind address, not its client "
+                 "address"
                : kvapp_err_sentence(err);
 }
 
@@ -260,7 +260,7 @@ static void on_connected(struct io_dial *dial, struct io_stream *stream, int64_t
     outbound->stream = stream;
     io_stream_resend_soon(node->io, stream);
     if (node->shared.state == NODE_CLOSING) {
-        outbound_close(outbound, "this server stops");
+        outbound_close(outbound, "this server is shutting down");
         return;
     }
     outbound->out.stream = stream;
@@ -289,11 +289,11 @@ static void on_timer(struct io_timer *timer)
         io_dial_cancel(outbound->node->io, &outbound->dial);
         break;
     case OUTBOUND_UP:
-        outbound_close(outbound,
-                       outbound->is_leaving ? "the peer is no member" : "the peer does not reply");
+        outbound_close(outbound, outbound->is_leaving ? "the peer is not a member"
+                                                      : "the peer does not reply");
         break;
     default:
-        outbound_close(outbound, "the peer did not answer the handshake");
+        outbound_close(outbound, "the peer did not reply to the handshake");
         break;
     }
 }

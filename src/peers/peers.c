@@ -88,13 +88,13 @@ static void leave(struct kvapp_node *node, size_t slot)
         outbound->is_leaving = true;
         outbound->is_failure_logged = true;
         TRACE(&node->trace, TRACE_INFO,
-              "closing the connection to node %" PRIu64 ", which is no member", outbound->id);
+              "closing the connection to node %" PRIu64 ", which is not a member", outbound->id);
         snapshot_send_leave(&node->peers->snapshot_sends[slot]);
         if (outbound->state == OUTBOUND_UP) {
             outbound_set_timeout(outbound, LEAVING_US);
         } else {
             io_timer_cancel(node->io, &outbound->retry);
-            outbound_close(outbound, "the peer is no member");
+            outbound_close(outbound, "the peer is not a member");
         }
     }
     if (is_closed(node->peers, slot) &&
@@ -347,7 +347,7 @@ static void stop(struct outbound *outbound)
 {
     outbound->is_failure_logged = true; /* Log no failures that this server causes itself. */
     io_timer_cancel(outbound->node->io, &outbound->retry);
-    outbound_close(outbound, "this server stops");
+    outbound_close(outbound, "this server is shutting down");
 }
 
 void peers_stop(struct peers *peers)

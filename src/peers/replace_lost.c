@@ -34,12 +34,11 @@ static int refuse_missing(const struct plan_question *question, size_t missing,
                           char sentence[PLAN_SENTENCE_SIZE])
 {
     const struct raft_member *member = &question->present->members[missing];
-    return EXPLAINED(
-        KV_ERR_REFUSED, sentence, PLAN_SENTENCE_SIZE,
-        "all other voters must be connected and up to date first, and node %" PRIu64
-        " at %s is not: start it, or remove it if it is lost, too (`kvapp client member "
-        "remove %" PRIu64 "`)",
-        member->id, member->address, member->id);
+    return EXPLAINED(KV_ERR_REFUSED, sentence, PLAN_SENTENCE_SIZE,
+                     "all other voters must be connected and up to date first, and node %" PRIu64
+                     " at %s is not: start it, or remove it if it is also lost (`kvapp client "
+                     "member remove %" PRIu64 "`)",
+                     member->id, member->address, member->id);
 }
 
 /* Takes the learners at this address out of `wanted`: their servers have lost their data as well,
@@ -80,8 +79,8 @@ int replace_lost_admit(const struct plan_question *question, const char *address
     }
     if (id == 0) {
         return EXPLAINED(KV_ERR_INVALID, sentence, PLAN_SENTENCE_SIZE,
-                         "no member has the address %s: add it, by `kvapp client member add N=%s` "
-                         "with an id N that no server ever had",
+                         "no member has the address %s: add it with `kvapp client member add "
+                         "N=%s`, where N is an id that has never been used",
                          address, address);
     }
     const size_t missing = find_missing(question, lost);
@@ -91,11 +90,11 @@ int replace_lost_admit(const struct plan_question *question, const char *address
     struct raft_membership wanted = *present;
     drop_learners(&wanted, address);
     if (wanted.count == RAFT_MEMBERS_MAX) {
-        return EXPLAINED(
-            KV_ERR_REFUSED, sentence, PLAN_SENTENCE_SIZE,
-            "a cluster has at most %d members, and for a moment there would be one more: "
-            "`kvapp client member remove %" PRIu64 "`, then `member add`",
-            RAFT_MEMBERS_MAX, id);
+        return EXPLAINED(KV_ERR_REFUSED, sentence, PLAN_SENTENCE_SIZE,
+                         "a cluster has at most %d members, and the replacement would briefly "
+                         "exceed that: run `kvapp client member remove %" PRIu64
+                         "`, then `member add`",
+                         RAFT_MEMBERS_MAX, id);
     }
     do {
         id += ID_STEP;
@@ -159,7 +158,7 @@ int replace_lost_propose(struct kvapp_node *node, const char *address, uint64_t 
         err = step_change_members(node, &wanted);
     }
     if (err == KV_ERR_BUSY) {
-        (void)snprintf(sentence, PLAN_SENTENCE_SIZE, "another change of the members is under way");
+        (void)snprintf(sentence, PLAN_SENTENCE_SIZE, "another membership change is in progress");
     } else if (err == 0) {
         TRACE(&node->trace, TRACE_WARN,
               "the server at %s has an empty data directory, and joins as node %" PRIu64, address,

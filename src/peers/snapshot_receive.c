@@ -91,7 +91,7 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
     snapshot_stop(node);
     if (transfer->state != SNAPSHOT_RECEIVE_IDLE) {
         storage_receive_abandon(node->core.storage);
-        end(transfer, SNAPSHOT_FAILED, "another leader sends a snapshot");
+        end(transfer, SNAPSHOT_FAILED, "another leader is sending a snapshot");
     }
     *transfer = (struct snapshot_receive){
         .state = SNAPSHOT_RECEIVE_STARTING,
@@ -100,7 +100,7 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         .receive.on_done = on_stored,
     };
     TRACE(&node->trace, TRACE_INFO,
-          "node %" PRIu64 " sends a snapshot up to entry %" PRIu64 ", %" PRIu64 " bytes",
+          "node %" PRIu64 " is sending a snapshot up to entry %" PRIu64 ", %" PRIu64 " bytes",
           offer->from, offer->index, offer->size);
     const struct storage_snapshot_offer wanted_file = {
         .index = offer->index,

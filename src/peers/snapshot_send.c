@@ -104,8 +104,8 @@ static void connect_to_member(struct snapshot_send *transfer)
 {
     const struct storage_snapshot_offer *offer = &transfer->file.offer;
     TRACE(&transfer->outbound.node->trace, TRACE_INFO,
-          "node %" PRIu64 " is too far behind: the snapshot up to entry %" PRIu64 ", %" PRIu64
-          " bytes, is sent to it",
+          "node %" PRIu64 " is too far behind: sending the snapshot up to entry %" PRIu64
+          ", %" PRIu64 " bytes",
           transfer->outbound.id, offer->index, offer->size);
     transfer->state = SNAPSHOT_SEND_CONNECTING;
     outbound_connect(&transfer->outbound);
@@ -156,7 +156,7 @@ void snapshot_send_start(struct snapshot_send *transfer, const struct raft_messa
     if (transfer->state != SNAPSHOT_SEND_IDLE) {
         /* A transfer from an earlier term has not ended yet. It ends now, and this request fails
          * with it, so that Raft asks again. */
-        end(transfer, false, "Raft asks for another one");
+        end(transfer, false, "superseded by another snapshot");
         transfer->index = message->snapshot_request.index;
         transfer->ok = false;
         return;
@@ -206,7 +206,7 @@ static void begin_stream(struct snapshot_send *transfer, uint64_t offset)
 {
     if (offset > 0) {
         TRACE(&transfer->outbound.node->trace, TRACE_INFO,
-              "node %" PRIu64 " already has the first %" PRIu64 " bytes of it",
+              "node %" PRIu64 " already has the first %" PRIu64 " bytes of the snapshot",
               transfer->outbound.id, offset);
     }
     transfer->state = SNAPSHOT_SEND_STREAMING;
@@ -241,7 +241,7 @@ int snapshot_send_frame(struct outbound *outbound, const struct frame *frame)
         break;
     case SNAPSHOT_DAMAGED:
         snapshot_renew(&outbound->node->snapshot);
-        end(transfer, false, "it arrived damaged, so a new snapshot is made");
+        end(transfer, false, "it arrived damaged, so a new snapshot will be taken");
         close_file(transfer);
         break;
     case SNAPSHOT_FAILED:
@@ -266,7 +266,7 @@ void snapshot_send_sent(struct outbound *outbound)
 void snapshot_send_down(struct outbound *outbound)
 {
     struct snapshot_send *transfer = snapshot_send_of(outbound);
-    end(transfer, false, "the connection broke");
+    end(transfer, false, "the connection was lost");
 }
 
 void snapshot_send_renew(struct snapshot_send *transfer)
@@ -276,7 +276,7 @@ void snapshot_send_renew(struct snapshot_send *transfer)
 
 void snapshot_send_leave(struct snapshot_send *transfer)
 {
-    end(transfer, false, "the server is no member any more");
+    end(transfer, false, "the server is no longer a member");
     close_file(transfer);
 }
 
@@ -304,7 +304,7 @@ void snapshot_sends_step(struct kvapp_node *node)
         bool active =
             transfer->state != SNAPSHOT_SEND_IDLE && transfer->state != SNAPSHOT_SEND_ENDED;
         if (active && !leads(transfer)) {
-            end(transfer, false, "this server does not lead any more");
+            end(transfer, false, "this server is no longer the leader");
         } else if (active && snapshot_send_index(transfer) < raft_base_index(node->core.raft)) {
             end(transfer, false, "the log after it was compacted");
         }
@@ -328,7 +328,7 @@ void snapshot_send_init(struct snapshot_send *transfer)
 void snapshot_sends_stop(struct peers *peers)
 {
     for (size_t i = 0; i < peers->outbound_count; i++) {
-        end(&peers->snapshot_sends[i], false, "this server stops");
+        end(&peers->snapshot_sends[i], false, "this server is shutting down");
         close_file(&peers->snapshot_sends[i]);
     }
 }

@@ -61,8 +61,7 @@ void outbound_close_failed_tls(struct outbound *outbound)
     if (outbound->state != OUTBOUND_CLOSING) {
         TRACE(&node->trace, may_be_plain ? TRACE_INFO : TRACE_WARN,
               "TLS with the server at %s failed%s: %s", outbound->address,
-              may_be_plain ? ", so this one tries a plain connection" : "",
-              io_tls_error(outbound->stream));
+              may_be_plain ? ", retrying without TLS" : "", io_tls_error(outbound->stream));
     }
     outbound_close(outbound, NULL);
 }
@@ -89,7 +88,7 @@ void outbound_switch_to_tls(struct outbound *outbound)
         outbound->wants_tls = false;
     } else if (outbound->state == OUTBOUND_UP && !outbound->out.is_sending) {
         TRACE(&outbound->node->trace, TRACE_INFO,
-              "the connection to node %" PRIu64 " goes over to TLS", outbound->id);
+              "switching the connection to node %" PRIu64 " to TLS", outbound->id);
         start(outbound);
     }
 }
@@ -195,8 +194,8 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
             return 0;
         }
         (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                       "node %" PRIu64 " requires TLS (--tls require), and node %" PRIu64
-                       " has connected without",
+                       "node %" PRIu64 " requires TLS (--tls require), but node %" PRIu64
+                       " connected without TLS",
                        node->config.id, hello->from);
         return KV_ERR_VERSION;
     }
@@ -205,8 +204,9 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
         return 0;
     }
     (void)snprintf(ret_text, REFUSAL_TEXT_SIZE,
-                   "the certificate of node %" PRIu64 " (%s) names the host of no member: it must "
-                   "be valid for the host in that server's --bind",
+                   "the certificate of node %" PRIu64
+                   " (%s) does not match the host of any member: it must be valid for the host in "
+                   "that server's --bind",
                    hello->from, io_tls_peer(inbound->stream));
     return KV_ERR_VERSION;
 }

@@ -93,9 +93,9 @@ void election_timer(struct raft *raft, bool abstains)
         return;
     }
     if (abstains || !self_may_start_election(raft)) {
-        role_stay_follower(raft, abstains                  ? "the driver allows no election"
+        role_stay_follower(raft, abstains ? "elections are suspended on this server"
                                  : repair_is_pending(raft) ? "it lost its log"
-                                                           : "it is no voter");
+                                                           : "it is not a voter");
         return;
     }
     if (disk_is_stalled(raft, raft->now_ms)) {
@@ -193,7 +193,7 @@ void election_vote_request(struct raft *raft, const struct raft_message *message
     }
     if (heard_leader_recently(raft) && !message->vote_request.transfer) {
         TRACE_STEP(raft,
-                   "ignores the vote request of %" PRIu64 " in term %" PRIu64
+                   "ignores the vote request from %" PRIu64 " in term %" PRIu64
                    ": %s, own term %" PRIu64,
                    message->from, message->term, stickiness_reason(raft), raft->term);
         return;
@@ -210,7 +210,7 @@ void election_vote_request(struct raft *raft, const struct raft_message *message
     } else if (repair_is_pending(raft)) {
         refusal = "this server lost its log";
     } else if (raft->voted_for != 0 && raft->voted_for != message->from) {
-        refusal = "this server voted for another one";
+        refusal = "this server voted for another candidate";
     } else if (!log_is_as_complete(raft, &message->vote_request)) {
         refusal = "this server has a more complete log";
     }

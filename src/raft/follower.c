@@ -34,7 +34,7 @@ void follower_refuse_old_term(struct raft *raft, const struct raft_message *mess
      * itself, and then an index or heartbeat round from before its restart would mislead it.
      */
     (void)add_response(raft, message->from);
-    TRACE_STEP(raft, "%s of %" PRIu64 " refused: term %" PRIu64 " is old, own term %" PRIu64,
+    TRACE_STEP(raft, "%s from %" PRIu64 " refused: term %" PRIu64 " is old, own term %" PRIu64,
                message->type == RAFT_APPEND_REQUEST ? "append" : "snapshot", message->from,
                message->term, raft->term);
 }
@@ -65,7 +65,7 @@ static void refuse(struct raft *raft, const struct raft_message *message)
     response->hint_index = hint;
     response->hint_term = log_terms_at(&raft->log, hint);
     TRACE_STEP(raft,
-               "append of %" PRIu64 " refused in term %" PRIu64 ": no entry %" PRIu64 ":%" PRIu64
+               "append from %" PRIu64 " refused in term %" PRIu64 ": no entry %" PRIu64 ":%" PRIu64
                ", hint %" PRIu64 ":%" PRIu64,
                message->from, raft->term, request->prev_index, request->prev_term, hint,
                response->hint_term);
@@ -111,7 +111,7 @@ static void append_entries(struct raft *raft, const struct raft_event *event)
     uint64_t from = append_terms_first_difference(&raft->log, request);
     if (from > last) {
         TRACE_STEP(raft,
-                   "append of %" PRIu64 " in term %" PRIu64 ": already has %" PRIu64 "..%" PRIu64,
+                   "append from %" PRIu64 " in term %" PRIu64 ": already has %" PRIu64 "..%" PRIu64,
                    message->from, raft->term, first, last);
         return;
     }
@@ -137,7 +137,7 @@ static void append_entries(struct raft *raft, const struct raft_event *event)
     effects_store_entries(raft, from);
     membership_change_received(raft, event, from);
     TRACE_STEP(raft,
-               "append of %" PRIu64 " in term %" PRIu64 ": appends %" PRIu64 "..%" PRIu64
+               "append from %" PRIu64 " in term %" PRIu64 ": appends %" PRIu64 "..%" PRIu64
                " after %" PRIu64 ":%" PRIu64,
                message->from, raft->term, from, last, from - 1, log_terms_at(&raft->log, from - 1));
 }

@@ -99,7 +99,7 @@ static bool append_request_is_valid(const struct raft *raft, const struct raft_m
     }
     if (contradicts_log(raft, message)) {
         TRACE(raft->config.trace, TRACE_ERROR,
-              "append of %" PRIu64 " in term %" PRIu64 " after %" PRIu64 ":%" PRIu64
+              "append from %" PRIu64 " in term %" PRIu64 " after %" PRIu64 ":%" PRIu64
               " contradicts the committed log, commit %" PRIu64,
               message->from, message->term, request->prev_index, request->prev_term,
               raft->commit_index);

@@ -113,7 +113,7 @@ void effects_reset(struct raft *raft, struct log_position base,
     store->reset_index = base.index;
     store->reset_term = base.term;
     TRACE_STEP(raft,
-               "discards the log up to %" PRIu64 ":%" PRIu64 ", which begins anew after %" PRIu64
+               "discards the log up to %" PRIu64 ":%" PRIu64 ", which restarts after %" PRIu64
                ":%" PRIu64 ", term %" PRIu64,
                raft->log.last, log_terms_at(&raft->log, raft->log.last), base.index, base.term,
                raft->term);

@@ -204,7 +204,7 @@ void role_start_election(struct raft *raft, bool transferred)
 {
     CHECK(raft->role == (transferred ? RAFT_FOLLOWER : RAFT_PRE_CANDIDATE));
     TRACE_EVENT(raft,
-                "%s -> candidate: starts the election of term %" PRIu64
+                "%s -> candidate: starts an election for term %" PRIu64
                 " with the log up to %" PRIu64 ":%" PRIu64 "%s",
                 raft_role_name(raft->role), raft->term + 1, raft->log.last,
                 log_terms_at(&raft->log, raft->log.last),
@@ -257,7 +257,7 @@ void role_lose_disk(struct raft *raft)
 void role_leave(struct raft *raft)
 {
     TRACE_EVENT(raft,
-                "leader -> follower: is no voter since membership %" PRIu64 ", in term %" PRIu64,
+                "leader -> follower: is not a voter since membership %" PRIu64 ", in term %" PRIu64,
                 memberships_newest(&raft->memberships)->index, raft->term);
     step_down(raft);
 }

@@ -153,7 +153,7 @@ void snapshot_request(struct raft *raft, const struct raft_message *message)
     raft->effects->snapshot_wanted = term_is_durable(raft);
     raft->effects->snapshot_index = request->index;
     raft->effects->snapshot_term = request->term;
-    TRACE_STEP(raft, "snapshot of %" PRIu64 " up to %" PRIu64 ":%" PRIu64 " is %s, term %" PRIu64,
+    TRACE_STEP(raft, "snapshot from %" PRIu64 " up to %" PRIu64 ":%" PRIu64 " is %s, term %" PRIu64,
                message->from, request->index, request->term,
                raft->effects->snapshot_wanted ? "wanted" : "refused until the term is durable",
                raft->term);

@@ -43,15 +43,15 @@ static void count_branch(struct simulation *simulation, const char *line)
         {"so that it reconnects", REACHED_SILENT},
         {"keys loaded from the snapshot", REACHED_RESTORED},
         {"a crash left an incomplete write", REACHED_TORN_TAIL},
-        {"is not kept any longer for node", REACHED_LOG_GIVEN_UP},
+        {"is no longer retained for node", REACHED_LOG_GIVEN_UP},
         {"the disk is full", REACHED_DISK_FULL},
-        {"there is memory again after", REACHED_NO_MEMORY},
+        {"memory is available again after", REACHED_NO_MEMORY},
         {"log and snapshots were moved to", REACHED_SET_ASIDE},
         {"has recovered its lost entries", REACHED_REPAIRED},
-        {"has another data directory than the cluster knows", REACHED_WIPED_REFUSED},
+        {"has a different data directory than before", REACHED_WIPED_REFUSED},
         {"still leader: the transfer", REACHED_TRANSFER_FAILED},
         {"a snapshot replaces the held entry", REACHED_HELD_SNAPSHOT},
-        {"this server begins no new cluster", REACHED_BEGINS_NOTHING},
+        {"will not create a new cluster", REACHED_BEGINS_NOTHING},
     };
     for (size_t i = 0; i < sizeof branches / sizeof branches[0]; i++) {
         if (strstr(line, branches[i].words) != NULL) {
@@ -187,7 +187,7 @@ void cluster_start(struct server *server)
     server->disk_errors = disk_errors(server->cluster->simulation);
     int err = node_new_on(server->io, &options, error, sizeof error, &server->node);
     if (err != 0) {
-        simulation_fail(simulation, "start", "%s cannot be made: %s", server->name, error);
+        simulation_fail(simulation, "start", "%s cannot be created: %s", server->name, error);
         server->node = NULL;
         io_free(server->io);
         server->io = NULL;
@@ -343,11 +343,13 @@ static void process_ended(struct server *server)
     bool opened = server->node->core.raft != NULL;
     char sentence[300];
     (void)snprintf(sentence, sizeof sentence, "%.299s", kvapp_node_error(server->node));
-    SIMULATION_TRACE(simulation, server->name, "has ended: %s", err == 0 ? "as asked" : sentence);
+    SIMULATION_TRACE(simulation, server->name, "has stopped: %s",
+                     err == 0 ? "as requested" : sentence);
     bool asked = server->stopping && err == 0;
     free_process(server);
     if (!asked && !may_end(simulation, server, err, opened)) {
-        simulation_fail(simulation, "stays-up", "%s ended by itself: %s", server->name, sentence);
+        simulation_fail(simulation, "stays-up", "%s stopped unexpectedly: %s", server->name,
+                        sentence);
         return;
     }
     /* A server with a damaged log needs the other members to repair it. If it is the only member,

@@ -56,7 +56,7 @@ static void job_end(struct read_job *job, int err, const char *sentence)
 static void job_finish(struct read_job *job)
 {
     if (job->last < job->first) {
-        job_end(job, KV_ERR_NOT_FOUND, "the entries were truncated meanwhile");
+        job_end(job, KV_ERR_NOT_FOUND, "the entries were truncated during the read");
         return;
     }
     uint64_t count = job->last - job->first + 1;
@@ -154,8 +154,7 @@ static void on_bytes_read(struct read_retry *retry, int64_t result)
         size_t damage;
         if (!take_extent(job, extent, (size_t)(extent->offset - job->offset), &damage)) {
             job_fail(job, KV_ERR_DAMAGED, job->offset + damage,
-                     "an entry was written there and cannot be read back: its checksum does not "
-                     "match");
+                     "the checksum of a log entry does not match");
             return;
         }
     }

@@ -60,8 +60,8 @@ static void end_echoed(struct storage_recovery *recovery)
 {
     slot_written(recovery);
     TRACE(recovery->storage->trace, TRACE_WARN,
-          "log and snapshots were moved to %s/%s; this server gets them from the others, and "
-          "does not vote until it has them",
+          "log and snapshots were moved to %s/%s; this server will recover them from the other "
+          "servers, and does not vote until then",
           recovery->storage->path, recovery->quarantine.text);
     if (recovery->storage->quarantining) {
         finish_open(recovery->storage);
@@ -108,10 +108,10 @@ static void move_next(struct storage_recovery *recovery)
         }
         char to[2 * sizeof(struct file_name)];
         (void)snprintf(to, sizeof to, "%s/%s", recovery->quarantine.text, name);
-        storage_rename_file(storage,
-                            recovery_begin(recovery, move_next, "moving a damaged file to",
-                                           recovery->quarantine.text),
-                            name, to);
+        storage_rename_file(
+            storage,
+            recovery_begin(recovery, move_next, "moving a damaged file", recovery->quarantine.text),
+            name, to);
         return;
     }
     recovery_open_file(recovery, quarantine_opened, recovery->quarantine.text,
@@ -121,7 +121,7 @@ static void move_next(struct storage_recovery *recovery)
 static void made(struct storage_recovery *recovery)
 {
     if (recovery->result < 0 && recovery->result != -EEXIST) {
-        recovery_fail_io(recovery, recovery->result, "making", recovery->quarantine.text);
+        recovery_fail_io(recovery, recovery->result, "creating", recovery->quarantine.text);
         return;
     }
     recovery_sync_directory(recovery, move_next);

@@ -96,10 +96,10 @@ void recovery_fail(struct storage_recovery *recovery, int err, const char *forma
 
 void recovery_fail_version(struct storage_recovery *recovery, const char *name)
 {
-    recovery_fail(recovery, KV_ERR_VERSION,
-                  "%s/%s: was written in a format that this version does not know; start the "
-                  "version that wrote it",
-                  recovery->storage->path, name);
+    recovery_fail(
+        recovery, KV_ERR_VERSION,
+        "%s/%s: this version does not support the file's format; run the version that wrote it",
+        recovery->storage->path, name);
 }
 
 void recovery_fail_io(struct storage_recovery *recovery, int64_t result, const char *what,
@@ -128,9 +128,8 @@ void recovery_log_is_lost(struct storage_recovery *recovery, const char *format,
     if (!storage->may_repair) {
         recovery_fail(
             recovery, KV_ERR_DAMAGED,
-            "%s; nothing was changed; if the cluster has other servers, start this one with "
-            "--join and the address of one of them, and they repair it; if not, restore a "
-            "backup",
+            "%s; nothing was changed; if the cluster has other servers, start this server with "
+            "--join and the address of one of them to repair it; otherwise restore a backup",
             what);
         return;
     }
@@ -162,7 +161,7 @@ struct storage_recovery *recovery_new(struct storage *storage)
 void recovery_fail_vote(struct storage_recovery *recovery, uint64_t record, const char *name)
 {
     recovery_fail(recovery, KV_ERR_DAMAGED,
-                  "%s/VOTE: damaged: it holds record %" PRIu64 ", and %s mentions record %" PRIu64
+                  "%s/VOTE: damaged: it holds record %" PRIu64 ", but %s refers to record %" PRIu64
                   "; this server may have lost a vote; " REPAIR,
                   recovery->storage->path, recovery->dir.vote.sequence, name, record);
 }
@@ -199,23 +198,24 @@ static void vote_read(struct storage_recovery *recovery)
     if (err != 0) {
         recovery_fail(recovery, KV_ERR_DAMAGED,
                       "%s/VOTE: damaged: neither of its two copies (at offsets 0 and %" PRIu64
-                      ") is whole; the votes this server gave are not known, so it must not take "
-                      "part again: leave it stopped, the others go on without it",
+                      ") is intact; this server's votes are unknown, so it must not rejoin the "
+                      "cluster: leave it stopped; the other servers continue without it",
                       storage->path, vote_slot_offset(1, file.size));
         return;
     }
     take_votes(recovery);
     if (recovery->dir.vote.outdated && !storage->takes_outdated) {
         recovery_fail(recovery, KV_ERR_OUTDATED,
-                      "%s: is an older copy of what it was, as a leader has found, and lacks what "
-                      "this server acknowledged later; replace this server by a new one",
+                      "%s: a leader found that this directory is an outdated copy, which lacks "
+                      "writes that this server acknowledged; replace this server with a new one "
+                      "(`kvapp client member replace`)",
                       storage->path);
     } else if (recovery->dir.vote.quarantine != 0) {
         quarantine_resume(recovery);
     } else if (data_dir_lacks_log(&recovery->dir)) {
         recovery_log_is_lost(recovery,
-                             "%s: the log is missing: VOTE knows of batch %" PRIu64
-                             ", but there is no file log-*",
+                             "%s: the log is missing: VOTE refers to batch %" PRIu64
+                             ", but there is no log-* file",
                              storage->path, recovery->dir.vote.synced_sequence);
     } else {
         recovery_snapshot_start(recovery);
@@ -259,17 +259,17 @@ static void check_files(struct storage_recovery *recovery)
         return;
     }
     if (!recovery->dir.has_identity && storage->identity.cluster_id == 0) {
-        recovery_fail(
-            recovery, KV_ERR_NO_IDENTITY,
-            "%s: has no files of a server, and the cluster to create them for is not known",
-            storage->path);
+        recovery_fail(recovery, KV_ERR_NO_IDENTITY,
+                      "%s: the data directory is empty, and cannot be initialized because the "
+                      "cluster id is unknown",
+                      storage->path);
         return;
     }
     if (!recovery->dir.has_vote && has_log) {
         recovery_fail(recovery, KV_ERR_DAMAGED,
-                      "%s/VOTE is missing, though the directory holds a log; the votes this server "
-                      "gave are not known, so it must not take part again: put the file back, or "
-                      "leave it stopped, the others go on without it",
+                      "%s/VOTE is missing, though the directory holds a log; this server's votes "
+                      "are unknown, so it must not rejoin the cluster: put the file back, or leave "
+                      "the server stopped; the other servers continue without it",
                       storage->path);
         return;
     }
@@ -293,16 +293,16 @@ static void identity_read(struct storage_recovery *recovery)
     }
     if (err != 0) {
         recovery_fail(recovery, err,
-                      "%s/IDENTITY: damaged, so it is not known to which server the directory "
-                      "belongs; restore the file from a copy",
+                      "%s/IDENTITY: damaged, so the server that the directory belongs to is "
+                      "unknown; restore the file from a copy",
                       storage->path);
         return;
     }
     if (storage->identity.node_id != 0 && found->node_id != storage->identity.node_id) {
         recovery_fail(recovery, KV_ERR_MISMATCH,
                       "%s belongs to node %" PRIu64 " of cluster %016" PRIx64
-                      ", but was asked to serve node %" PRIu64
-                      "; name the right directory, or the node it belongs to",
+                      ", but this server is configured as node %" PRIu64
+                      "; correct the data directory or the node id",
                       storage->path, found->node_id, found->cluster_id, storage->identity.node_id);
         return;
     }
@@ -359,7 +359,7 @@ static void lock_opened(struct storage_recovery *recovery)
     storage->lock = recovery->op.file;
     int locked = io_lock(storage->io, storage->lock);
     if (locked == -EWOULDBLOCK) {
-        recovery_fail(recovery, KV_ERR_LOCKED, "another server uses the data directory %s",
+        recovery_fail(recovery, KV_ERR_LOCKED, "another server is using the data directory %s",
                       storage->path);
         return;
     }
@@ -394,7 +394,7 @@ static void directory_made(struct storage_recovery *recovery)
         return;
     }
     if (recovery->result < 0) {
-        recovery_fail_io(recovery, recovery->result, "making the directory", "");
+        recovery_fail_io(recovery, recovery->result, "creating the directory", "");
         return;
     }
     /* Sync the parent, so that the new directory is as durable as the data in it. */

@@ -39,9 +39,10 @@ static void make_synced(struct storage_recovery *recovery)
 
 static void make_renamed(struct storage_recovery *recovery)
 {
-    io_sync(recovery->storage->io,
-            recovery_begin(recovery, make_synced, "syncing the directory for", made_name(recovery)),
-            recovery->storage->directory);
+    io_sync(
+        recovery->storage->io,
+        recovery_begin(recovery, make_synced, "syncing the parent directory", made_name(recovery)),
+        recovery->storage->directory);
 }
 
 static void make_written(struct storage_recovery *recovery)

@@ -153,7 +153,7 @@ static void leftovers_gone(struct storage_recovery *recovery)
 static void unlinked(struct storage_recovery *recovery)
 {
     if (recovery->result < 0 && recovery->result != -ENOENT) {
-        recovery_fail_io(recovery, recovery->result, "removing a file left over in", "");
+        recovery_fail_io(recovery, recovery->result, "removing a leftover file", "");
         return;
     }
     recovery_finish_start(recovery);
@@ -199,9 +199,8 @@ static void rename_damaged(struct storage_recovery *recovery, const char *name)
     TRACE(storage->trace, TRACE_WARN, "%s/%s is damaged and was renamed to %s", storage->path, name,
           to);
     storage_rename_file(
-        storage,
-        recovery_begin(recovery, recovery_finish_start, "renaming a damaged snapshot in", ""), name,
-        to);
+        storage, recovery_begin(recovery, recovery_finish_start, "renaming a damaged snapshot", ""),
+        name, to);
 }
 
 /* Removes or renames the next leftover. Each such operation continues here. */

@@ -72,7 +72,7 @@ static bool accept_batch(struct storage_recovery *recovery)
     if (!take_batch(recovery)) {
         recovery_log_is_lost(recovery,
                              "%s/%s: damaged at offset %" PRIu64
-                             ": the batch does not follow what was before it",
+                             ": the batch does not follow the previous batch",
                              recovery->storage->path, recovery->segment_file.text, log->position);
         return false;
     }
@@ -96,7 +96,7 @@ static void lose_batch(struct storage_recovery *recovery, const char *proof)
 static void lose_earlier_batch(struct storage_recovery *recovery)
 {
     char proof[128];
-    (void)snprintf(proof, sizeof proof, "batch %" PRIu64 " stands in %s at offset %" PRIu64,
+    (void)snprintf(proof, sizeof proof, "batch %" PRIu64 " is in %s at offset %" PRIu64,
                    recovery->log.batch.sequence, recovery->segment_file.text,
                    recovery->log.position);
     lose_batch(recovery, proof);
@@ -163,7 +163,7 @@ static void on_segment_entered(struct storage_recovery *recovery)
     if (recovery->file_size < segment->size) {
         char what[128];
         (void)snprintf(what, sizeof what,
-                       "damaged: the file has %" PRIu64 " bytes and should have %" PRIu64,
+                       "damaged: the file has %" PRIu64 " bytes instead of %" PRIu64,
                        recovery->file_size, segment->size);
         on_segment_damaged(recovery, KV_ERR_DAMAGED, what);
         return;
@@ -232,7 +232,7 @@ void recovery_log_start(struct storage_recovery *recovery)
     }
     uint64_t missing = data_dir_missing_segment(&recovery->dir);
     if (missing != 0) {
-        recovery_log_is_lost(recovery, "%s/%s: is missing, though it is a part of the log",
+        recovery_log_is_lost(recovery, "%s/%s: this log segment is missing",
                              recovery->storage->path, segment_name(missing).text);
         return;
     }

@@ -39,8 +39,8 @@ void recovery_open_without_log(struct storage_recovery *recovery, uint64_t last)
     storage->awaits_leader = true;
     storage->unreadable = recovery->unreadable[0] != '\0';
     TRACE(storage->trace, TRACE_WARN,
-          "%s: log and snapshots stay in place until a leader has answered, which can send them "
-          "again",
+          "%s: the log and snapshots stay in place until this server reaches a leader that can "
+          "resend them",
           storage->path);
     storage_opened(storage, 0);
     if (MUTATION(repair_at_once)) {

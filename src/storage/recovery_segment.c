@@ -64,8 +64,8 @@ static void header_read(struct storage_recovery *recovery)
         recovery->reader->on_damaged(
             recovery, err,
             err == KV_ERR_MISMATCH
-                ? "is a log segment of another server, so this server's own is missing"
-                : "damaged at offset 0: the segment's header is not whole");
+                ? "this log segment belongs to another server, so this server's own is missing"
+                : "damaged at offset 0: the segment header is invalid");
         return;
     }
     log_walk_enter(&recovery->log, &segment, recovery->file_size);
@@ -84,9 +84,10 @@ static void size_read(struct storage_recovery *recovery)
 
 static void read_size(struct storage_recovery *recovery)
 {
-    io_size(recovery->storage->io,
-            recovery_begin(recovery, size_read, "reading the size of", recovery->segment_file.text),
-            recovery->file);
+    io_size(
+        recovery->storage->io,
+        recovery_begin(recovery, size_read, "reading the file size", recovery->segment_file.text),
+        recovery->file);
 }
 
 static void synced(struct storage_recovery *recovery)
@@ -99,7 +100,7 @@ static void opened(struct storage_recovery *recovery)
 {
     if (recovery->result < 0 && read_error_is_damage(recovery->result)) {
         char what[128];
-        (void)snprintf(what, sizeof what, "this part of the log cannot be opened: %s",
+        (void)snprintf(what, sizeof what, "this log segment cannot be opened: %s",
                        io_error_sentence(recovery->result));
         recovery->reader->on_damaged(recovery, KV_ERR_DAMAGED, what);
         return;

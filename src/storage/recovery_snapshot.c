@@ -133,15 +133,15 @@ static void refuse_gap(struct storage_recovery *recovery)
     if (dir->snapshot_chosen < dir->snapshot_count) {
         const struct data_snapshot *damaged = &dir->snapshots[dir->snapshot_count - 1];
         recovery_log_is_lost(recovery,
-                             "%s: damaged at offset %" PRIu64 ": %s; the log holds entries %" PRIu64
-                             " to %" PRIu64 ", which with %s do not replace it",
+                             "%s: damaged at offset %" PRIu64 ": %s; log entries %" PRIu64
+                             " to %" PRIu64 " with %s are not enough to replace it",
                              damaged->walk.path, damaged->walk.offset, damaged->walk.what,
                              terms->base.index + 1, terms->last, name.text);
         return;
     }
     recovery_log_is_lost(recovery,
-                         "%s: the log, from %s on, begins with entry %" PRIu64
-                         ", but there is %s%s that leads up to it: entries are missing",
+                         "%s: entries are missing: the log begins in %s with entry %" PRIu64
+                         ", but there is %s%s before it",
                          recovery->storage->path, segment_name(dir->vote.first_segment).text,
                          terms->base.index + 1, chosen == NULL ? "" : "only ", name.text);
 }

@@ -89,8 +89,8 @@ static void note_full(struct segment_prealloc *prealloc)
     struct storage *storage = prealloc->storage;
     if (storage->state == STORAGE_OPENING && !prealloc->full) {
         TRACE(storage->trace, TRACE_WARN,
-              "%s: no space is left for a log segment of %" PRIu64
-              " bytes; the start waits until there is",
+              "%s: not enough disk space for a log segment of %" PRIu64
+              " bytes; startup continues once space is freed",
               storage->path, prealloc->segment.size);
     }
     prealloc->full = true;

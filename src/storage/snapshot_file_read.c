@@ -67,7 +67,7 @@ static void on_read(struct read_retry *read, int64_t result)
         if (result < 0) {
             fail(reader, KV_ERR_IO, io_error_sentence(result));
         } else if ((uint64_t)result < reader->size) {
-            fail(reader, KV_ERR_DAMAGED, "the file is shorter than it was");
+            fail(reader, KV_ERR_DAMAGED, "the file has been truncated");
         } else {
             struct slice bytes = slice_of(reader->bytes.data, reader->size);
             reader->owner->on_done(reader->owner, 0, bytes, "");

@@ -147,7 +147,7 @@ static void looked(struct snapshot_receiver *receiver)
 static void give_up_overtaken(struct snapshot_receiver *receiver)
 {
     snapshot_sentence(receiver->sentence, sizeof receiver->sentence, receiver->work.storage,
-                      SNAPSHOT_RECEIVE_NAME, ": a newer snapshot is there already");
+                      SNAPSHOT_RECEIVE_NAME, ": a newer snapshot already exists");
     discard(receiver, KV_ERR_INVALID);
 }
 
@@ -163,7 +163,7 @@ static void verified(struct snapshot_receiver *receiver, bool whole)
     const char *what = whole ? "it is not the snapshot that was offered" : walk->what;
     snapshot_sentence(receiver->sentence, sizeof receiver->sentence, receiver->work.storage,
                       SNAPSHOT_RECEIVE_NAME,
-                      ": what was received is not right at offset %" PRIu64 ": %s", walk->offset,
+                      ": the received data is invalid at offset %" PRIu64 ": %s", walk->offset,
                       what);
     if (walk->err == KV_ERR_IO) {
         end(receiver, KV_ERR_IO, receiver->sentence);
@@ -260,9 +260,9 @@ static void start(struct snapshot_receiver *receiver)
     receiver->started = true;
     uint64_t newest = storage_snapshot_newest(receiver->work.storage);
     if (offer->index <= newest || offer->index > INT64_MAX) {
-        refuse(receiver, "the snapshot that is offered is not newer than the one that is here");
+        refuse(receiver, "the offered snapshot is not newer than the local one");
     } else if (offer->size < SNAPSHOT_SIZE_MIN || offer->size > INT64_MAX) {
-        refuse(receiver, "the size that is offered cannot be that of a snapshot");
+        refuse(receiver, "the offered snapshot has an invalid size");
     } else {
         walk_start(receiver);
     }
@@ -305,7 +305,7 @@ void storage_receive_bytes(struct storage *storage, uint64_t offset, struct slic
     struct snapshot_receiver *receiver = idle_receiver(storage);
     uint64_t size = receiver->tempfile.size;
     if (offset != size || bytes.size > receiver->offer.size - size) {
-        refuse(receiver, "bytes came that are not the next ones of the snapshot");
+        refuse(receiver, "a snapshot block has an unexpected offset or size");
         return;
     }
     buf_clear(&receiver->bytes);
@@ -318,7 +318,7 @@ void storage_receive_end(struct storage *storage)
     struct snapshot_receiver *receiver = idle_receiver(storage);
     receiver->ending = true;
     if (receiver->tempfile.size != receiver->offer.size) {
-        refuse(receiver, "the end came before the last bytes of the snapshot");
+        refuse(receiver, "the transfer ended before the snapshot was complete");
         return;
     }
     receiver->state = RECEIVING_SYNCING;

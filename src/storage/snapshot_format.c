@@ -141,7 +141,7 @@ void snapshot_chunk_compress(struct ZSTD_CCtx_s *compressor, struct slice raw, u
     const size_t size = ZSTD_compressCCtx(compressor, at + SNAPSHOT_CHUNK_HEADER_SIZE, bound,
                                           raw.data, raw.size, COMPRESSION_LEVEL);
     if (ZSTD_isError(size) != 0) { /* The buffer has enough room. */
-        memory_exhausted("what compressing a snapshot takes");
+        memory_exhausted("memory to compress a snapshot");
     }
     const struct snapshot_chunk chunk = {
         .sequence = sequence, .raw_size = raw.size, .stored_size = (uint32_t)size};
@@ -156,7 +156,7 @@ bool snapshot_chunk_decompress(struct slice stored, uint64_t raw_size, struct bu
     uint8_t *at = buf_reserve(ret_raw, raw_size == 0 ? 1 : (size_t)raw_size);
     size_t size = ZSTD_decompress(at, (size_t)raw_size, stored.data, stored.size);
     if (ZSTD_getErrorCode(size) == ZSTD_error_memory_allocation) {
-        memory_exhausted("what decompressing a snapshot takes"); /* the file may be whole */
+        memory_exhausted("memory to decompress a snapshot"); /* the file may be whole */
     }
     if (ZSTD_isError(size) != 0 || size != raw_size) {
         return false;

@@ -143,7 +143,7 @@ void snapshot_tempfile_create(struct snapshot_tempfile *tempfile)
     if (is_stopped(tempfile)) {
         return;
     }
-    storage_unlink_file(tempfile->storage, begin(tempfile, "removing an old one", removed),
+    storage_unlink_file(tempfile->storage, begin(tempfile, "removing an old file", removed),
                         tempfile->name);
 }
 
@@ -219,7 +219,7 @@ static void directory_synced(struct snapshot_tempfile *tempfile)
         answer(tempfile, 0);
         return;
     }
-    storage_unlink_file(storage, begin(tempfile, "removing an old one", unlinked),
+    storage_unlink_file(storage, begin(tempfile, "removing an old file", unlinked),
                         snapshot_name(gone).text);
 }
 

@@ -63,7 +63,7 @@ static void on_window_read(struct read_retry *read, int64_t result)
     if (result < 0) {
         fail_io(walk, result);
     } else if (result == 0) {
-        (void)bad(walk, KV_ERR_DAMAGED, "the file ends before its size");
+        (void)bad(walk, KV_ERR_DAMAGED, "the file is shorter than its reported size");
     } else {
         walk->window.size += (size_t)result;
     }
@@ -104,7 +104,7 @@ static void on_opened(struct read_retry *read, int64_t result)
 static const uint8_t *window(struct snapshot_walk *walk, uint64_t size)
 {
     if (walk->size - walk->offset < size) {
-        (void)bad(walk, KV_ERR_DAMAGED, "the file ends too early");
+        (void)bad(walk, KV_ERR_DAMAGED, "the file is truncated");
         return NULL;
     }
     uint64_t at = walk->offset - walk->window_offset;
@@ -141,16 +141,16 @@ static enum snapshot_step take_header(struct snapshot_walk *walk)
     }
     int err = snapshot_header_decode(at, &walk->header);
     if (err == KV_ERR_VERSION) {
-        return bad(walk, err, "was written in a format that this version does not know");
+        return bad(walk, err, "this version does not support the file's format");
     }
     if (err != 0) {
-        return bad(walk, err, "the header is not whole");
+        return bad(walk, err, "the header is invalid");
     }
     if (walk->cluster_id != 0 && walk->header.cluster_id != walk->cluster_id) {
-        return bad(walk, KV_ERR_MISMATCH, "it is a snapshot of another cluster");
+        return bad(walk, KV_ERR_MISMATCH, "the snapshot belongs to another cluster");
     }
     if (walk->index != 0 && walk->header.index != walk->index) {
-        return bad(walk, KV_ERR_DAMAGED, "it is another snapshot than its name says");
+        return bad(walk, KV_ERR_DAMAGED, "the snapshot's index does not match its file name");
     }
     walk->has_header = true;
     walk->offset = SNAPSHOT_HEADER_SIZE;
@@ -161,13 +161,13 @@ static enum snapshot_step take_end(struct snapshot_walk *walk)
 {
     const struct snapshot_chunk *end = &walk->chunk;
     if (end->sequence != walk->sequence || end->raw_size != walk->raw_size) {
-        return bad(walk, KV_ERR_DAMAGED, "chunks are missing before the end");
+        return bad(walk, KV_ERR_DAMAGED, "chunks are missing before the end marker");
     }
     const uint64_t size = walk->offset + SNAPSHOT_CHUNK_HEADER_SIZE;
     const bool has_trailer =
         walk->is_backup && walk->size == snapshot_padded_size(size) + SNAPSHOT_TRAILER_SUM_SIZE;
     if (size != walk->size && !has_trailer) {
-        return bad(walk, KV_ERR_DAMAGED, "bytes stand behind the end");
+        return bad(walk, KV_ERR_DAMAGED, "there is data after the end marker");
     }
     walk->offset = walk->size;
     return SNAPSHOT_END;
@@ -180,7 +180,7 @@ static enum snapshot_step take_chunk(struct snapshot_walk *walk)
         return wait_or_bad(walk);
     }
     if (snapshot_chunk_decode(at, &walk->chunk) != 0) {
-        return bad(walk, KV_ERR_DAMAGED, "no chunk stands there");
+        return bad(walk, KV_ERR_DAMAGED, "the chunk header is invalid");
     }
     const struct snapshot_chunk *chunk = &walk->chunk;
     at = window(walk, SNAPSHOT_CHUNK_HEADER_SIZE + (uint64_t)chunk->stored_size);
@@ -196,7 +196,7 @@ static enum snapshot_step take_chunk(struct snapshot_walk *walk)
     }
     /* Only the membership may be empty, because readers take an empty chunk for the end. */
     if (chunk->sequence != walk->sequence || (chunk->raw_size == 0 && chunk->sequence > 0)) {
-        return bad(walk, KV_ERR_DAMAGED, "the chunk does not follow what is before it");
+        return bad(walk, KV_ERR_DAMAGED, "the chunk is out of sequence");
     }
     walk->stored = slice_of(at + SNAPSHOT_CHUNK_HEADER_SIZE, chunk->stored_size);
     return SNAPSHOT_CHUNK;

@@ -87,7 +87,7 @@ static void discard(struct snapshot_writer *writer)
 static void fail(struct snapshot_writer *writer, int64_t result)
 {
     snapshot_sentence(writer->sentence, sizeof writer->sentence, writer->work.storage,
-                      SNAPSHOT_WRITE_NAME, ": %s failed: %s; the snapshot was given up",
+                      SNAPSHOT_WRITE_NAME, ": %s failed: %s; the snapshot was abandoned",
                       writer->tempfile.what, io_error_sentence(result));
     writer->err = storage_io_error(result);
     discard(writer);
@@ -165,7 +165,7 @@ static void give_up_overtaken(struct snapshot_writer *writer)
 {
     writer->err = KV_ERR_INVALID;
     snapshot_sentence(writer->sentence, sizeof writer->sentence, writer->work.storage,
-                      SNAPSHOT_WRITE_NAME, ": a newer snapshot is there already");
+                      SNAPSHOT_WRITE_NAME, ": a newer snapshot already exists");
     discard(writer);
 }
 
@@ -218,7 +218,7 @@ void storage_snapshot_begin(struct storage *storage, struct storage_snapshot_wri
     buf_append_slice(&writer->membership, meta->membership);
     writer->compressor = ZSTD_createCCtx();
     if (writer->compressor == NULL) {
-        memory_exhausted("what compressing a snapshot takes");
+        memory_exhausted("memory to compress a snapshot");
     }
     snapshot_work_begin(&writer->work, storage, writer_free);
     storage->snapshots.writer = writer;

@@ -60,8 +60,7 @@ int storage_io_error(int64_t result)
 {
     CHECK(result < 0);
     if (result == -ENOMEM) {
-        memory_exhausted(
-            "what the system needs to read or write a file"); /* not the fault of the disk */
+        memory_exhausted("kernel memory for file I/O"); /* not the fault of the disk */
     }
     return result == -ENOSPC || result == -EDQUOT ? KV_ERR_FULL : KV_ERR_IO;
 }
@@ -73,7 +72,7 @@ void storage_fail(struct storage *storage, int64_t result, const char *what, con
     }
     storage->error = storage_io_error(result);
     (void)snprintf(storage->sentence, sizeof storage->sentence,
-                   "%s/%s: %s failed: %s; nothing more is written to this data directory",
+                   "%s/%s: %s failed: %s; nothing more will be written to this data directory",
                    storage->path, file, what, io_error_sentence(result));
 }
 

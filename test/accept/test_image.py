@@ -99,7 +99,7 @@ def the_health_check_asks_the_server_that_the_command_has_started(env):
 @case(timeout=90)
 def a_server_refuses_writes_before_its_container_has_no_memory(env):
     with Container(env, image(), memory=MEMORY) as server:
-        cause = "of the 64 MiB of its control group"
+        cause = "out of 64 MiB (cgroup limit)"
         if server.group is None:
             # No control group can be made here: an option takes its place.
             server.environment["KVAPP_MEMORY_MAX"] = "64M"

@@ -250,7 +250,7 @@ static void a_process_without_memory_prints_a_message_and_aborts(void **state)
     assert_true(WIFSIGNALED(status));
     assert_int_equal(WTERMSIG(status), SIGABRT);
     assert_true(read(ends[0], line, sizeof line - 1) > 0);
-    assert_string_equal(line, "kvapp: out of memory: 5 bytes could not be had\n");
+    assert_string_equal(line, "kvapp: out of memory: cannot allocate 5 bytes\n");
     (void)close(ends[0]);
     (void)close(ends[1]);
 }

@@ -342,7 +342,7 @@ def an_old_server_is_refused_after_the_upgrade_and_says_why(env, release):
     last.start()
     joined = of_version(env, old).joiner(cluster, 4)
     joined.start()
-    wait_until(lambda: "start a newer version there" in joined.log(), 20, "it says what to do")
+    wait_until(lambda: "upgrade that server" in joined.log(), 20, "it says what to do")
     cluster.wait_equal()
 
 
@@ -682,7 +682,8 @@ def check_snapshot_for_a_new_member(env, leading, following, joining):
     expect_equal(done.returncode, 0, "exit status of member add: %r" % done.stderr)
     cluster.servers.append(joined)
     wait_until(lambda: members(env, cluster)[4]["voter"], 30, "server 4 votes")
-    expect("sends a snapshot" in joined.log(), "it got a snapshot")
+    expect(any(words in joined.log() for words in ("sends a snapshot", "is sending a snapshot")),
+           "it got a snapshot")
     check_all_there(cluster, written)
     cluster.wait_equal()
 

@@ -403,8 +403,8 @@ static void every_mistake_has_its_own_message(void **state)
          "--bind: \"localhost\" is not an address: expected host:port (port 1 to 65535)"},
         {"server --bind a:0",
          "--bind: \"a:0\" is not an address: expected host:port (port 1 to 65535)"},
-        {"server --cluster a:1,,b:2", "--cluster: the list of members \"a:1,,b:2\" has an empty "
-                                      "part"},
+        {"server --cluster a:1,,b:2",
+         "--cluster: the list of members \"a:1,,b:2\" has an empty element"},
         {"server --cluster a:1,a:1", "--cluster: address a:1 is given twice"},
         {"server --data-dir=", "--data-dir: the value must not be empty"},
         {"server --data-dir", "--data-dir needs a value: --data-dir PATH"},

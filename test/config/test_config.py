@@ -103,7 +103,7 @@ def the_check_and_a_server_find_the_same_mistake(env):
     members = "1=127.0.0.1:25001,2=127.0.0.1:25002"
     for text, line, cause in (
             ("cluster = kv1:8080,kv2\n", 1, '"kv2" is not an address'),
-            ("cluster = kv1:8080 kv2:8080\n", 1, "is needed, and commas between addresses"),
+            ("cluster = kv1:8080 kv2:8080\n", 1, "65535), with commas between addresses"),
             ("bind = ::1:8080\n", 1, "brackets around an IPv6 address"),
             ("verbose = yes\nbind = 10.0.0.5\n", 2, '"10.0.0.5" is not an address'),
             ("bind = a:65000\n", 1, "exceed 65535"),
@@ -158,7 +158,7 @@ def the_check_finds_the_files_that_stop_a_server(env):
     tls = begin + "tls-cert = %s.pem\n" % own
     whole = tls + "tls-key = %s-key.pem\n" % own
     for text, line, cause in (
-            (tls, 3, "no file with a key"),
+            (tls, 3, "no key file is configured"),
             (tls + "tls-key = %s-keys.pem\n" % own, 4, "o such file"),
             (tls + "tls-key = %s/ca-key.pem\n" % certificates, 4, "key"),
             (whole + "tls-ca = %s/none/ca.pem\n" % env.folder, 5, "ca.pem"),

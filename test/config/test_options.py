@@ -83,10 +83,11 @@ def wrong_server_options_have_their_own_messages(env):
             (base + ("--bind", "127.0.0.1:65000"), ("65535", "1000")),
             (base + ("--listen", "0.0.0.0:65000"), ("0.0.0.0:65000", "65535", "1000")),
             (member + ("--client-port-offset", "60000"), ("65535", "60000")),
-            (base + ("--cluster", "127.0.0.1:25001,,"), ("--cluster", "empty part")),
+            (base + ("--cluster", "127.0.0.1:25001,,"), ("--cluster", "empty element")),
             (base + ("--cluster", "127.0.0.1:25001,127.0.0.1:25001"), ("given twice",)),
             (base + ("--cluster", "1=127.0.0.1:25001,1=127.0.0.1:25002"), ("given twice",)),
-            (base + ("--cluster", "1=127.0.0.1:25001,127.0.0.1:25002"), ("name all or none",)),
+            (base + ("--cluster", "1=127.0.0.1:25001,127.0.0.1:25002"),
+             ("for all members or for none",)),
             (base + ("--cluster", ",".join("127.0.0.1:%d" % (25001 + n) for n in range(10))),
              ("at most 9",)),
             (base + ("--cluster", three, "--node-id", "4"), ("4", "not")),
@@ -200,7 +201,7 @@ def second_server_on_the_same_data_directory_is_refused(env):
     # The same identity at the same address cannot start because of the port; so it is another
     # address, and the directory's lock must be what stops it.
     done = env.run("server", "--bind", second.address, "--data-dir", first.data, "--io", env.io)
-    expect_equal((done.returncode, done.stderr.count(b"another server uses the data directory")),
+    expect_equal((done.returncode, done.stderr.count(b"server is using the data directory")),
                  (1, 1), "the reason is told once: %r" % done.stderr)
     expect(first.data.encode() in done.stderr, "naming the directory", done.stderr)
     expect(first.status() is not None, "the first goes on")
@@ -213,7 +214,7 @@ def a_client_port_in_place_of_a_member_port_is_reported(env):
     new = env.joiner(cluster, 2)
     new.arguments[new.arguments.index("--join") + 1] = known.client_address
     new.start()
-    wait_until(lambda: "not the one for clients" in new.log(), 10, "the new server says so")
+    wait_until(lambda: "not its client address" in new.log(), 10, "the new server says so")
     new.kill()
     done = env.run("client", "--cluster", known.client_address, "get", "k")
     expect_equal(done.returncode, 3, "exit status")
@@ -253,7 +254,7 @@ def a_changed_member_list_is_rejected_and_shown(env):
     wait_until(one.status, 10, "it is up")
     one.terminate()
     expect_refusal(env, ("server", *one.arguments), 1, one.data, "3=127.0.0.9:8080",
-                   "empty directory")
+                   "empty data directory")
 
 
 @case()

@@ -75,7 +75,7 @@ def the_first_refusal_after_a_fast_fill_says_what_the_keys_take(env: Any) -> Non
         replies = (connection.ask("SET", "key%d" % i, b"x" * 200000) for i in range(250))
         refusal = next(reply for reply in replies if reply != b"OK")
         stored_mib = connection.ask("DBSIZE") * 200000 / 2**20
-    reported = re.search(rb"keys take ([\d.]+) MiB", refusal)
+    reported = re.search(rb"keys use ([\d.]+) MiB", refusal)
     expect(reported and 1 < stored_mib < float(reported[1]) + 1, "the keys' size", refusal)
     expect(refusal.endswith(b"For a cache, set maxmemory-policy"), "the hint", refusal)
 

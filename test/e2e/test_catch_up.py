@@ -20,7 +20,8 @@ OPTIONS = ["--verbose", "--snapshot-entries", "100", "--snapshot-rate", "256K"]
 def sent_to(cluster, follower):
     """The last entries of the snapshots that were sent to that server, one for each time."""
     return [int(index) for server in cluster.servers for index in
-            re.findall(r"node %d is too far behind: the snapshot up to entry (\d+)" % follower.id,
+            re.findall(r"node %d is too far behind: sending the snapshot up to entry (\d+)"
+                       % follower.id,
                        server.log())]
 
 

@@ -159,7 +159,7 @@ def a_server_that_wants_a_certificate_gets_one(env):
         expect_error(secured.run(*words), "requires a certificate", "--tls-cert and --tls-key")
     foreign = Authority(env.folder, "foreign").sign("mallory")
     expect_error(secured.run("--tls-cert", foreign, "put", "k", "v"),
-                 "refused the certificate of this one", "`kvapp cert --user NAME`")
+                 "rejected this side's certificate", "`kvapp cert --user NAME`")
     expect_equal(secured.run(*alice, "get", "k").returncode, 1, "nothing was written")
 
 
@@ -191,9 +191,9 @@ def a_client_has_the_rights_of_its_password_or_certificate(env):
     alice = secured.user("alice")
     for words in (("alice", "on", ">apple", "~a*", "+@read"), ("default", "resetpass", ">secret")):
         expect_equal(secured.run("acl", "setuser", *words).stdout, b"OK\n", words)
-    expect_error(secured.run("put", "a", "1"), "wrong, or missing", "the user with --user")
+    expect_error(secured.run("put", "a", "1"), "wrong or missing", "the user with --user")
     done = secured.run("status")
-    expect(b"wrong, or missing" in done.stderr, "why there is no status:", done.stderr)
+    expect(b"wrong or missing" in done.stderr, "why there is no status:", done.stderr)
 
     def run_as(password, *words):
         return env.run("client", "--cluster", secured.cluster.text, *secured.trust, *words,

@@ -21,7 +21,7 @@ VALUE = b"v" * 65536
 SEGMENT_PUTS = 4 * 1024 * 1024 // len(VALUE)
 STATUS_FULL = -24
 FULL = "the disk is full"
-AGAIN = "the disk has space again"
+AGAIN = "disk space is available again"
 
 
 def segments(server):

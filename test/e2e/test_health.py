@@ -81,7 +81,7 @@ def a_server_with_an_emptied_disk_says_why_it_is_refused(env):
             return error.read().decode()
         except OSError:
             return ""  # The server does not listen yet.
-    wait_until(lambda: "node %d has another data directory" % wiped.id in reason(), 20,
+    wait_until(lambda: "node %d has a different data directory" % wiped.id in reason(), 20,
                "the reason")
 
 

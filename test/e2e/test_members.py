@@ -259,7 +259,8 @@ def a_server_that_moved_and_starts_where_it_was_says_so(env):
     change(env, cluster, "move", str(moved.id), there.address)
     moved.start()
     # It serves all the same; but clients would not find it once it leads.
-    wait_until(lambda: "knows this server at %s" % there.address in moved.log(), 20, "a warning")
+    wait_until(lambda: "advertises this server as %s" % there.address in moved.log(), 20,
+               "a warning")
 
 
 @case(timeout=60)
@@ -275,7 +276,7 @@ def a_lone_server_at_another_address_says_so_and_how_to_tell_its_clients(env):
     cluster.servers[0] = there
     with cluster.client() as client:
         client.get(b"any")
-    expect("knows this server at %s" % here.address in there.log(), "the old one", there.log())
+    expect("advertises this server as %s" % here.address in there.log(), "the old one", there.log())
     expect("member move 1 %s`" % there.address in there.log(), "the command", there.log())
     done = env.run("client", "--cluster", there.address, "member", "move", "1", there.address)
     expect_equal(done.returncode, 0, "it may be moved to where it is: %r" % done.stderr)
@@ -296,8 +297,8 @@ def a_new_server_with_a_list_of_members_is_told_to_join(env):
     at = new.arguments.index("--join")
     new.arguments[at:at + 2] = ["--cluster", "%s,%s" % (cluster.text, new.address)]
     new.start()
-    wait_until(lambda: "refused this one" in new.log(), 20, "it is refused")
-    expect("started with --join and an empty directory" in new.log(), "what to do", new.log())
+    wait_until(lambda: "refused this server" in new.log(), 20, "it is refused")
+    expect("with --join and an empty data directory" in new.log(), "what to do", new.log())
 
 
 # ---- all of it under load ----
@@ -347,9 +348,9 @@ def wipe(cluster, server):
     shutil.rmtree(server.data)
     server.start()
     others = [other for other in cluster.servers if other is not server]
-    told = "node %d has another data directory than the cluster knows of it" % server.id
+    told = "node %d has a different data directory than before" % server.id
     wait_until(lambda: all(told in one.log() for one in others), 20, "the others say so")
-    wait_until(lambda: "refused this one: node %d has another data directory" % server.id
+    wait_until(lambda: "refused this server: node %d has a different data directory" % server.id
                in server.log(), 20, "it says so itself")
 
 
@@ -406,11 +407,11 @@ def an_older_copy_of_a_directory_is_refused_until_it_is_replaced(env):
     behind.terminate()
     put_back(behind, copy)
     expect_refused_for_its_age(behind)
-    expect("its data directory is an older copy" in behind.log(), "why", behind.log()[-1500:])
+    expect("its data directory is an outdated copy" in behind.log(), "why", behind.log()[-1500:])
     # It is known now for good, whoever leads.
     env.json(cluster, "leader", "transfer")
     expect_refused_for_its_age(behind)
-    expect("is an older copy of what it was" in behind.log(), "why", behind.log()[-1500:])
+    expect("this directory is an outdated copy" in behind.log(), "why", behind.log()[-1500:])
     done = env.run("verify", behind.data)
     expect_equal(done.returncode, 1, "exit status of verify")
     expect(b"older copy" in done.stdout, "verify says it", done.stdout)
@@ -477,7 +478,8 @@ def with_one_of_three_up(env):
 
 def wait_disowned(servers):
     for server in servers:
-        wait_until(lambda server=server: "has another data directory" in server.log(), 10, "told")
+        wait_until(lambda server=server: "has a different data directory" in server.log(), 10,
+                   "told")
 
 
 @case(timeout=60)
@@ -508,7 +510,7 @@ def a_wiped_server_says_why_it_is_refused_though_it_started_first(env):
     wait_until(lambda: wiped.log().count("Connection refused") >= 2, 10, "nobody is there")
     for server in others:
         server.start()
-    told = "refused this one: node %d has another data directory" % wiped.id
+    told = "refused this server: node %d has a different data directory" % wiped.id
     wait_until(lambda: told in wiped.log(), 10, "it says so")
 
 
@@ -704,7 +706,7 @@ def more_operators_than_there_is_room_for_are_told_so(env):
         answer = connection.receive()
         expect_equal((answer.id, answer.status), (1, native.TIMEOUT), "the first")
         answer = connection.admin(native.ADMIN_CHANGE, edits=edit)
-        expect("is a voter already" in answer.text, "served again", answer)
+        expect("is already a voter" in answer.text, "served again", answer)
     target.resume()
 
 
@@ -718,9 +720,9 @@ def what_would_cost_the_quorum_is_refused(env):
     wait_until(lambda: not members(env, cluster)[dead.id]["connected"], 10, "it is missed")
     before = members(env, cluster)
     text = change(env, cluster, "remove", str(alive.id), status=1)
-    expect("not node %d" % dead.id in text and "--force" in text, "why", text)
+    expect("unavailable: node %d" % dead.id in text and "--force" in text, "why", text)
     text = change(env, cluster, "move", str(alive.id), "127.0.0.1:%d" % env.ports.take(), status=1)
-    expect("2 of 3 voters must answer" in text, "why", text)
+    expect("a quorum needs 2 of 3 voters" in text, "why", text)
     expect_equal(sorted(members(env, cluster)), sorted(before), "members")
     with cluster.client() as client:
         client.put(b"k", b"v")
@@ -733,10 +735,10 @@ def what_is_impossible_says_why(env):
     cluster = env.cluster()
     address = cluster.servers[0].address
     for words, part in [
-            (("promote", "2"), "node 2 is a voter already"),
-            (("remove", "7"), "node 7 is no member"),
+            (("promote", "2"), "node 2 is already a voter"),
+            (("remove", "7"), "node 7 is not a member"),
             (("replace", "7", "4=127.0.0.1:1"), "node 7 is not a member"),
-            (("add", "2=127.0.0.1:1"), "node 2 is a member already"),
+            (("add", "2=127.0.0.1:1"), "node 2 is already a member"),
             (("add", "4=" + address), "is the address of node 1"),
             (("move", "2", address), "is the address of node 1"),
             (("add", "4=127.0.0.1:65000"), "cannot be used"),
@@ -773,7 +775,7 @@ def a_change_that_no_majority_stores_ends_with_its_outcome_unknown(env):
                    "member", "add", "4=" + address, "--force", timeout=40)
     expect_equal(done.returncode, 3, "exit status")
     expect(b"outcome unknown" in done.stderr and
-           b"list the members to see" in done.stderr, "why", done.stderr)
+           b"`kvapp client member list`" in done.stderr, "why", done.stderr)
     for server in paused:
         server.resume()
     wait_until(lambda: voters(env, cluster) == [1, 2, 3], 20, "the members are listed")
@@ -795,7 +797,7 @@ def leadership_is_transferred(env):
     expect(answer["ok"] and answer["leader"] != follower.id, "another one leads", answer)
     done = env.client(cluster, "leader", "transfer", "9")
     expect_equal(done.returncode, 2, "exit status")
-    expect(b"node 9 is no voter" in done.stderr, "why", done.stderr)
+    expect(b"node 9 is not a voter" in done.stderr, "why", done.stderr)
     check_all_there(cluster, load.stop())
 
 

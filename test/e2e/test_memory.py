@@ -49,7 +49,7 @@ def servers_with_little_memory_refuse_puts_and_live(env):
     with containers(cluster, GROUP_MIB), cluster.client() as client:
         cluster.start()
         keys, refused = fill(client, b"a")
-        expect("of the %d MiB of its control group" % GROUP_MIB in refused, "the cause", refused)
+        expect("out of %d MiB (cgroup limit)" % GROUP_MIB in refused, "the cause", refused)
         expect(len(keys) * len(VALUE) > GROUP_MIB * MIB // 4, "there was room", len(keys))
         expect(client.get(keys[0])[0] == VALUE, "reads go on")
         for key in keys[::2]:
@@ -85,7 +85,7 @@ def the_server_with_the_least_memory_decides(env):
         wait_until(lambda: small.status() is not None, 10, "it serves")
         keys, refused = fill(client, b"a")
         expect("node %d has" % small.id in refused, "the member", refused)
-        expect("its --memory-max" in refused, "the cause", refused)
+        expect("(--memory-max or" in refused, "the cause", refused)
         done = env.client(cluster, "health")
         expect_equal(done.returncode, 1, "exit status of health")
         expect(b"memory_full: node %d has" % small.id in done.stdout, "what it says", done.stdout)
@@ -122,11 +122,12 @@ def servers_that_lack_memory_for_a_command_wait_until_they_have_it(env):
         redis.send(resp.encode("SUNIONSTORE", "all", *sets))
 
         def all_wait():
-            return all("no memory to go on" in server.log() for server in cluster.servers)
+            return all("not enough memory to apply" in server.log() for server in cluster.servers)
 
         wait_until(all_wait, 20, "all wait for memory")
         health = env.client(cluster, "health")
-        expect(b"memory_full: node %d has no memory" % leader.id in health.stdout, "health", health)
+        expect(b"memory_full: node %d does not have enough memory" % leader.id in health.stdout,
+               "health", health)
         expect_equal(len(cluster.running), 3, "servers that live")
     for server in cluster.servers:
         limit_memory(server, None)

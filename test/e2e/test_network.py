@@ -116,7 +116,7 @@ def a_dead_member_and_a_silent_name_server_stop_nobody(env):
         begun = time.monotonic()
         done = env.run("client", "--cluster", "kv1:8080", "--timeout", "500", "get", "a")
         expect(time.monotonic() - begun < 5, "the client waited beyond its timeout")
-        expect(b"no name server answers" in done.stderr, "the cause is not named", done.stderr)
+        expect(b"no name server responds" in done.stderr, "the cause is not named", done.stderr)
     finally:
         names.close()
 

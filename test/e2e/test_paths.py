@@ -110,7 +110,7 @@ def commands_say_what_they_were_given(env):
     path = os.path.join(env.folder, "file")
     for content, status, words in [
             (whole, 0, b"a backup, and all is right"),
-            (whole[:-40], 1, b"the file ends too early"),
+            (whole[:-40], 1, b"the file is truncated"),
             (whole[:700] + b"x" + whole[701:], 1, b"damaged at offset"),
             (whole[:20] + b"x" + whole[21:], 1, b"the header is damaged"),
             (b"", 2, b"is empty"), (b"something else", 2, b"is no backup"),

@@ -87,7 +87,7 @@ def a_damaged_log_stays_where_it_is_until_a_leader_answers(env):
     flip_log(victim)
     before = files_of(victim, "log")
     victim.start()
-    wait_until(lambda: "until a leader has answered" in victim.log(), 10,
+    wait_until(lambda: "until this server reaches a leader" in victim.log(), 10,
                "it says what it waits for")
     time.sleep(1)  # Elections would have been held by now.
     expect_equal(files_of(victim, "log"), before, "the log")

@@ -296,7 +296,7 @@ def a_leader_whose_snapshot_rots_takes_it_anew_for_a_follower(env):
         damage_newest(server)
     follower.start()
     cluster.wait_equal(30)
-    expect("does not verify" in follower.log() or "not right" in follower.log(), "it noticed",
+    expect("does not verify" in follower.log() or "data is invalid" in follower.log(), "it noticed",
            follower.log()[-600:])
     check_all_there(cluster, written)
 
@@ -313,7 +313,7 @@ def a_server_whose_state_differs_from_the_leaders_stops_and_is_rebuilt(env):
     victim.start()
     # Nobody writes: it has applied everything when the leader's digest comes.
     expect_equal(victim.wait(), 1, "exit status")
-    expect("one of the two is wrong" in victim.log(), "it says why", victim.log()[-800:])
+    expect("state digest mismatch" in victim.log(), "it says why", victim.log()[-800:])
     load = env.writers(cluster)
     victim.start()
     written.update(load.stop())
@@ -321,7 +321,7 @@ def a_server_whose_state_differs_from_the_leaders_stops_and_is_rebuilt(env):
     cluster.wait_equal()
     expect("damaged-0001" in os.listdir(victim.data), "what it had was set aside",
            os.listdir(victim.data))
-    expect_equal(victim.log().count("one of the two is wrong"), 1, "it is told once")
+    expect_equal(victim.log().count("state digest mismatch"), 1, "it is told once")
 
 
 run()

@@ -143,7 +143,7 @@ def certificates_of_clients_are_checked(env):
     expect_equal(ask(server, "PING", tls=context(authority)), b"PONG", "none")
     expect_equal(ask(server, "PING", tls=context(authority, good)), b"PONG", "a good one")
     for wrong, at_client, at_server in (
-            (foreign, "unknown ca", "(foreign) is signed by an authority (stranger)"),
+            (foreign, "unknown ca", "(foreign) is signed by a CA (stranger)"),
             (expired, "certificate expired", "(expired) expired on ")):
         printed = s_client(server.client_address, "-cert", wrong, "-CAfile", authority.path,
                            "-ign_eof")
@@ -161,7 +161,7 @@ def required_certificates_of_clients(env):
     wait_until(lambda: serves(server, context(authority, good)), 15, "it serves")
     printed = s_client(server.client_address, "-CAfile", authority.path, "-ign_eof")
     expect("alert certificate required" in printed, "client", printed)
-    wait_for_line(server, "the other side showed no certificate, and one is required")
+    wait_for_line(server, "the other side presented no certificate, but one is required")
 
 
 @case()
@@ -199,9 +199,9 @@ def the_port_for_members_takes_only_members(env):
     client = authority.sign("client", purposes="clientAuth")
     foreign = Authority(env.folder, "stranger").sign("foreign")
     for words, at_client, at_server in (
-            ((), "alert certificate required", "showed no certificate"),
-            (("-cert", client), "alert unsupported certificate", "(client) is for another purpose"),
-            (("-cert", foreign), "alert unknown ca", "authority (stranger) that this side")):
+            ((), "alert certificate required", "presented no certificate"),
+            (("-cert", client), "alert unsupported certificate", "(client) is not valid for this"),
+            (("-cert", foreign), "alert unknown ca", "CA (stranger) that this side")):
         printed = s_client(server.address, "-CAfile", authority.path, "-ign_eof", *words)
         expect(at_client in printed, "at the client", printed)
         wait_for_line(server, at_server)
@@ -213,7 +213,7 @@ def a_wrong_certificate_ends_the_start(env):
     server = env.lone_server([])
     for certificate, message in (
             (os.path.join(env.folder, "missing.pem"), "No such file or directory"),
-            (resp.__file__, "it has none in PEM format")):
+            (resp.__file__, "none was found in PEM format")):
         server.arguments = ["--bind", server.address, "--data-dir", server.data]
         server.arguments += options(authority, certificate)
         server.start()
@@ -305,18 +305,18 @@ def certificates_are_read_again_without_a_lost_connection(env):
         before = serial_of(server, authority)
         authority.sign("server", days=20, age=345, path=path)
         server.process.send_signal(signal.SIGHUP)
-        wait_for_line(server, "read the certificate in %s again" % path)
+        wait_for_line(server, "reloaded the certificate in %s" % path)
         wait_for_line(server, "the certificate in %s expires in 19 days" % path)
         second = serial_of(server, authority)
         expect(second != before, "SIGHUP")
         with open(path, "w", encoding="ascii") as file:
             file.write("nonsense\n")
-        wait_for_line(server, "cannot use the certificate in %s: it has none in PEM format; the "
+        wait_for_line(server, "cannot use the certificate in %s: none was found in PEM format; the "
                               "server keeps using its current certificate" % path)
         expect_equal(serial_of(server, authority), second, "the old one stays")
         stranger = Authority(env.folder, "stranger")
         for wrong, cause in ((authority.sign("expired", days=-1), "expired on"),
-                             (stranger.sign("foreign"), "signed by an authority (stranger)"),
+                             (stranger.sign("foreign"), "signed by a CA (stranger)"),
                              (authority.sign("other", names="DNS:other.example"),
                               "is not valid for 127.0.0.1")):
             shutil.copy(wrong, path)
@@ -460,7 +460,7 @@ def clients_turn_tls_on_and_lock_nobody_out(env):
         return env.client(cluster, *words, "config", "set", name, value)
 
     done = change_option("tls-cert", certificate)
-    expect(done.returncode == 2 and b"would be cut off: set tls to allow first" in done.stderr,
+    expect(done.returncode == 2 and b"would be locked out: set tls to allow first" in done.stderr,
            "at once", done)
     for name, value in (("tls", "allow"), ("tls-ca", authority.path), ("tls-cert", certificate)):
         expect_equal(change_option(name, value).returncode, 0, name)
@@ -486,7 +486,7 @@ def a_running_cluster_goes_to_tls_and_back_without_a_failed_write(env):
     encrypted = RedisWriters(cluster, "encrypted", context(authority))
     change(cluster.servers, files + "tls = require\n")
     for server in cluster.servers:
-        wait_for_line(server, "goes over to TLS", 2)
+        wait_for_line(server, "switching the connection to node", 2)
         expect(not serves(server), "plain connections are refused")
     change(cluster.servers, files + "tls = allow\n")
     change(cluster.servers, "tls = off\n")
@@ -540,7 +540,7 @@ def a_server_with_a_wrong_certificate_does_not_become_a_member(env):
     wrong = {"foreign": Authority(env.folder, "stranger").sign("foreign"),
              "other host": authority.sign("other host", names="DNS:other.example"),
              "expired": authority.sign("expired", days=-1)}
-    sentences = {"foreign": "authority (stranger) that this side does not trust",
+    sentences = {"foreign": "CA (stranger) that this side does not trust",
                  "other host": "(other host) is not valid for the name 127.0.0.1",
                  "expired": "(expired) expired on"}
     cluster = env.cluster(start=False, arguments=options(authority, good))

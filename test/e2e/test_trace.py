@@ -93,12 +93,12 @@ def the_slow_log_has_the_steps_of_a_command_that_waits(env):
                          "entries for all clients")
         entry, = [entry for entry in entries if entry[3][0] == b"BLPOP"]
         steps = [text.decode() for text in entry[6][::2]]
-        waits = steps.index("found nothing, waits for an element")
+        waits = steps.index("found nothing, waiting for an element")
         times = entry[6][1::2]
         expect_equal((times[0], times[-1] - (times[waits + 1] - times[waits])), (0, entry[2]),
                      "the first time, and the last one without the wait")
         expect_equal((steps[0], steps[waits + 1], steps[-1]),
-                     ("received by server %d" % server.id, "woken, there is an element",
+                     ("received by server %d" % server.id, "woken, an element is available",
                       "answered"), "steps")
         if server is leader:
             check_write(steps[:1] + steps[waits + 2:], leader)

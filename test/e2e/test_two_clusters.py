@@ -15,7 +15,7 @@ import resp
 from cluster import members, voters  # pylint: disable=wrong-import-position
 from tap import case, expect, expect_equal, run, wait_until  # pylint: disable=wrong-import-position
 
-WARNING = "this server begins no new cluster without it"
+WARNING = "so this server will not create a new cluster"
 
 
 def change(env, cluster, is_done, *words):
@@ -188,7 +188,7 @@ def expect_refusals(env, server):
     expect(is_reported(env, server), "health reports it")
     expect(re.search("WARN.*a cluster of its own, and refuses", server.log()), "the log warns")
     done = ask(env, server, "put", "moon", "no")
-    expect(done.returncode != 0 and b"To stay alone, " in done.stderr, "the cure", done.stderr)
+    expect(done.returncode != 0 and b"To run it alone, " in done.stderr, "the cure", done.stderr)
     with resp.Connection(server.client_address) as redis:
         for words in (["SET", "moon", "no"], ["EVAL", "return redis.call('DEL', 'planet')", "0"]):
             reply = redis.ask(*words)

@@ -586,23 +586,24 @@ static void certificates_are_checked_and_both_ends_learn_the_cause(void **state)
         {files.server, files.client, NULL, required, NULL, NULL},
         {files.server, files.server, NULL, servers, NULL, NULL},
         {files.expired, NULL, NULL, ignored, "(expired) expired on 2001-02-03",
-         "of this one: it expired on 2001-02-03"},
+         "this side's certificate: it expired on 2001-02-03"},
         {files.coming, NULL, NULL, ignored, "(coming) is not valid before 2150-02-03",
-         "of this one: it is not valid before 2150-02-03"},
-        {files.foreign, NULL, NULL, ignored, "authority (stranger) that this side does not trust",
-         "does not trust the authority"},
+         "this side's certificate: it is not valid before 2150-02-03"},
+        {files.foreign, NULL, NULL, ignored, "CA (stranger) that this side does not trust",
+         "does not trust the CA"},
         {files.server, NULL, "10.0.0.2", ignored, "not valid for the name 10.0.0.2",
          "not valid for the name"},
         {files.server, NULL, "other.example", ignored, "not valid for the name other.example",
          "not valid for the name"},
-        {files.client, NULL, NULL, ignored, "is for another purpose", "is for another purpose"},
-        {files.server, NULL, NULL, required, "requires a certificate", "showed no certificate"},
+        {files.client, NULL, NULL, ignored, "is not valid for this purpose",
+         "is not valid for this purpose"},
+        {files.server, NULL, NULL, required, "requires a certificate", "presented no certificate"},
         {files.server, files.expired, NULL, optional, "it expired on 2001-02-03",
          "(expired) expired on 2001-02-03"},
-        {files.server, files.foreign, NULL, required, "does not trust the authority",
-         "authority (stranger) that this side does not trust"},
-        {files.server, files.client, NULL, servers, "is for another purpose",
-         "(client) is for another purpose"},
+        {files.server, files.foreign, NULL, required, "does not trust the CA",
+         "CA (stranger) that this side does not trust"},
+        {files.server, files.client, NULL, servers, "is not valid for this purpose",
+         "(client) is not valid for this purpose"},
     };
     for (size_t i = 0; i < sizeof meetings / sizeof meetings[0]; i++) {
         meet(*state, &meetings[i]);
@@ -671,7 +672,8 @@ static void a_side_without_tls_is_recognised(void **state)
     end_send(&server, "-ERR unknown command\r\n", 22);
     turn_until(world, &client.ended);
     assert_int_equal(client.end_result, IO_ERR_TLS);
-    assert_string_equal(io_tls_error(client.stream), "the other side does not speak TLS here");
+    assert_string_equal(io_tls_error(client.stream),
+                        "the other side does not speak TLS on this port");
     io_tls_free(tls);
     end_close(&client);
     end_close(&server);
@@ -747,8 +749,8 @@ static void a_wrong_certificate_does_not_replace_a_valid_one(void **state)
     } wrong[] = {
         {files.expired, "expired on 2001-02-03"},
         {files.coming, "is not valid before 2150-02-03"},
-        {files.foreign, "signed by an authority (stranger) that is not in"},
-        {files.client, "is not for servers"},
+        {files.foreign, "signed by a CA (stranger) that is not in"},
+        {files.client, "is not a server certificate"},
         {files.other_name, "is not valid for server.example"},
         {"/dev/null", "it is empty"},
     };
@@ -776,7 +778,7 @@ static void anything_replaces_a_certificate_that_nobody_accepts(void **state)
     copy(files.expired, files.changing);
     struct io_tls *tls = read_changing(*state, files.authority);
     assert_int_equal(io_tls_flaws(tls, reason, sizeof reason), IO_TLS_NOT_NOW);
-    expect_part(reason, "expired on 2001-02-03 00:00:00 UTC, and the clock here says 20");
+    expect_part(reason, "expired on 2001-02-03 00:00:00 UTC, and the local time is 20");
     copy(files.other_name, files.changing);
     assert_int_equal(io_tls_reload(tls, NULL, reason, sizeof reason), 0);
     assert_int_equal(io_tls_flaws(tls, reason, sizeof reason), IO_TLS_OTHER_NAME);
@@ -819,13 +821,13 @@ static void new_authorities_lock_nobody_out(void **state)
     expect_part(reason, "(authority) that is not in");
     copy(files.foreign, files.changing);
     assert_int_not_equal(io_tls_reload(tls, &members, reason, sizeof reason), 0);
-    expect_part(reason, "(stranger) that the other servers may not know yet");
+    expect_part(reason, "(stranger) that the other servers may not trust yet");
     char both[2 * 8192];
     const size_t size = read_file(files.authority, both);
     const size_t more = read_file(files.foreign_authority, both + size);
     write_bytes(authorities, both, size + more);
     assert_int_not_equal(io_tls_reload(tls, &members, reason, sizeof reason), 0);
-    expect_part(reason, "(stranger) that the other servers may not know yet");
+    expect_part(reason, "(stranger) that the other servers may not trust yet");
     assert_int_equal(io_tls_reload(tls, &members, reason, sizeof reason), 0);
     copy(files.foreign_authority, authorities);
     assert_int_equal(io_tls_reload(tls, &members, reason, sizeof reason), 0);
@@ -875,10 +877,10 @@ static void a_key_of_another_certificate_is_refused(void **state)
     const struct io_tls_options options = {.certificate = files.server, .key = files.client};
     assert_int_not_equal(io_tls_new(world->io, &options, reason, sizeof reason, &tls), 0);
     assert_non_null(strstr(reason, "cannot use the key in"));
-    assert_non_null(strstr(reason, "it does not belong to the certificate"));
+    assert_non_null(strstr(reason, "it does not match the certificate"));
     const struct io_tls_options only_key = {.key = files.client, .authorities = files.authority};
     assert_int_not_equal(io_tls_new(world->io, &only_key, reason, sizeof reason, &tls), 0);
-    assert_non_null(strstr(reason, "no certificate is named to which it belongs"));
+    assert_non_null(strstr(reason, "no certificate is configured for it"));
     assert_null(tls);
 }
 
@@ -963,9 +965,10 @@ static void files_are_read_as_people_have_them(void **state)
         {make_utf16, NULL},
         {join_lines, NULL},
         {put_authority_first, NULL},
-        {cut, "its end is missing, as if it were half written"},
+        {cut, "it is truncated, or is still being written"},
         {damage, "its certificate is damaged"},
-        {leave_only_key, "it has only a key; are the two files mixed up?"},
+        {leave_only_key,
+         "it contains only a key; check whether the certificate and key files are swapped"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         char text[4 * 8192];
@@ -994,7 +997,7 @@ static void a_key_in_place_of_the_authorities_is_named(void **state)
     const struct io_tls_options options = {.authorities = files.changing};
     write_bytes(files.changing, text, leave_only_key(text, read_file(files.server, text)));
     assert_int_not_equal(io_tls_new(world->io, &options, reason, sizeof reason, &tls), 0);
-    expect_part(reason, "it has only a key; their certificate is in another file");
+    expect_part(reason, "it contains only a key; use the CA's certificate file");
 }
 
 static void a_message_never_has_a_key(void **state)

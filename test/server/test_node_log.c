@@ -55,7 +55,7 @@ static void a_repeated_line_is_written_rarely_and_with_a_count(void **state)
     paper.lines = 0;
     repeat(&log, &now_us, 24 * 3600, "a client sent rubbish from 10.0.0.9:");
     assert_in_range(paper.lines, 23, 25);
-    assert_non_null(strstr(paper.last, "(3600 like this in 60 min)"));
+    assert_non_null(strstr(paper.last, "(3600 similar in the last 60 min)"));
     log_done(&log);
 }
 
@@ -229,7 +229,7 @@ static void without_a_quorum_the_log_says_what_to_do(void **state)
     assert_calm(&scene, "no quorum");
     boot(&scene, 1, members);
     run_for(&scene, 5);
-    assert_non_null(strstr(left->said, "there is a leader again"));
+    assert_non_null(strstr(left->said, "has a leader again"));
     scene_done(&scene);
 }
 
@@ -242,7 +242,7 @@ static void the_log_says_when_a_member_is_away_and_when_it_is_back(void **state)
     stop(&scene, off);
     run_for(&scene, 70);
     struct server *leader = &scene.servers[leader_of(&scene)];
-    assert_non_null(strstr(leader->said, "has taken no part for 60 s"));
+    assert_non_null(strstr(leader->said, "has been unavailable for 60 s"));
     assert_non_null(strstr(leader->said, "member replace"));
     assert_calm(&scene, "a member is off");
     boot(&scene, off, members);
@@ -262,7 +262,7 @@ static void a_wiped_member_floods_no_log(void **state)
     assert_int_equal(sim_disk_make_path(scene.servers[wiped].host, "/data"), 0);
     boot(&scene, wiped, members);
     assert_calm(&scene, "a member was wiped");
-    assert_non_null(strstr(scene.servers[leader_of(&scene)].said, "was its disk wiped"));
+    assert_non_null(strstr(scene.servers[leader_of(&scene)].said, "its disk was wiped"));
     scene_done(&scene);
 }
 

@@ -165,8 +165,8 @@ static void a_server_that_allows_tls_also_talks_to_plain_ones(void **state)
     begin(scene, 3, mixed, certificate);
     run_for(scene, 5);
     assert_int_equal(encrypted(scene), 2);
-    assert_non_null(strstr(scene->servers[1].said, "tries a plain connection"));
-    assert_non_null(strstr(scene->servers[0].said, "it begins with TLS, and this server has no"));
+    assert_non_null(strstr(scene->servers[1].said, "retrying without TLS"));
+    assert_non_null(strstr(scene->servers[0].said, "it uses TLS, but this server has no"));
     (void)end(scene);
     free(scene);
 }
@@ -176,7 +176,7 @@ static void a_plain_server_is_told_that_tls_is_required(void **state)
     (void)state;
     static const enum kvapp_tls mixed[SERVERS] = {KVAPP_TLS_OFF, KVAPP_TLS_REQUIRE,
                                                   KVAPP_TLS_REQUIRE};
-    static const char sentence[] = "requires TLS (--tls require), and node 1 has connected without";
+    static const char sentence[] = "requires TLS (--tls require), but node 1 connected without TLS";
     struct scene *scene = calloc(1, sizeof *scene);
     begin(scene, 4, mixed, certificate);
     run_for(scene, 5);
@@ -194,7 +194,7 @@ static void a_certificate_of_another_host_does_not_make_a_member(void **state)
     static const enum kvapp_tls on[SERVERS] = {KVAPP_TLS_REQUIRE, KVAPP_TLS_REQUIRE,
                                                KVAPP_TLS_REQUIRE};
     static const char sentence[] =
-        "the certificate of node 1 (web server) names the host of no member";
+        "the certificate of node 1 (web server) does not match the host of any member";
     struct scene *scene = calloc(1, sizeof *scene);
     begin(scene, 5, on, other_certificate);
     run_for(scene, 5);

@@ -193,7 +193,7 @@ static void a_new_cluster_needs_all_servers(void **state)
     start(&cluster, 0);
     run_for(&cluster, 20 * (uint64_t)SECOND_US);
     assert_false(leads(&cluster));
-    assert_true(has_logged(0, "10.0.0.2:7000 does not answer"));
+    assert_true(has_logged(0, "10.0.0.2:7000 does not respond"));
     start(&cluster, 1);
     const uint64_t begun_us = sim_world_now(cluster.world);
     run_until(&cluster, leads);
@@ -213,7 +213,7 @@ static void a_server_that_is_not_in_the_list_waits_and_begins_no_cluster(void **
     run_for(&cluster, 20 * (uint64_t)SECOND_US);
     assert_string_equal(voters(&cluster), "1 2");
     assert_true(has_logged(2, "member add N=10.0.0.3:7000"));
-    assert_false(has_logged(2, "a new cluster begins"));
+    assert_false(has_logged(2, "a new cluster is created"));
     end(&cluster);
 }
 

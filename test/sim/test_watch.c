@@ -136,7 +136,7 @@ static void two_candidates_split_the_votes(void **state)
     (void)state;
     expect_story("split-vote", 16,
                  (const char *const[]){
-                     "is killed", "starts the election of term 2", "starts the election of term 2",
+                     "is killed", "starts an election for term 2", "starts an election for term 2",
                      "no server won the election of term 2", "candidate -> leader", NULL});
 }
 
@@ -177,7 +177,7 @@ static void members_change_by_two_majorities(void **state)
     (void)state;
     expect_story("members", 16,
                  (const char *const[]){"learners 4", "1 2 3 -> 1 2 3 4", "removes server",
-                                       "leader -> follower: is no voter", "candidate -> leader",
+                                       "leader -> follower: is not a voter", "candidate -> leader",
                                        NULL});
 }
 

@@ -193,7 +193,8 @@ static void closing_stores_waiting_writes_if_there_is_space_again(void **state)
 static void count_warning(void *context, enum trace_level level, const char *line)
 {
     int *warnings = context;
-    *warnings += level == TRACE_WARN && strstr(line, "the start waits until there is") != NULL;
+    *warnings +=
+        level == TRACE_WARN && strstr(line, "startup continues once space is freed") != NULL;
 }
 
 /* What a crash left at the moment when the log had no room for its seal. */

@@ -121,7 +121,7 @@ static void check_refused(struct disk *disk)
     assert_int_equal(found.err, KV_ERR_DAMAGED);
     assert_non_null(strstr(found.sentence, newest_path));
     assert_non_null(strstr(found.sentence, "offset"));
-    assert_non_null(strstr(found.sentence, "if not, restore a backup"));
+    assert_non_null(strstr(found.sentence, "otherwise restore a backup"));
 }
 
 /* Each byte of the newest snapshot in turn, on a copy that `check` takes over. */
@@ -391,7 +391,7 @@ static void a_large_snapshot_under_another_name_is_noticed_too(void **state)
     struct found found = open_disk(disk, false);
     assert_int_equal(found.err, KV_ERR_DAMAGED);
     assert_non_null(strstr(found.sentence, newest_path));
-    assert_non_null(strstr(found.sentence, "another snapshot than its name says"));
+    assert_non_null(strstr(found.sentence, "index does not match its file name"));
 }
 
 static void a_compacted_log_needs_its_snapshot(void **state)

@@ -119,7 +119,7 @@ static void a_file_that_is_cut_before_or_while_it_is_read_is_damaged(void **stat
         disk_bytes(bench->disk, path)->size = size;
         read_all(bench);
         check_answer(bench, KV_ERR_DAMAGED);
-        assert_non_null(strstr(bench->shots.sentence, "ends"));
+        assert_non_null(strstr(bench->shots.sentence, "truncated"));
         restore(bench);
         /* After its size was asked for. */
         disk_control(bench->disk)->hold_reads = true;
@@ -134,7 +134,7 @@ static void a_file_that_is_cut_before_or_while_it_is_read_is_damaged(void **stat
             assert_true(shots_wait(&bench->shots));
         }
         check_answer(bench, KV_ERR_DAMAGED);
-        assert_non_null(strstr(bench->shots.sentence, "ends before its size"));
+        assert_non_null(strstr(bench->shots.sentence, "shorter than its reported size"));
         restore(bench);
     }
     shots_check(&bench->shots, INDEX);

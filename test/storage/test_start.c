@@ -247,7 +247,8 @@ static void a_directory_marked_as_outdated_is_refused_by_every_start(void **stat
     for (int i = 0; i < 2; i++) {
         scene_close(&bench->scene);
         assert_int_equal(scene_open(&bench->scene), KV_ERR_OUTDATED);
-        assert_non_null(strstr(bench->scene.sentence, "data: is an older copy"));
+        assert_non_null(strstr(bench->scene.sentence,
+                               "data: a leader found that this directory is an outdated copy"));
     }
 }
 

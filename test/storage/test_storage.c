@@ -183,7 +183,7 @@ static void a_second_server_on_the_directory_is_refused(void **state)
     scene_init(&second, place->io, place->path);
     assert_int_equal(scene_open(&first), 0);
     assert_int_equal(scene_open(&second), KV_ERR_LOCKED);
-    assert_non_null(strstr(second.sentence, "another server uses the data directory"));
+    assert_non_null(strstr(second.sentence, "another server is using the data directory"));
     assert_non_null(strstr(second.sentence, place->path));
     scene_close(&second);
     scene_append(&first, 1, 10);

@@ -46,7 +46,7 @@ int log_reader_start(struct kvapp_node *node, const struct log_request *request,
                      struct storage_read *read, const char **ret_sentence)
 {
     if (request->incarnation != node->incarnation) {
-        *ret_sentence = "the mark is from another data directory: ask for a new mark";
+        *ret_sentence = "the mark is from another data directory: request a new mark";
         return KV_ERR_FOREIGN;
     }
     if (request->first <= raft_base_index(node->core.raft)) {

@@ -35,7 +35,7 @@ bool snapshot_reader_open(struct snapshot_reader *reader)
     }
     if (has_failed) {
         reader->on_done(reader, KV_ERR_FULL, slice_of(NULL, 0),
-                        "the server could not write a snapshot; its log says why");
+                        "the server could not write a snapshot: see its log for the cause");
     }
     return has_failed;
 }

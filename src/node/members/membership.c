@@ -39,7 +39,7 @@ static int explain_unreadable(const char *what, uint64_t index, int err, char *e
     (void)snprintf(
         error, error_size, "the membership in %s %" PRIu64 " cannot be read: %s%s", what, index,
         kvapp_err_sentence(err),
-        err == KV_ERR_VERSION ? "; start the version of kvapp that ran here, or a newer one" : "");
+        err == KV_ERR_VERSION ? "; run the version of kvapp that wrote it, or a newer one" : "");
     return KV_ERR_DAMAGED;
 }
 
@@ -53,15 +53,14 @@ static int check_list(const struct node_config *config, const struct storage_rec
         return 0;
     }
     struct buf text = {0};
-    buf_print(&text, "%s was made %s", restored->path,
+    buf_print(&text, "%s was created %s", restored->path,
               initial_members->count == 0 ? "to join another cluster" : "for the cluster ");
     for (size_t i = 0; i < initial_members->count; i++) {
         const struct raft_member *member = &initial_members->members[i];
         buf_print(&text, "%s%" PRIu64 "=%s", i == 0 ? "" : ",", member->id, member->address);
     }
-    buf_print(&text,
-              ", and now others are named as its members. Name the same in --cluster; or, if that "
-              "cluster never served, begin with an empty directory");
+    buf_print(&text, ", but --cluster lists different members. Use the original list or, if that "
+                     "cluster has never served requests, start with an empty data directory");
     buf_put_u8(&text, 0);
     (void)snprintf(error, error_size, "%s", (const char *)text.data);
     buf_done(&text);
@@ -161,14 +160,13 @@ void membership_check_address(const struct kvapp_node *node)
     bool known = strcmp(self->address, own) == 0;
     if (known && listens_everywhere) {
         TRACE(&node->trace, TRACE_WARN,
-              "the cluster knows this server as %s and tells clients so, but other machines cannot "
-              "connect to that address: start it with --bind and a reachable address, and with "
-              "--listen %s",
+              "the cluster advertises this server as %s, but other machines cannot connect to that "
+              "address: set --bind to a reachable address, and add --listen %s",
               own, own);
     } else if (!known && !listens_everywhere) {
         TRACE(&node->trace, TRACE_WARN,
-              "the cluster knows this server at %s, which is what clients are told, and not at %s: "
-              "`kvapp client --cluster %s member move %" PRIu64 " %s` changes that",
+              "the cluster advertises this server as %s, but its address is %s: update it with "
+              "`kvapp client --cluster %s member move %" PRIu64 " %s`",
               self->address, config->address, config->address, config->id, config->address);
     }
 }
@@ -214,9 +212,8 @@ void membership_end(struct kvapp_node *node)
 {
     node->ended_err = KV_ERR_REMOVED;
     (void)snprintf(node->error, sizeof node->error,
-                   "node %" PRIu64
-                   " was removed from the cluster and ends; its data directory %.300s "
-                   "is of no further use",
+                   "node %" PRIu64 " was removed from the cluster and is shutting down; its data "
+                                   "directory %.300s is no longer needed",
                    node->config.id, node->config.data_dir);
     TRACE(&node->trace, TRACE_WARN, "%s", node->error);
 }

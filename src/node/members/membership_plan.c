@@ -65,8 +65,8 @@ static int check_address(struct draft *draft, const struct membership_edit *edit
     char client[ADDRESS_SIZE_MAX];
     if (address_add_port(edit->address, draft->question->client_port_offset, client) != 0) {
         return say(draft, KV_ERR_INVALID,
-                   "%s cannot be used: clients are served at its port plus %" PRIu32
-                   ", which must be at most 65535",
+                   "%s cannot be used: the client port is its port plus %" PRIu32
+                   ", which must not exceed 65535",
                    edit->address, draft->question->client_port_offset);
     }
     for (size_t i = 0; i < draft->wanted.count; i++) {
@@ -75,7 +75,7 @@ static int check_address(struct draft *draft, const struct membership_edit *edit
                        edit->address, draft->wanted.members[i].id,
                        edit->operation == EDIT_MOVE
                            ? ""
-                           : "; `member replace` puts a new server in its place");
+                           : "; use `member replace` to replace that server");
         }
     }
     return 0;
@@ -100,7 +100,7 @@ static int add(struct draft *draft, const struct membership_edit *edit)
     struct raft_membership *wanted = &draft->wanted;
     size_t place = place_of(wanted, edit->id);
     if (place != nowhere) {
-        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is a member already, at %s", edit->id,
+        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is already a member, at %s", edit->id,
                    wanted->members[place].address);
     }
     if (wanted->count == RAFT_MEMBERS_MAX) {
@@ -117,7 +117,7 @@ static int add(struct draft *draft, const struct membership_edit *edit)
 static int promote(struct draft *draft, struct raft_member *member)
 {
     if (member->voter) {
-        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is a voter already", member->id);
+        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is already a voter", member->id);
     }
     member->voter = true;
     member->keep_learner = false;
@@ -130,7 +130,7 @@ static int promote(struct draft *draft, struct raft_member *member)
 static int move(struct draft *draft, struct raft_member *member, const struct membership_edit *edit)
 {
     if (strcmp(member->address, edit->address) == 0) {
-        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is at %s already", member->id,
+        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is already at %s", member->id,
                    edit->address);
     }
     int err = check_address(draft, edit);
@@ -160,7 +160,7 @@ static int apply(struct draft *draft, const struct membership_edit *edit)
     }
     size_t place = place_of(&draft->wanted, edit->id);
     if (place == nowhere) {
-        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is no member", edit->id);
+        return say(draft, KV_ERR_INVALID, "node %" PRIu64 " is not a member", edit->id);
     }
     if (edit->operation == EDIT_PROMOTE) {
         return promote(draft, &draft->wanted.members[place]);
@@ -214,13 +214,15 @@ static int check_members(struct draft *draft, const struct admin_plan *plan)
         meanwhile += before->voter && place == nowhere;
         if (before->voter && place != nowhere && !draft->wanted.members[place].voter) {
             return say(draft, KV_ERR_INVALID,
-                       "node %" PRIu64 " cannot leave and come back in one change: remove it first",
+                       "node %" PRIu64
+                       " cannot be removed and added again in one change: remove it first",
                        before->id);
         }
     }
     if (meanwhile > RAFT_MEMBERS_MAX) {
         return say(draft, KV_ERR_INVALID,
-                   "meanwhile %zu servers would take part, and at most %d can: remove one first",
+                   "the cluster would have %zu members during the change, but the limit is %d: "
+                   "remove one first",
                    meanwhile, RAFT_MEMBERS_MAX);
     }
     return 0;
@@ -242,8 +244,8 @@ static int refuse(struct draft *draft, const char *when, const struct raft_membe
         }
     }
     return say(draft, KV_ERR_REFUSED,
-               "%s %" PRIu32 " of %" PRIu32 " voters must answer, and only %" PRIu32
-               " would be reachable and caught up: not node %s",
+               "%s, a quorum needs %" PRIu32 " of %" PRIu32 " voters, but only %" PRIu32
+               " would be reachable and caught up (unavailable: node %s)",
                when, voters->quorum, voters->count, voters->ready, missing);
 }
 
@@ -254,8 +256,9 @@ static int check_quorums(struct draft *draft, const struct admin_plan *plan)
     if (draft->lagging != 0) {
         size_t place = place_of(present, draft->lagging);
         bool lags = place != nowhere && draft->question->views[place].reachable;
-        return say(draft, KV_ERR_REFUSED, "node %" PRIu64 " %s: it would vote before it can",
-                   draft->lagging, lags ? "has not caught up yet" : "is not reachable");
+        return say(draft, KV_ERR_REFUSED,
+                   "node %" PRIu64 " %s, so as a voter it would weaken the quorum", draft->lagging,
+                   lags ? "has not caught up yet" : "is not reachable");
     }
     if (plan->after.ready < plan->after.quorum) {
         return refuse(draft, "after the change", &draft->wanted, &plan->after);

@@ -47,24 +47,26 @@ static void explain_list(const struct node_config *config, const char *verdict,
 {
     const bool is_first = strcmp(config->members.at[0].address, config->address) == 0;
     const struct listed_member *missing = &config->members.at[is_first ? 1 : 0];
-    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
-                   "node %" PRIu64 " is a cluster of its own%s: its data directory was made "
-                   "without the other servers in --cluster. To keep its keys, add each of them: "
-                   "`kvapp client --cluster %.100s member add %" PRIu64 "=%.100s`, which says how "
-                   "to start it. To begin without keys, stop all servers, and start this one with "
-                   "an empty data directory. To stay alone, take the others out of --cluster",
-                   config->id, verdict, config->address, missing->id, missing->address);
+    (void)snprintf(
+        ret_text, HEALTH_SENTENCE_SIZE,
+        "node %" PRIu64 " is a cluster of its own%s: its data directory was created without the "
+                        "other servers in --cluster. To keep its keys, add each of them with "
+                        "`kvapp client --cluster %.100s member add %" PRIu64
+        "=%.100s`, which prints how to start it. To discard its keys, stop all servers and start "
+        "this one with an empty data directory. To run it alone, remove the others from --cluster",
+        config->id, verdict, config->address, missing->id, missing->address);
 }
 
 static void explain_join(const struct node_config *config, const char *verdict,
                          char ret_text[HEALTH_SENTENCE_SIZE])
 {
-    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
-                   "node %" PRIu64 " is a cluster of its own%s: its data directory was not made by "
-                   "--join %.100s. To join, start it with an empty data directory, and with a new "
-                   "id if it has been a member there; `kvapp export` saves its keys before. To "
-                   "stay alone, start it without --join",
-                   config->id, verdict, config->join);
+    (void)snprintf(
+        ret_text, HEALTH_SENTENCE_SIZE,
+        "node %" PRIu64
+        " is a cluster of its own%s: its data directory was not created by --join %.100s. To join, "
+        "start it with an empty data directory, and with a new id if it was a member before; save "
+        "its keys first with `kvapp export`. To run it alone, start it without --join",
+        config->id, verdict, config->join);
 }
 
 bool other_cluster_explain(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
@@ -79,13 +81,13 @@ bool other_cluster_explain(const struct kvapp_node *node, char ret_text[HEALTH_S
     if (other->cluster_id == 0 || shared_now_ms(&node->shared) > other->met_ms + MET_MS_MAX) {
         return false;
     }
-    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
-                   "the server at %.200s belongs to another cluster (%016" PRIx64
-                   ") than node %" PRIu64 ", so they do not have the same keys. Stop the one that "
-                   "is wrong. Start it with its own data directory if that was not mounted, or "
-                   "else as a new member with an empty one: `kvapp client member add` or `member "
-                   "replace` says how",
-                   other->address, other->cluster_id, config->id);
+    (void)snprintf(
+        ret_text, HEALTH_SENTENCE_SIZE,
+        "the server at %.200s belongs to another cluster (%016" PRIx64 ") than node %" PRIu64
+        ", so their data differs. Stop the server that is in the wrong cluster. If its data "
+        "directory was not mounted, mount it and restart. Otherwise add it as a new member with an "
+        "empty directory: see `kvapp client member add` or `member replace`",
+        other->address, other->cluster_id, config->id);
     return true;
 }
 

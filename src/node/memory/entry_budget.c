@@ -103,11 +103,12 @@ struct result entry_budget_exceeded(struct kvapp_node *node, const struct reply 
     if (is_retried) {
         eviction_make_room(node, reply->count);
     } else {
-        TRACE(&node->trace, TRACE_WARN, "a request was refused: it needs more memory than is left");
+        TRACE(&node->trace, TRACE_WARN,
+              "a request was refused: it needs more memory than is available");
     }
     (void)snprintf(sentence, ENTRY_BUDGET_SENTENCE_SIZE,
                    "the request needs at least %" PRIu64
-                   " KiB, more than is left, and had no effect: %s",
+                   " KiB, more memory than is left, and had no effect: %s",
                    (reply->count + 1023) / 1024,
                    is_retried ? "the cache is evicting keys, try again"
                               : "split it, delete keys or give the servers more memory");

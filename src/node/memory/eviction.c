@@ -154,11 +154,11 @@ static bool trim_stream(struct kvapp_node *node, uint64_t bytes, uint64_t kept)
     if (!node->eviction.has_trimmed) {
         char size[SIZE_TEXT];
         node->eviction.has_trimmed = true;
-        TRACE(&node->trace, TRACE_WARN,
-              "the change stream takes %s of the cache, so it is trimmed below "
-              "changes-stream-length, and slow readers miss changes: lower that setting or add "
-              "memory",
-              number_describe_size(stream.memory, size));
+        TRACE(
+            &node->trace, TRACE_WARN,
+            "the change stream uses %s of the cache, so it is trimmed below changes-stream-length, "
+            "and slow readers miss changes: lower that setting or add memory",
+            number_describe_size(stream.memory, size));
     }
     return true;
 }

@@ -63,12 +63,12 @@ uint64_t memory_system_left(const struct memory_account *account)
 void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, size_t size)
 {
     static const char *const advice[MEMORY_CONSUMERS][2] = {
-        [MEMORY_KEYS] = {"keys take", "delete keys or add memory"},
-        [MEMORY_ETCD_HISTORY] = {"etcd's history takes",
+        [MEMORY_KEYS] = {"keys use", "delete keys or add memory"},
+        [MEMORY_ETCD_HISTORY] = {"etcd's history uses",
                                  "run `etcdctl compact`, and lower --etcd-history"},
-        [MEMORY_CHANGE_STREAM] = {"the change stream takes",
+        [MEMORY_CHANGE_STREAM] = {"the change stream uses",
                                   "XTRIM it, and lower changes-stream-length"},
-        [MEMORY_CLIENTS] = {"clients take",
+        [MEMORY_CLIENTS] = {"clients use",
                             "find them with CLIENT LIST on that node, or add memory"},
     };
     char amount[SIZE_TEXT];
@@ -88,11 +88,11 @@ static uint64_t left_now(const struct peer_memory *memory, uint64_t state)
 static void put_cause(const struct memory_account *account, char *text, size_t size)
 {
     static const char *const of[] = {
-        [PEER_MEMORY_MACHINE] = "its machine",
-        [PEER_MEMORY_GROUP] = "its control group",
-        [PEER_MEMORY_PROCESS] = "its ulimit",
+        [PEER_MEMORY_MACHINE] = "machine memory",
+        [PEER_MEMORY_GROUP] = "cgroup limit",
+        [PEER_MEMORY_PROCESS] = "ulimit",
         /* Outside a cache, CONFIG SET maxmemory changes this option. */
-        [PEER_MEMORY_OPTION] = "its --memory-max (maxmemory)",
+        [PEER_MEMORY_OPTION] = "--memory-max or maxmemory",
     };
     const struct memory_report *report = &account->members.nearest;
     const uint64_t state = kv_memory(account->node->machine.kv);
@@ -102,12 +102,13 @@ static void put_cause(const struct memory_account *account, char *text, size_t s
     char available[SIZE_TEXT];
     char all[SIZE_TEXT];
     if (report->memory.kind == PEER_MEMORY_DISK) {
-        (void)snprintf(text, size, "the %s of node %" PRIu64 "'s disk hold snapshots of only %s",
+        (void)snprintf(text, size,
+                       "the %s disk of node %" PRIu64 " has room for snapshots of only %s",
                        number_describe_size(report->memory.size, all), report->id,
                        number_describe_size(report->memory.state_max, available));
         return;
     }
-    (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left of the %s of %s", report->id,
+    (void)snprintf(text, size, "node %" PRIu64 " has %s of memory left out of %s (%s)", report->id,
                    number_describe_size(left_now(&report->memory, state), available),
                    number_describe_size(report->memory.size, all),
                    is_of_cluster ? "maxmemory" : of[report->memory.kind]);
@@ -176,7 +177,7 @@ enum memory_left memory_look(const struct memory_account *account, uint64_t *ret
         account->refused_us != 0 || (memory_is_full(account) && !memory_can_evict(account));
     put_cause(account, cause, sizeof cause);
     const char *hint = put_advice(account, advice);
-    (void)snprintf(text, size, "%s: puts %s; %s%s", cause,
+    (void)snprintf(text, size, "%s: writes %s; %s%s", cause,
                    refuses ? "are refused" : "will soon be refused", advice,
                    account->is_cache ? hint : "");
     *ret_member = nearest->id;
@@ -199,13 +200,13 @@ void memory_refuse(struct memory_account *account, const struct request *request
     const char *hint = put_advice(account, advice);
     if (account->refused_us == 0) {
         TRACE(&account->node->trace, TRACE_WARN,
-              "%s: puts are refused, reads and deletes still work; %s; puts then resume "
+              "%s: writes are refused, but reads and deletes still work; %s; writes then resume "
               "automatically",
               cause, advice);
     }
     account->refused_us = io_now_us(account->node->io);
     /* A server that forwards the reply keeps 255 bytes, see OUT_OF_MEMORY_SIZE. */
-    (void)snprintf(sentence, sizeof sentence, "%s: puts are refused; %s%s", cause, advice, hint);
+    (void)snprintf(sentence, sizeof sentence, "%s: writes are refused; %s%s", cause, advice, hint);
     refuse(request, sentence);
 }
 
@@ -216,7 +217,7 @@ void memory_refuse_size(const struct memory_account *account, const struct reque
     char size[SIZE_TEXT];
     char sentence[220];
     put_cause(account, cause, sizeof cause);
-    (void)snprintf(sentence, sizeof sentence, "%s needs %s, and %s", what,
+    (void)snprintf(sentence, sizeof sentence, "%s needs %s, but %s", what,
                    number_describe_size(bytes, size), cause);
     refuse(request, sentence);
 }
@@ -242,6 +243,6 @@ void memory_check_recovery(struct memory_account *account)
     } else if (!memory_is_full(account) &&
                io_now_us(account->node->io) >= account->refused_us + RECOVERED_US) {
         account->refused_us = 0;
-        TRACE(&account->node->trace, TRACE_INFO, "there is memory again: puts go on");
+        TRACE(&account->node->trace, TRACE_INFO, "memory is available again: accepting writes");
     }
 }

@@ -45,8 +45,8 @@ static void warn(struct kvapp_node *node)
     const uint64_t segments = SPARE_SEGMENTS * node->options.segment_size;
     disk->has_warned = true;
     TRACE(&node->trace, TRACE_WARN,
-          "the disk is too small for this cache: its %s hold the log and snapshots of only %s of "
-          "keys, so more keys are evicted than memory requires; give it at least %s of disk space",
+          "the disk is too small for this cache: %s is enough for the log and snapshots of only %s "
+          "of keys, so keys are evicted before memory is full; provide at least %s of disk space",
           number_describe_size(disk->capacity, capacity),
           number_describe_size(disk->state_max, fits),
           number_describe_size(STATE_PARTS * memory->state_max + segments, needed));

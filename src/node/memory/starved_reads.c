@@ -71,11 +71,11 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
     char held[SIZE_TEXT];
     node->reads.starved.refused++;
     (void)snprintf(sentence, size,
-                   "node %" PRIu64 " has %s of memory left for a reply, and its clients take %s: "
-                   "read less at a time, or add memory",
+                   "node %" PRIu64 " has %s of memory left for a reply, and its clients use %s: "
+                                   "read less at a time, or add memory",
                    node->config.id, number_describe_size(room, fits),
                    number_describe_size(node->memory.clients.buffers, held));
-    TRACE(&node->trace, TRACE_WARN, "a read is refused: %s", sentence);
+    TRACE(&node->trace, TRACE_WARN, "a read was refused: %s", sentence);
     return (struct result){
         .reply.status = KV_ERR_FULL, .sentence = sentence, .is_out_of_memory = true};
 }

@@ -22,7 +22,7 @@ static void transfer(struct kvapp_node *node)
         stall->asked_ms = shared_now_ms(&node->shared);
         TRACE(&node->trace, TRACE_WARN,
               "entry %" PRIu64 " is committed, but nothing was applied for %" PRIu64
-              " ms: transfers leadership to another server",
+              " ms: this server transfers leadership to another server",
               stall->applied_index + 1, stall->asked_ms - stall->since_ms);
     }
 }

@@ -54,18 +54,17 @@ void quarantine_log_crash(const struct kvapp_node *node)
         (void)snprintf(place, sizeof place, "entry %" PRIu64, crash->evidence.index);
     }
     TRACE(&node->trace, TRACE_WARN,
-          "quarantine: the last process crashed (%s) while it executed %s, in %s",
+          "quarantine: the previous process crashed (%s) while executing %s, in %s",
           crash_cause_text(crash->cause), label, place);
 }
 
 void quarantine_log_held(const struct kvapp_node *node)
 {
     char entry[ENTRY_TEXT_SIZE];
-    TRACE(
-        &node->trace, TRACE_ERROR,
-        "quarantine: %s is held, because this server cannot apply it (%s). The server still votes "
-        "and replicates; `kvapp client health` says what happens next",
-        entry_text(&node->quarantine.held, entry), own_cause(node));
+    TRACE(&node->trace, TRACE_ERROR,
+          "quarantine: %s is held, because this server cannot apply it (%s). The server still "
+          "votes and replicates; run `kvapp client health` for the next steps",
+          entry_text(&node->quarantine.held, entry), own_cause(node));
 }
 
 void quarantine_log_void(const struct kvapp_node *node, const struct logged_decision *logged,
@@ -73,8 +72,8 @@ void quarantine_log_void(const struct kvapp_node *node, const struct logged_deci
 {
     const struct decision *decision = &logged->decision;
     TRACE(&node->trace, is_new ? TRACE_WARN : TRACE_INFO,
-          "quarantine: entry %" PRIu64 " is void, and %s after it up to entry %" PRIu64
-          ": this server skips them, as entry %" PRIu64 " decides",
+          "quarantine: entry %" PRIu64 " is void, as are %s after it up to entry %" PRIu64
+          ": this server skips them (decided in entry %" PRIu64 ")",
           decision_subject(logged), decision->range_count == 1 ? "all writes" : "some writes",
           decision->ranges[decision->range_count - 1].last, logged->index);
 }
@@ -91,16 +90,17 @@ static void write_doubt(const struct kvapp_node *node, const struct testimony *t
                        testimony->finished_by);
     } else if (testimony->absent != 0) {
         (void)snprintf(ret_text, REMEDY_SIZE,
-                       "node %" PRIu64 " does not report, and may have applied it",
+                       "node %" PRIu64 " has not reported, and may have applied it",
                        testimony->absent);
     } else if (node->level.used < LEVEL_QUARANTINE) {
         (void)snprintf(ret_text, REMEDY_SIZE,
                        "the upgrade is not finished, so an older version may have applied it");
     } else if (testimony->doubtful != 0) {
-        (void)snprintf(ret_text, REMEDY_SIZE,
-                       "node %" PRIu64 " has lost its crash record, as after a reboot, and may "
-                       "have applied it",
-                       testimony->doubtful);
+        (void)snprintf(
+            ret_text, REMEDY_SIZE,
+            "node %" PRIu64
+            " has lost its crash record, for example in a reboot, and may have applied it",
+            testimony->doubtful);
     } else {
         (void)snprintf(ret_text, REMEDY_SIZE, "a server that was just removed may have applied it");
     }
@@ -129,7 +129,7 @@ bool quarantine_explain_held(const struct kvapp_node *node, char ret_text[HEALTH
         remedy = testimony.finished_by != 0
                      ? "restart the server with more memory or another version of kvapp, or see "
                        "`kvapp client quarantine void --dry-run`"
-                     : "if that lasts, see `kvapp client quarantine void --dry-run`";
+                     : "if this persists, see `kvapp client quarantine void --dry-run`";
     }
     (void)snprintf(
         ret_text, HEALTH_SENTENCE_SIZE, "node %" PRIu64 " is held at %.230s: %s; %.130s: %s",
@@ -153,8 +153,8 @@ bool quarantine_explain_suspects(const struct quarantine *quarantine,
         }
     }
     (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
-                   "%s has crashed a server, and is refused for %d minutes: %s report the bug with "
-                   "the lines about the quarantine in the logs",
+                   "%s has crashed a server, and is refused for %d minutes: %s report the bug, "
+                   "with the quarantine messages from the logs",
                    label, SUSPECT_MINUTES,
                    quarantine_blocks_maintenance(quarantine)
                        ? "lease expiry or compaction is blocked until then;"
@@ -189,7 +189,7 @@ static void describe_plan(const struct kvapp_node *node, const struct testimony 
         }
     }
     buf_print(text,
-              " (%" PRIu64 " in all: the entry, the rest of its write batch, and its retries)",
+              " (%" PRIu64 " in total: the entry, the rest of its write batch, and its retries)",
               held->dependents.count);
     if (testimony_is_proof(testimony)) {
         buf_print(text, "\nrisk: none, because no member has applied it");
@@ -198,8 +198,9 @@ static void describe_plan(const struct kvapp_node *node, const struct testimony 
     char doubt[REMEDY_SIZE];
     write_doubt(node, testimony, doubt);
     buf_print(text,
-              "\nrisk: %s. In that case these writes are lost even if they were acknowledged, and "
-              "later writes may have other results",
+              "\n"
+              "risk: %s. In that case these writes are lost even if they were acknowledged, and "
+              "later writes may have different results",
               doubt);
 }
 
@@ -233,12 +234,12 @@ int quarantine_plan_void(const struct kvapp_node *node, uint64_t index, bool for
         return KV_ERR_REFUSED;
     }
     if (!voiding_is_possible(&node->quarantine)) {
-        buf_print(text, "entry %" PRIu64 " has no command, or is void already", held->index);
+        buf_print(text, "entry %" PRIu64 " has no command, or is already void", held->index);
         return KV_ERR_REFUSED;
     }
     describe_plan(node, &testimony, text);
     if (testimony.finished_by != 0 && !force) {
-        buf_print(text, "\nthe entry is only voided with --even-if-applied");
+        buf_print(text, "\nuse --even-if-applied to void the entry anyway");
         return KV_ERR_REFUSED;
     }
     return 0;

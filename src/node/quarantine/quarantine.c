@@ -170,8 +170,8 @@ static bool has_diverged(struct kvapp_node *node, uint64_t applied)
     }
     shared_stop(&node->shared, KV_ERR_DIVERGED,
                 "this server has applied entry %" PRIu64
-                ", which the cluster has voided since. It stops; after a restart, it sets its log "
-                "and snapshots aside and is rebuilt by the others",
+                ", which the cluster has since voided, and is shutting down. Restart it: it then "
+                "moves its log and snapshots aside and recovers from the other servers",
                 decision_subject(pending));
     node->shared.more_work = true;
     return true;
@@ -274,8 +274,8 @@ static void abandon_starved_entry(struct kvapp_node *node)
     crash_record_hold(node->quarantine.record);
     node->quarantine.record->environment = environment_of(&node->shared); /* Limits may change. */
     shared_stop(&node->shared, KV_ERR_NO_MEMORY,
-                "a majority of the servers has no memory for entry %" PRIu64
-                ": this server stops, so that the entry can be voided after its restart",
+                "a majority of the servers do not have enough memory for entry %" PRIu64
+                ": this server is shutting down, so that the entry can be voided after its restart",
                 evidence.index);
     node->shared.more_work = true;
 }

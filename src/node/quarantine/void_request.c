@@ -17,7 +17,7 @@ static bool force(struct kvapp_node *node, const struct admin_request *request, 
                   struct buf *text)
 {
     if (level_of(newest_members(node)) < LEVEL_QUARANTINE) {
-        char sentence[512] = "a change of the members is under way: try again";
+        char sentence[512] = "a membership change is in progress: try again";
         *ret_status = level_raise_unless_held(node, LEVEL_QUARANTINE, sentence, sizeof sentence);
         if (*ret_status != 0) {
             buf_print(text, "voiding needs feature level %d, but %s", LEVEL_QUARANTINE, sentence);

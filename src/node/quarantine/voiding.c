@@ -97,7 +97,7 @@ static void propose(struct kvapp_node *node, const struct decision *decision)
         CHECK(step_event(node, (struct raft_event){.type = RAFT_PROPOSED, .propose_count = 1}) ==
               0);
         TRACE(&node->trace, TRACE_INFO,
-              "logs the decision to %s entry %" PRIu64 " as entry %" PRIu64,
+              "logging the decision to %s entry %" PRIu64 " as entry %" PRIu64,
               decision_name(decision->kind), decision->ranges[0].first, entry.index);
     }
     buf_done(&payload);

@@ -195,8 +195,8 @@ void watchdog_start(struct kvapp_node *node)
     watchdog->is_started = true;
     if (!io_guard_start(&watchdog->guard)) {
         TRACE(&node->trace, TRACE_WARN,
-              "the watchdog has no timers, so a command that never finishes is not stopped: raise "
-              "the limit on pending signals (ulimit -i)");
+              "the watchdog cannot create its timers, so a command that never finishes is not "
+              "stopped: raise the limit on pending signals (ulimit -i)");
     }
 }
 

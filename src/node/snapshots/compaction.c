@@ -71,13 +71,13 @@ static bool may_keep(struct kvapp_node *node, uint64_t id, uint64_t index)
             return true;
         }
         (void)snprintf(why, sizeof why,
-                       "it has more than %" PRIu64 " bytes; a higher --snapshot-rate may help",
+                       "it exceeds %" PRIu64 " bytes; a higher --snapshot-rate may help",
                        limit_size);
     }
     node->compaction.given_up++;
     TRACE(&node->trace, TRACE_WARN,
-          "the log from entry %" PRIu64 " on is not kept any longer for node %" PRIu64
-          ", which catches up and now needs a newer snapshot: %s",
+          "the log from entry %" PRIu64 " is no longer retained for node %" PRIu64
+          ", which is catching up and now needs a newer snapshot: %s",
           index + 1, id, why);
     return false;
 }
@@ -147,7 +147,7 @@ void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sent
     struct compaction *compaction = &node->compaction;
     if (compaction->unreadable == 0) {
         TRACE(&node->trace, TRACE_WARN,
-              "%s; a snapshot is taken for the members that need what stands there", sentence);
+              "%s; taking a snapshot for the members that need these entries", sentence);
     }
     compaction->unreadable = index > compaction->unreadable ? index : compaction->unreadable;
     (void)snapshot_ask(node);
@@ -173,8 +173,8 @@ static void step_down_when_stuck(struct kvapp_node *node)
     } else if (now_ms - compaction->stuck_ms > node->config.timing.election_max_ms) {
         TRACE(&node->trace, TRACE_WARN,
               "an entry up to %" PRIu64
-              " cannot be read from the disk, and no quorum has stored it: "
-              "this server steps down, so that another one can lead",
+              " cannot be read from the disk, and no quorum has stored it: this server steps down, "
+              "so that another server can become the leader",
               compaction->unreadable);
         compaction->stuck_ms = 0;
         step_down(node);

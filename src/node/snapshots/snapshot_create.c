@@ -132,7 +132,7 @@ static void failed(struct kvapp_node *node, int err, const char *sentence)
     if (err == KV_ERR_IO) {
         node_fail(node, err, sentence);
     } else if (err != KV_ERR_STOPPED) {
-        TRACE(&node->trace, TRACE_WARN, "no snapshot was taken: %s", sentence);
+        TRACE(&node->trace, TRACE_WARN, "cannot take a snapshot: %s", sentence);
     }
 }
 
@@ -183,7 +183,7 @@ static void begin(struct kvapp_node *node)
         .digest = kv_snapshot_digest(snapshot->frozen),
         .membership = buf_slice(&membership),
     };
-    TRACE(&node->trace, TRACE_DEBUG, "takes a snapshot of %" PRIu64 " keys at entry %" PRIu64,
+    TRACE(&node->trace, TRACE_DEBUG, "taking a snapshot of %" PRIu64 " keys at entry %" PRIu64,
           kv_key_count(node->machine.kv), snapshot->index);
     storage_snapshot_begin(node->core.storage, &snapshot->taking, &meta);
     buf_done(&membership);

@@ -10,9 +10,8 @@
 
 static void fail(struct kvapp_node *node, int err)
 {
-    node_fail(
-        node, err,
-        "the newest snapshot's checksums are right, but this version of kvapp cannot load it");
+    node_fail(node, err,
+              "the newest snapshot has valid checksums, but this version of kvapp cannot load it");
 }
 
 static void finish(struct kvapp_node *node)

@@ -106,7 +106,7 @@ void grpc_client_init(struct grpc_client *client, const char *address, bool uses
     const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
                                                {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_SIZE}};
     *client = (struct grpc_client){.code = GRPC_UNAVAILABLE,
-                                   .error = "the server has closed the connection",
+                                   .error = "the server closed the connection",
                                    .address = address,
                                    .uses_tls = uses_tls};
     nghttp2_session_callbacks *callbacks;
@@ -188,7 +188,7 @@ void grpc_client_start(struct grpc_client *client, const struct grpc_request *re
     client->sent = client->taken = 0;
     client->is_stream = request->is_stream;
     client->code = GRPC_UNAVAILABLE;
-    set_error(client, slice_of_string("the server has ended the call without a response"));
+    set_error(client, slice_of_string("the server ended the call without a response"));
     client->stream = nghttp2_submit_request(client->session, NULL, headers, count, &provider, NULL);
     client->has_ended = client->stream < 0;
 }

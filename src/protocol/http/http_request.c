@@ -101,10 +101,10 @@ static int take_version(struct head *head, struct slice text)
     bool is_version = text.size == 8 && memcmp(text.data, "HTTP/", 5) == 0 &&
                       is_digit(text.data[5]) && text.data[6] == '.' && is_digit(text.data[7]);
     if (!is_version) {
-        return refuse(head, 400, "a request begins with a line such as GET /metrics HTTP/1.1");
+        return refuse(head, 400, "a request must begin with a line such as GET /metrics HTTP/1.1");
     }
     if (text.data[5] != '1') {
-        return refuse(head, 505, "this server speaks HTTP/1.0 and HTTP/1.1");
+        return refuse(head, 505, "this server supports only HTTP/1.0 and HTTP/1.1");
     }
     head->minor = (unsigned)text.data[7] - '0';
     return 0;
@@ -156,7 +156,7 @@ static int take_request_line(struct head *head, struct slice line)
     struct slice target;
     bool is_complete = take_until(&line, ' ', &method) && take_until(&line, ' ', &target);
     if (!is_complete || !is_token(method) || target.size == 0) {
-        return refuse(head, 400, "a request begins with a line such as GET /metrics HTTP/1.1");
+        return refuse(head, 400, "a request must begin with a line such as GET /metrics HTTP/1.1");
     }
     if (slice_equal(method, slice_of_string("GET"))) {
         head->request.method = HTTP_GET;
@@ -203,7 +203,7 @@ static int take_content_length(struct head *head, struct slice value)
 {
     uint64_t size = 0;
     if (!number_parse_digits(value, &size) || (head->has_size && size != head->request.body_size)) {
-        return refuse(head, 400, "the Content-Length is not one number of bytes");
+        return refuse(head, 400, "the Content-Length header is invalid");
     }
     head->has_size = true;
     head->request.body_size = size;
@@ -220,7 +220,7 @@ static int take_transfer_encoding(struct head *head, struct slice value)
 static int take_expect(struct head *head, struct slice value)
 {
     if (!slice_is_word(value, "100-continue")) {
-        return refuse(head, 417, "the only expectation that this server knows is 100-continue");
+        return refuse(head, 417, "this server supports only Expect: 100-continue");
     }
     head->request.expects = true;
     return 0;
@@ -346,7 +346,7 @@ static int take_header(struct head *head, struct slice line)
 static int finish(struct head *head)
 {
     if (head->minor >= 1 && !head->names_host) {
-        return refuse(head, 400, "a request of HTTP/1.1 needs a Host header, such as localhost");
+        return refuse(head, 400, "an HTTP/1.1 request needs a Host header, such as localhost");
     }
     if (head->is_encoded) {
         head->request.body_size = UINT64_MAX;
@@ -366,7 +366,7 @@ static int take_lines(struct head *head, struct slice *rest)
     }
     if (rest->size > 0 && !is_token_byte(rest->data[0])) {
         /* It may never send the end of a line: a TLS client, or one of kvapp's own protocols. */
-        return refuse(head, 400, "this port speaks HTTP, without TLS");
+        return refuse(head, 400, "this port serves plain HTTP, not HTTPS");
     }
     if (!take_line(rest, &line)) {
         return KV_ERR_INCOMPLETE;
@@ -405,7 +405,7 @@ int http_request_decode(struct slice bytes, struct http_request *ret_request, si
     const size_t size = rest.size;
     int err = take_lines(&head, &rest);
     if (err == KV_ERR_INCOMPLETE && is_cut) {
-        err = refuse(&head, 431, "the request line and the headers have more than 16 KiB");
+        err = refuse(&head, 431, "the request line and headers exceed 16 KiB");
     }
     if (err == KV_ERR_MALFORMED) {
         *ret_refusal = head.refusal;

@@ -34,11 +34,11 @@ static const struct lesson lessons[] = {
      "The server would vote for this candidate in a real election. A pre-vote is not binding, and "
      "changes no state.",
      true},
-    {"* -> candidate: starts the election of *", "§5.2", "role_start_election", "src/raft/role.c",
+    {"* -> candidate: starts an election for *", "§5.2", "role_start_election", "src/raft/role.c",
      "The server starts a new term and votes for itself. It requests the others' votes as soon as "
      "its own vote is on disk.",
      false},
-    {"ignores the vote request of *", "thesis 4.2.3", "election_vote_request",
+    {"ignores the vote request from *", "thesis 4.2.3", "election_vote_request",
      "src/raft/election.c",
      "The server still hears from a leader, so it ignores the request, and the leader is not "
      "disrupted.",
@@ -100,7 +100,7 @@ static const struct lesson lessons[] = {
      false},
     {"leader -> follower: the disk *", "thesis 10.2.1", "role_lose_disk", "src/raft/role.c",
      "The leader's disk is not responding, so it steps down in favor of another server.", false},
-    {"leader -> follower: is no voter *", "§6", "role_leave", "src/raft/role.c",
+    {"leader -> follower: is not a voter *", "§6", "role_leave", "src/raft/role.c",
      "The change that removes the leader from the cluster is committed, so it steps down.", false},
     {"leader -> follower: was asked *", "thesis 3.10", "role_step_down", "src/raft/role.c",
      "The leader steps down at an operator's request, or because it is shutting down.", false},
@@ -151,7 +151,7 @@ static const struct lesson lessons[] = {
      "leader replies to the client.",
      false},
     /* the followers' logs */
-    {"append of * refused in term *", "§5.3", "refuse", "src/raft/follower.c",
+    {"append from * refused in term *", "§5.3", "refuse", "src/raft/follower.c",
      "The follower lacks the preceding entry, or has it with a different term. It tells the leader "
      "how far the logs might match.",
      false},
@@ -159,9 +159,9 @@ static const struct lesson lessons[] = {
      "The sender was the leader of an earlier term. This reply tells it about the new term, and it "
      "steps down.",
      false},
-    {"append of *: already has *", "§5.3", "append_entries", "src/raft/follower.c",
+    {"append from *: already has *", "§5.3", "append_entries", "src/raft/follower.c",
      "The follower already has these entries. Duplicate messages are harmless.", true},
-    {"append of *: appends *", "§5.3", "append_entries", "src/raft/follower.c",
+    {"append from *: appends *", "§5.3", "append_entries", "src/raft/follower.c",
      "The preceding entry matches the leader's, which implies that all earlier entries match. So "
      "the follower appends the new ones.",
      true},
@@ -194,7 +194,7 @@ static const struct lesson lessons[] = {
      false},
     {"snapshot to *", "§7", "snapshot_transfer_ended", "src/raft/snapshot.c",
      "The transfer has ended. The follower receives the later entries from the log.", false},
-    {"snapshot of *", "§7", "snapshot_request", "src/raft/snapshot.c",
+    {"snapshot from *", "§7", "snapshot_request", "src/raft/snapshot.c",
      "The leader offers a snapshot, because this server is far behind.", false},
     {"discards the log *", "§7", "effects_reset", "src/raft/raft.c",
      "The snapshot is newer than the follower's whole log, and replaces it.", false},

@@ -130,7 +130,7 @@ def wrong_changes_get_the_errors_of_etcd_or_the_cause(env):
     wait_until(lambda: "member_away" in env.client(cluster, "--json", "health").stdout.decode(), 15,
                "the leader misses the member")
     cause = error_of(follower, "cluster/member/remove", {"ID": leader.id})
-    expect(cause.endswith("caught up: not node %d" % other.id), "the cause", cause)
+    expect(cause.endswith("caught up (unavailable: node %d)" % other.id), "the cause", cause)
     expect_equal(error_of(etcd.cluster(env, size=1).servers[0], "cluster/member/remove", {"ID": 1}),
                  "etcdserver: re-configuration failed due to not enough started members")
 

@@ -426,7 +426,7 @@ def a_certificate_names_its_user(env):
         admin.ask("ACL", "SETUSER", "alice", "on", "~a*", "+@all")
         admin.ask("ACL", "SETUSER", "default", "resetpass")
     for user, key, status in (("alice", "a", b""), ("alice", "b", b"no permission for the key 'b'"),
-                              ("nobody", "a", b"password is wrong, or missing")):
+                              ("nobody", "a", b"password is wrong or missing")):
         done = env.run("client", "--cluster", cluster.text, *files("client-" + user), "get", key)
         expect(status in done.stderr and (done.stdout == b"v\n") == (not status),
                "%s reads %s" % (user, key), done)

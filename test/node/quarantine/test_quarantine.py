@@ -207,8 +207,8 @@ def operator_voids(env: Environment, kind: str) -> None:
         wait_until(lambda: all(map(is_held, rest)), ENDLESS_S, "both are held")
         cluster.wait_leader()
         told = health(env, cluster)
-        expect(re.search(r'held: .* entry \d+ \(hset.* on key "victim", logged at 2.*node %d does '
-                         r"not report" % down.id, told), "health explains it", told)
+        expect(re.search(r'held: .* entry \d+ \(hset.* on key "victim", logged at 2.*node %d has '
+                         r"not reported" % down.id, told), "health explains it", told)
         expect_held_on_the_web_page(rest[0])
         dry = env.client(cluster, "quarantine", "void", "--dry-run")
         expect(dry.returncode == 0 and b"risk: node %d" % down.id in dry.stdout, "a dry run", dry)
@@ -456,7 +456,7 @@ def a_member_that_has_applied_a_voided_entry_is_rebuilt(env: Environment) -> Non
         expect_equal(env.client(cluster, "quarantine", "void", timeout=60).returncode, 0, "void")
         sound.start()
         expect_equal(sound.wait(20), 1, "the exit status of the member")
-        expect("which the cluster has voided" in sound.log(), "it says why")
+        expect("which the cluster has since voided" in sound.log(), "it says why")
         sound.start()
         cluster.wait_equal(30)
         expect_equal(attempt(sound, ("EXISTS", "victim")), [0], "the voided key")

@@ -125,7 +125,7 @@ def memory_max_is_the_servers_own_and_the_error_names_the_remedy(env):
     answer = wait_until(lambda: resp.ask(leader, "SET", "k", "v").startswith(b"OOM")
                         and resp.ask(leader, "SET", "k", "v"), 10, "writes are refused")
     for text in answer, env.client(cluster, "health").stdout:
-        expect(b"of its --memory-max (maxmemory)" in text, "both names of the limit", text)
+        expect(b"(--memory-max or maxmemory)" in text, "both names of the limit", text)
         expect(b"even without keys: raise the limit" in text, "the remedy", text)
         expect(b"maxmemory-policy" not in text, "eviction would not help", text)
     expect_equal(setting(cluster.followers()[0].client_address, "maxmemory"), b"0")

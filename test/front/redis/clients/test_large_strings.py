@@ -180,7 +180,7 @@ def a_reply_goes_on_while_a_snapshot_replaces_the_state(env):
             expect_equal(writer.ask("SAVE"), b"OK", "a snapshot")
         follower.resume()
         cluster.wait_equal(30)
-        expect("sends a snapshot" in follower.log(), "it has got a snapshot", follower.log())
+        expect("is sending a snapshot" in follower.log(), "it has got a snapshot", follower.log())
         expect_same(reader.receive(), value, "the old value")
         expect_same(reader.ask("GET", "k"), newer, "the new one")
 

@@ -50,7 +50,7 @@ def a_cache_trims_a_change_stream_that_crowds_out_its_keys(env: Environment) -> 
         expect(info(redis, "used_memory_keys") > info(redis, "used_memory_change_stream") > 0,
                "keys have most of the memory", redis.ask("INFO", "memory"))
         expect(redis.ask("XLEN", "changes") > 500, "the newest changes stay")
-    expect("the change stream takes" in leader.log(), "the warning")
+    expect("the change stream uses" in leader.log(), "the warning")
     cluster.wait_equal()
 
 
