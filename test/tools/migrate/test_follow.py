@@ -154,6 +154,10 @@ def a_failed_write_breaks_the_link_until_it_is_reset(env: Environment) -> None:
         epoch = redis.ask("KV.FOLLOW", "START", "old", "REDIS", "redis://old:6379", "RESET")
         expect_equal(follow(redis, epoch, "", "1", ("FLUSHALL",)), [b"OK", b"OK"], "a new copy")
         expect_equal(link(redis)[b"position"], b"1", "the position after FLUSHALL")
+        # The error is replicated state, so all versions must store the same words.
+        follow(redis, epoch, "1", "2", ("LPUSH", "a", 1), ("INCR", "a"))
+        expect(link(redis)[b"error"].endswith(b": the key has another type of value"),
+               "the released text", link(redis))
 
 
 @case()
