@@ -104,7 +104,7 @@ static bool suggest_command(struct slice name)
     struct cli_row_command scratch;
     const struct cli_command *command = cli_command_find(name, &scratch);
     if (command != NULL) {
-        (void)fprintf(stderr, "; \"kvapp client %s\" is one\n", command->name);
+        (void)fprintf(stderr, "; did you mean \"kvapp client %s\"?\n", command->name);
         return true;
     }
     for (const struct subcommand *at = subcommand_table; at->name != NULL; at++) {
@@ -125,7 +125,7 @@ static bool suggest_command(struct slice name)
 static int refuse_command(struct slice name)
 {
     if (name.data != NULL) {
-        (void)fprintf(stderr, "kvapp: there is no command \"%.*s\"", secret_shown(name),
+        (void)fprintf(stderr, "kvapp: unknown command \"%.*s\"", secret_shown(name),
                       (const char *)name.data);
         if (suggest_command(name)) {
             (void)fputs("\"kvapp help\" lists all commands.\n", stderr);
@@ -177,9 +177,9 @@ static int run_program(const struct options *options, const struct slice *words,
         return EXIT_SUCCESS;
     }
     if (lacks_word_server(words, count)) {
-        (void)fputs("kvapp: a command is missing; to start a server, write \"server\" before the "
-                    "options\n\n",
-                    stderr);
+        (void)fputs(
+            "kvapp: missing command; to start a server, put \"server\" before the options\n\n",
+            stderr);
     }
     return refuse_command(options_first_word(words, count));
 }

@@ -181,7 +181,7 @@ def cause_faults(load: Load, archiver: Any, archive: Directory | Minio,
         fault()
         # The archiver refuses to start without its directory. A service manager would retry.
         if archiver.process.poll() is not None:
-            expect("is not a folder" in archiver.output().splitlines()[-1], "the archiver runs",
+            expect("is not a directory" in archiver.output().splitlines()[-1], "the archiver runs",
                    archiver.output())
             archiver.start()
 

@@ -79,7 +79,7 @@ def the_check_names_every_mistake_with_its_line(env):
     good = write(env, "good.conf", "\ufeff# mine\r\n\r\n  Data_Dir = \"/srv/a b\"\r\nverbose=yes")
     done = env.run("config", "check", good)
     expect_equal((done.returncode, done.stdout.decode()),
-                 (0, good + ": no mistakes, 2 options\n"), "a good file")
+                 (0, good + ": no errors, 2 options\n"), "a good file")
     bad = write(env, "bad.conf", "data-dri = x\nverbose = maybe\nport = 1\n[server]\n")
     done = env.run("config", "check", bad)
     lines = done.stderr.decode().splitlines()

@@ -39,11 +39,11 @@ def an_unknown_subcommand_prints_the_usage_and_exits_with_1(env):
         expect(b"Usage:" in done.stderr + done.stdout, "the usage is printed", done)
         for word in words:
             first = done.stderr.decode().splitlines()[0]
-            expect(first.startswith('kvapp: there is no command "%s"' % word), "the word", first)
+            expect(first.startswith('kvapp: unknown command "%s"' % word), "the word", first)
     for words in (("--listen", "0.0.0.0:7000"), ("--memory-max=1G",)):
-        expect_refusal(env, words, 1, 'write "server" before the options')
-    expect_refusal(env, ("help", "frob"), 1, 'there is no command "frob"', "Usage:")
-    for word, sentence in (("get", '"kvapp client get" is one'),
+        expect_refusal(env, words, 1, 'put "server" before the options')
+    expect_refusal(env, ("help", "frob"), 1, 'unknown command "frob"', "Usage:")
+    for word, sentence in (("get", 'did you mean "kvapp client get"?'),
                            ("add", 'did you mean "kvapp client put <key> <value>"?'),
                            ("gte", 'did you mean "kvapp client get"?'),
                            ("serve", 'did you mean "kvapp server"?')):

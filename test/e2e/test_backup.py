@@ -106,7 +106,7 @@ def a_backup_needs_the_name_of_a_file(env):
     for path in ("", env.folder, env.folder + "/new/"):
         done = env.client(cluster, "backup", path, "--force")
         expect_equal(done.returncode, 2, "exit status for %r: %r" % (path, done.stderr))
-        expect(b"is not the name of a file" in done.stderr, "why", done.stderr)
+        expect(b"is not a file name" in done.stderr, "why", done.stderr)
 
 
 def start_paused_backup(command: list[str], path: str) -> subprocess.Popen:
@@ -141,7 +141,7 @@ def a_backup_is_not_touched_by_a_second_one_of_the_same_name(env):
         first.send_signal(signal.SIGCONT)
         said = first.communicate(timeout=30)[0]
     expect_equal(second.returncode, 3, "exit status of the second: %r" % second.stderr)
-    expect(b"another program is writing it" in second.stderr, "why", second.stderr)
+    expect(b"another process is writing to it" in second.stderr, "why", second.stderr)
     expect_equal(first.returncode, 0, "exit status of the first")
     expect_equal(int(said.split()[1]), os.path.getsize(path), "size")
     restore(env, env.cluster(size=1, start=False), path)
@@ -571,7 +571,8 @@ def the_last_server_becomes_a_cluster_of_its_own(env):
     expect_equal(done.returncode, 0, "exit status: %r" % done.stderr)
     verified = env.run("verify", survivor.data)
     expect_equal(verified.returncode, 0, "verify")
-    expect(b"before-recovery: holds what was there" in verified.stdout, "a note", verified.stdout)
+    expect(b"before-recovery: contains the data from before" in verified.stdout,
+           "a note", verified.stdout)
     check_alone(survivor, written)
     state = survivor.status()
     kept = os.path.join(survivor.data, "before-recovery")

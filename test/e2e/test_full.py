@@ -249,7 +249,7 @@ def restore_and_recover_say_that_the_disk_is_full_and_can_be_called_again(env):
             os.truncate(ballast(server), os.path.getsize(ballast(server)) - 1024 * 1024)
             done = env.run(*words)
             expect_equal(done.returncode, 1, "exit status of %s" % words[0])
-            expect(b"no space is left" in done.stderr, "it says why", done.stderr)
+            expect(b"not enough disk space" in done.stderr, "it says why", done.stderr)
             make_room(server)
             done = env.run(*words)
             expect_equal(done.returncode, 0, "exit status with room: %r" % done.stderr)

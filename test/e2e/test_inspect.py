@@ -162,9 +162,9 @@ def inspect_shows_what_a_server_wrote_and_changes_nothing(env):
     _, data = written(env)
     before = fingerprint(data)
     text = env.run("inspect", "--entries", data).stdout.decode()
-    for word in ("node 1 of cluster", "no server is running", "this one counts", LOG % 1,
+    for word in ("node 1 of cluster", "no server is running", "ok, in use", LOG % 1,
                  "put planet earth", "put \"a b\" \"\\x00\\xff\\\"\"", "delete planet",
-                 "... (2000 bytes)", "no-op of a new leader"):
+                 "... (2000 bytes)", "no-op from a new leader"):
         expect(word in text, "the text has %r:" % word, text)
     found, status = inspect(env, data, "--entries")
     expect_equal(status, 0, "exit status")
@@ -183,7 +183,7 @@ def inspect_shows_what_a_server_wrote_and_changes_nothing(env):
     expect_equal(sum(segment["entries"] for segment in found["segments"]), len(entries),
                  "entries of the segments")
     expect_equal(found["findings"], [], "nothing is wrong")
-    expect("all is right" in expect_right(env, data), "verify says so")
+    expect("no problems found" in expect_right(env, data), "verify says so")
     expect_equal(fingerprint(data), before, "the directory")
 
 
@@ -246,9 +246,9 @@ def a_range_and_a_limit_choose_entries(env):
 def wrong_words_and_foreign_directories_end_with_status_2(env):
     empty = os.path.join(env.folder, "empty")
     os.mkdir(empty)
-    for words, sentence in ((("verify",), "name one data directory"),
-                            (("inspect", empty, empty), "name one data directory"),
-                            (("verify", empty), "no data directory of kvapp"),
+    for words, sentence in ((("verify",), "specify one data directory"),
+                            (("inspect", empty, empty), "specify one data directory"),
+                            (("verify", empty), "not a kvapp data directory"),
                             (("inspect", empty), "not an archive or a data directory"),
                             (("verify", empty + "/none"), "No such file"),
                             (("inspect", "--from", "3", "--to", "2", empty), "--from"),
@@ -295,7 +295,7 @@ def a_log_of_several_segments_is_followed_through(env):
     expect_right(env, data)
     os.rename(os.path.join(data, LOG % 2), os.path.join(data, "elsewhere"))
     text = expect_wrong(env, data, LOG % 2 + ": is missing", "refuses to start")
-    expect("elsewhere: is no file of kvapp's" in text, "the unknown file is noted", text)
+    expect("elsewhere: not a kvapp file" in text, "the unknown file is noted", text)
 
 
 @case(timeout=60)
@@ -347,8 +347,8 @@ def a_torn_tail_is_called_one_and_the_server_cuts_it(env):
     with open(os.path.join(data, name), "r+b") as file:
         file.seek(end - sector + 100)
         file.write(bytes(sector - 100))
-    text = expect_wrong(env, data, "torn tail behind entry %d" % (last - 1),
-                        "cuts it as a torn tail")
+    text = expect_wrong(env, data, "torn tail after entry %d" % (last - 1),
+                        "truncates it at startup")
     expect("refuses" not in text, "it is no damage", text)
     expect_equal(inspect(env, data)[0]["findings"][0]["verdict"], "torn", "verdict")
     cluster.start()
@@ -365,9 +365,9 @@ def damage_is_named_by_file_and_offset_and_the_walk_goes_on(env):
     change(data, name, end - sector + 20)
     text = expect_wrong(env, data, name + ": offset %d:" % (2 * sector),
                         name + ": offset %d:" % (end - sector),
-                        "2 things are wrong", "a server that is alone refuses to start",
-                        "a server of a cluster sets them aside", "Else leave it stopped")
-    expect("cuts it" not in text, "no torn tail", text)
+                        "2 problems found", "refuses to start unless a leader can repair it",
+                        "once it reaches a leader, it sets", "Otherwise, leave it stopped")
+    expect("truncates it" not in text, "no torn tail", text)
     found, status = inspect(env, data, "--entries")
     expect_equal((status, len(found["findings"])), (1, 2), "inspect")
     expect(len(found["entries"]) > 2, "what is right is shown all the same", found)
@@ -382,7 +382,7 @@ def a_result_that_cannot_be_written_is_no_good_one(env):
                                   stderr=subprocess.PIPE, env=environment_of(), timeout=20,
                                   check=False)
         expect_equal(done.returncode, 2, "exit status of %r" % (words,))
-        expect(b"the result could not be written" in done.stderr, "why", done.stderr)
+        expect(b"cannot write the output" in done.stderr, "why", done.stderr)
 
 
 @case()
@@ -409,7 +409,7 @@ def files_that_are_missing_cut_or_foreign_are_told(env):
     one, two = (cluster.server(number).data for number in (1, 2))
     for name, sentence in (("IDENTITY", "IDENTITY: is missing"),
                            ("VOTE", "VOTE: is missing"),
-                           (LOG % 1, "is missing, though it is a part of the log")):
+                           (LOG % 1, "is missing from the log")):
         aside = os.path.join(env.folder, "aside")
         os.rename(os.path.join(one, name), aside)
         expect_wrong(env, one, sentence, "refuses to start")
@@ -514,7 +514,7 @@ def snapshots_are_shown_and_their_flipped_bytes_found(env):
         os.remove(os.path.join(data, newest))
         add_snapshot(env, data, last - 1)
     change(data, older, 600)
-    expect_wrong(env, data, older + ": offset", "does not look there")
+    expect_wrong(env, data, older + ": offset", "does not read this data")
     change(data, older, 600)
 
 
@@ -531,11 +531,11 @@ def memberships_are_shown_with_their_members(env):
         file.write(snapshot_file(77, 2, 1, [plain, b"state" * 30]))
     text = env.run("inspect", "--entries", data).stdout.decode()
     words = ("members 1=a:1, 2=b:2 (incarnation 0000000000000abc), 3=c:3 (learner), "
-             "4=d:4 (learner that stays one, incarnation 0000000000000005)")
-    for sentence in ("at 2: " + words, "  " + words, "members of two sets 1=a:1, "
-                     "2=b:2 (joins the voters), 3=c:3 (leaves, incarnation 0000000000000007), "
-                     "4=d:4 (becomes a learner)",
-                     "members in an encoding that this version does not know (%d bytes)"
+             "4=d:4 (permanent learner, incarnation 0000000000000005)")
+    for sentence in ("at 2: " + words, "  " + words, "members in joint consensus: 1=a:1, "
+                     "2=b:2 (becoming a voter), 3=c:3 (leaving, incarnation 0000000000000007), "
+                     "4=d:4 (becoming a learner)",
+                     "members in an encoding that this version does not support (%d bytes)"
                      % len(unknown)):
         expect(sentence in text, "the text has %r:" % sentence, text)
     found, _ = inspect(env, data, "--entries")
@@ -568,7 +568,8 @@ def a_server_sets_aside_what_verify_finds_damaged(env):
     cluster.start()
     cluster.stop()
     text = expect_right(env, data)
-    expect(newest + ".damaged: was set aside" in text, "the server has done so", text)
+    expect(newest + ".damaged: damaged data that an earlier start set aside" in text,
+           "the server has done so", text)
 
 
 def logs_of_all_kinds(env, *first):
@@ -585,7 +586,7 @@ def logs_of_all_kinds(env, *first):
     shutil.copytree(trimmed, anew)
     with open(os.path.join(anew, "snapshot-%016x" % 5000), "wb") as file:
         file.write(snapshot_file(77, 5000, 9, [b"", b"state" * 30]))
-    expect("the next start discards it" in expect_right(env, anew), "verify foresees it")
+    expect("the next start discards the log" in expect_right(env, anew), "verify foresees it")
     env.storage(anew, "append", "20", "9", "truncate", "5010", "append", "3", "10")
     shutil.copytree(whole, torn)
     env.storage(torn, "append", "20", "5", "crash")

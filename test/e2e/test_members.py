@@ -414,7 +414,7 @@ def an_older_copy_of_a_directory_is_refused_until_it_is_replaced(env):
     expect("this directory is an outdated copy" in behind.log(), "why", behind.log()[-1500:])
     done = env.run("verify", behind.data)
     expect_equal(done.returncode, 1, "exit status of verify")
-    expect(b"older copy" in done.stdout, "verify says it", done.stdout)
+    expect(b"outdated copy" in done.stdout, "verify says it", done.stdout)
     # When nothing else were left, it would be better than nothing.
     left = behind.data + ".left"
     shutil.copytree(behind.data, left)

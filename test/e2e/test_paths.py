@@ -20,7 +20,7 @@ from terminal import PROMPT, Terminal
 def expect_whole(env, content):
     done = env.run("verify", "-", stdin=content)
     expect_equal(done.returncode, 0, "exit status of verify: %r" % done.stderr)
-    expect(b"standard input: a backup, and all is right" in done.stdout, "verify", done.stdout)
+    expect(b"standard input: valid backup" in done.stdout, "verify", done.stdout)
 
 
 @case(timeout=60)
@@ -109,12 +109,12 @@ def commands_say_what_they_were_given(env):
     whole = env.client(cluster, "backup", "-").stdout
     path = os.path.join(env.folder, "file")
     for content, status, words in [
-            (whole, 0, b"a backup, and all is right"),
+            (whole, 0, b"valid backup"),
             (whole[:-40], 1, b"the file is truncated"),
             (whole[:700] + b"x" + whole[701:], 1, b"damaged at offset"),
             (whole[:20] + b"x" + whole[21:], 1, b"the header is damaged"),
-            (b"", 2, b"is empty"), (b"something else", 2, b"is no backup"),
-            (gzip.compress(whole), 2, b"is compressed by gzip")]:
+            (b"", 2, b"is empty"), (b"something else", 2, b"is not a kvapp backup"),
+            (gzip.compress(whole), 2, b"is compressed with gzip")]:
         with open(path, "wb") as file:
             file.write(content)
         done = env.run("verify", path)
@@ -125,7 +125,7 @@ def commands_say_what_they_were_given(env):
         done = env.run("restore", path, "--data-dir", data)
         expect_equal(done.returncode, min(status, 1), "restore: %r" % done.stderr)
     done = env.run("restore", cluster.servers[0].data, "--data-dir", path + ".new")
-    expect(b"is a directory" in done.stderr, "restore of a directory", done.stderr)
+    expect(b"contains no scheduled backups" in done.stderr, "restore of a directory", done.stderr)
     expect_equal(env.run("verify", path + ".none").returncode, 2, "nothing there")
 
 

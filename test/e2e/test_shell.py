@@ -59,7 +59,7 @@ def a_shell_reports_unreadable_input(env):
                           check=False)
     os.close(folder)
     expect_equal(done.returncode, 3, "exit status")
-    expect(b"Error: standard input cannot be read" in done.stdout, "why", done.stdout)
+    expect(b"Error: cannot read standard input" in done.stdout, "why", done.stdout)
 
 
 def run_file(env, cluster, text, *options):

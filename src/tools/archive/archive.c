@@ -240,7 +240,7 @@ int archive_run(struct cli *cli, const struct backup_plan *plan)
         .archiver = archiver_new(cli, plan),
     };
     if (archive.archiver == NULL) {
-        return (int)output_usage(&cli->output, "Error: the archiver's thread cannot start: %s",
+        return (int)output_usage(&cli->output, "Error: cannot start the archiver thread: %s",
                                  strerror(errno));
     }
     /* A backup from before the start of the chain would not be a base. */

@@ -91,7 +91,7 @@ static void report(struct archiver *archiver, int err, const char *cause)
     } else if (err != 0 && !cli_is_interrupted(cli) &&
                (err != archiver->reported_err || clock_now_ns() >= archiver->reported_until_ns)) {
         char detail[BACKUP_ERROR_SIZE + 64];
-        (void)snprintf(detail, sizeof detail, "archiving the log will be retried: %.*s",
+        (void)snprintf(detail, sizeof detail, "log archiving failed and will be retried: %.*s",
                        BACKUP_ERROR_SIZE, cause);
         (void)output_error(&cli->output, err == KV_ERR_NOT_FOUND ? KV_ERR_CONNECTION : err, detail);
         (void)fflush(cli->output.out);

@@ -81,7 +81,7 @@ enum object_result log_object_explain(struct backup_place *place, struct log_obj
     char name[BACKUP_NAME_SIZE];
     return EXPLAINED(OBJECT_DAMAGED, place->error, sizeof place->error, "%.200s/%s %s", place->name,
                      log_object_name(object, name),
-                     err == KV_ERR_VERSION ? "needs a later version of kvapp" : "is damaged");
+                     err == KV_ERR_VERSION ? "needs a newer version of kvapp" : "is damaged");
 }
 
 static enum object_result decode_header(struct backup_place *place, struct log_object object,
@@ -231,7 +231,7 @@ static bool write_at(struct object_output *output, uint64_t offset)
         return true;
     }
     if (!place->is_bucket) {
-        return backup_place_fail(place, DIRECTORY, "cannot be written to");
+        return backup_place_fail(place, DIRECTORY, "is not writable");
     }
     spool_explain(&output->spool, errno, place->error, sizeof place->error);
     return false;

@@ -92,7 +92,7 @@ bool backup_file_open(struct backup_file *file, const char *word, char *error, s
         opened = choose_newest(file, word, error, error_size);
     } else if (isatty(input) == 1) {
         (void)snprintf(error, error_size,
-                       "%s: is a terminal; name a file, or read the backup from a pipe",
+                       "%s: is a terminal; specify a file, or read the backup from a pipe",
                        file->name);
         opened = false;
     } else if (!S_ISREG(about.st_mode) || input == STDIN_FILENO) {

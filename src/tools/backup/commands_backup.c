@@ -52,9 +52,8 @@ static enum exit_status run_to_file(struct cli *cli, const char *name, bool forc
     }
     enum exit_status exit_status;
     if (destination.stream == STDOUT_FILENO && is_in_shell(cli)) {
-        exit_status =
-            output_usage(&cli->output, "Error: the shell prints its replies to standard output; "
-                                       "name a file for the backup");
+        exit_status = output_usage(&cli->output, "Error: the shell prints its replies to standard "
+                                                 "output; specify a file for the backup");
     } else {
         /* If the backup itself goes to standard output, the reply must go elsewhere. */
         FILE *out = cli->output.out;

@@ -65,7 +65,7 @@ static bool begin_file(struct kvapp_backup *backup)
     struct attempt *attempt = CONTAINER_OF(backup, struct attempt, backup);
     attempt->written = 0;
     return (ftruncate(attempt->file, 0) == 0 && lseek(attempt->file, 0, SEEK_SET) == 0) ||
-           fail(attempt, "emptying it");
+           fail(attempt, "truncating");
 }
 
 static bool write_piece(struct kvapp_backup *backup, const void *bytes, size_t size)
@@ -165,7 +165,7 @@ static bool send_to_stream(struct attempt *attempt, int file)
     }
     attempt->is_interrupted = errno == EINTR;
     return EXPLAINED(false, attempt->sentence, sizeof attempt->sentence,
-                     "not all of the backup could be written: %s", strerror(errno));
+                     "cannot write the whole backup: %s", strerror(errno));
 }
 
 static bool send_to_bucket(struct attempt *attempt, int file)
@@ -271,10 +271,11 @@ static bool make_room(struct backup_job *job, const struct attempt *attempt)
     if (deleted < 0) {
         (void)fprintf(job->cli->remarks, "Note: %s\n", job->place->error);
     } else if (deleted > 0) {
-        (void)fprintf(job->cli->remarks,
-                      "Note: %s is full, and has no space for %" PRIu64 " backups, so the oldest "
-                      "%s deleted early (%d); enlarge it, or lower --keep\n",
-                      job->place->name, job->keep, deleted == 1 ? "one was" : "ones were", deleted);
+        (void)fprintf(
+            job->cli->remarks,
+            "Note: %s has no space for %" PRIu64
+            " backups, so the oldest %s deleted early (%d); enlarge it, or lower --keep\n",
+            job->place->name, job->keep, deleted == 1 ? "one was" : "ones were", deleted);
     }
     job->has_made_room = deleted > 0;
     return job->has_made_room;
@@ -285,8 +286,8 @@ static void add_cure_for_full(const struct backup_job *job, struct attempt *atte
     const size_t size = strlen(attempt->sentence);
     (void)snprintf(attempt->sentence + size, sizeof attempt->sentence - size, "; enlarge %.200s%s",
                    job->place->name,
-                   job->keep == 0 ? ", or let --keep delete old backups"
-                                  : ": it must hold two backups besides other files");
+                   job->keep == 0 ? ", or use --keep to delete old backups"
+                                  : ": it needs space for at least two backups");
 }
 
 static int trim(struct attempt *attempt)
@@ -318,8 +319,8 @@ static void note_what_stays(const struct backup_job *job)
     if (place->archived_count > 0) {
         (void)fprintf(
             job->cli->remarks,
-            "Note: --keep neither counts nor deletes archived backups, of which %s has %zu, "
-            "since it cannot read them; let a lifecycle rule of the bucket expire them\n",
+            "Note: --keep neither counts nor deletes backups in an archive storage class (%s has "
+            "%zu), because it cannot read them; expire them with a bucket lifecycle rule\n",
             place->name, place->archived_count);
     }
     if (place->unreadable[0] != '\0') {
@@ -328,11 +329,10 @@ static void note_what_stays(const struct backup_job *job)
                       place->unreadable);
     }
     if (place->s3.keeps_versions) {
-        (void)fprintf(
-            job->cli->remarks,
-            "Note: %s is in a versioned bucket, so the backups that --keep deletes still take "
-            "space; let a lifecycle rule of the bucket expire noncurrent versions\n",
-            place->name);
+        (void)fprintf(job->cli->remarks,
+                      "Note: %s is in a versioned bucket, so the backups that --keep deletes still "
+                      "use space; expire noncurrent versions with a bucket lifecycle rule\n",
+                      place->name);
     }
 }
 

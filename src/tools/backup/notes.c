@@ -72,7 +72,8 @@ void backup_notes_done(struct cli *cli, const char *place, uint64_t every_ms, ui
     /* Older servers know no such call, and their users miss nothing. */
     if (status != 0 && status != KV_ERR_COMMAND_UNKNOWN && status != KV_ERR_MALFORMED &&
         !cli->output.quiet) {
-        (void)fprintf(cli->remarks, "Note: the backup is good, but `health` does not know it: %s\n",
+        (void)fprintf(cli->remarks,
+                      "Note: the backup succeeded, but could not be recorded for `health`: %s\n",
                       kvapp_client_error(cli->client));
     }
 }

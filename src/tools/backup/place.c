@@ -83,8 +83,8 @@ static bool init_folder(struct backup_place *place, const char *path)
     if (!exists || !S_ISDIR(found.st_mode)) {
         const bool has_cause = !exists && errno != ENOENT;
         return EXPLAINED(false, place->error, sizeof place->error,
-                         "%s is not a folder%s%s; --every and --keep need one that exists, or "
-                         "s3://BUCKET/PREFIX",
+                         "%s is not a directory%s%s; --every and --keep need an existing directory "
+                         "or s3://BUCKET/PREFIX",
                          path, has_cause ? ": " : "", has_cause ? strerror(errno) : "");
     }
     char *whole = realpath(path, NULL);
@@ -192,9 +192,9 @@ char *backup_place_find_newest(struct backup_place *place)
     const struct placed_backup *newest = placed_backups_newest(&list, INT64_MAX);
     if (newest == NULL) {
         (void)snprintf(place->error, sizeof place->error, "%s: %s", place->name,
-                       place->is_bucket ? "there is no such file, and no backup below it"
-                                        : "is a directory without regular backups; name a file "
-                                          "that `kvapp client backup` has made");
+                       place->is_bucket ? "no such object, and no backups under this prefix"
+                                        : "the directory contains no scheduled backups; specify a "
+                                          "file written by `kvapp client backup`");
     }
     char *path = newest == NULL ? NULL : backup_place_path(place, newest->name);
     free(list.at);
@@ -268,13 +268,12 @@ bool backup_place_create(struct backup_place *place, const char *directory,
         destination_done(destination);
     }
     if (number == EACCES || number == EPERM || number == EROFS) {
-        (void)snprintf(place->error, sizeof place->error, "%.200s cannot be written to: %s; %s",
+        (void)snprintf(place->error, sizeof place->error, "%.200s is not writable: %s; %s",
                        place->name, strerror(number),
-                       number == EROFS
-                           ? "a service of systemd needs the folder in ReadWritePaths=, and a "
-                             "container needs a volume there"
-                           : "give the folder to the user who takes the backups, or mount its "
-                             "disk if that is missing");
+                       number == EROFS ? "under systemd, add the directory to ReadWritePaths=; in "
+                                         "a container, mount a volume there"
+                                       : "make it writable for the user that takes the backups, "
+                                         "and check that its disk is mounted");
     }
     errno = number;
     return false;

@@ -67,8 +67,8 @@ static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *plac
     if (!schedule->has_spoken && wait_ms >= SPOKEN_WAIT_MS_MIN && !cli->output.quiet) {
         char text[DURATION_TEXT_SIZE];
         (void)fprintf(cli->remarks,
-                      "Note: %s has a recent backup, or is getting one; this program takes the "
-                      "next one in %s, unless another one does\n",
+                      "Note: %s has a recent backup, or one is in progress; the next one is due in "
+                      "%s, unless another process takes it\n",
                       place->name, number_describe_duration(wait_ms, text));
     }
     schedule->has_spoken = true;

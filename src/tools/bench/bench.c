@@ -121,9 +121,10 @@ static void check_reply(struct bench *bench, struct slot *slot, const struct kva
     if (reply->status == KV_ERR_NOT_FOUND) {
         complain(&bench->result, slot, "a key that was written does not exist");
     } else if (is_get && reply->size != bench->plan.value_size) {
-        complain(&bench->result, slot, "a value does not have the size that was written");
+        complain(&bench->result, slot, "a value has a different size than was written");
     } else if (is_get && !bench_value_fits(reply->data, reply->size, slot->key_number)) {
-        complain(&bench->result, slot, "a value was never written to this key");
+        complain(&bench->result, slot,
+                 "a read returned a value that was never written to this key");
     } else if (is_get && reply->revision < slot->revision_known && !may_be_old) {
         complain(&bench->result, slot, "a read returned an older value than an earlier reply");
     } else if (!is_get && reply->revision <= slot->revision_known) {
@@ -237,7 +238,7 @@ static int prepare(struct bench *bench, bool talks)
         struct phase fill = {
             .name = "fill", .operation = BENCH_PUT, .in_order = true, .total = plan->key_space};
         if (talks) {
-            (void)printf("filling %llu keys first, not measured\n",
+            (void)printf("writing %llu keys first (not measured)\n",
                          (unsigned long long)plan->key_space);
             (void)fflush(stdout);
         }
@@ -341,7 +342,7 @@ static int plan_from_options(const struct options *options, struct bench_plan *r
     char sentence[OPTIONS_ERROR_SIZE];
     static const struct option choice = {.type = OPTION_ENUM, .choices = bench_operations};
     if (options->argument_count != 1) {
-        return tool_error("bench", EXIT_USAGE, "say what to measure: put, get or mixed");
+        return tool_error("bench", EXIT_USAGE, "specify what to measure: put, get or mixed");
     }
     if (option_check(&choice, "the operation", options->arguments[0], &operation, sentence,
                      sizeof sentence) != 0) {
@@ -359,8 +360,8 @@ static int plan_from_options(const struct options *options, struct bench_plan *r
     uint64_t values_mib = (plan.clients * plan.pipeline * plan.value_size) >> 20;
     if (values_mib > VALUES_SIZE_MAX_MIB) {
         return tool_error("bench", EXIT_USAGE,
-                          "--clients times --pipeline times --value-size is %llu MiB in "
-                          "flight; at most %d MiB are possible",
+                          "--clients times --pipeline times --value-size is %llu MiB in flight; "
+                          "the limit is %d MiB",
                           (unsigned long long)values_mib, VALUES_SIZE_MAX_MIB);
     }
     *ret_plan = plan;
@@ -388,7 +389,7 @@ static enum exit_status run_bench(struct bench *bench, const struct options *opt
         return EXIT_NO_ANSWER;
     }
     if (measure(bench) == KV_ERR_STOPPED) {
-        (void)fputs("Interrupted; this was measured so far:\n", stderr);
+        (void)fputs("Interrupted; results so far:\n", stderr);
         bench->plan.requests = bench->phase.answered;
     }
     bench_report(output, &bench->plan, &bench->result);

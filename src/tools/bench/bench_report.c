@@ -41,11 +41,11 @@ static void print_text(FILE *out, const struct bench_plan *plan, const struct be
                   (double)histogram_percentile(latencies, 990) / 1e6,
                   (double)histogram_percentile(latencies, 999) / 1e6, (double)latencies->max / 1e6);
     if (result->has_log) {
-        (void)fprintf(out, "  leader   %llu: %.0f fsyncs/s, %.1f log entries an fsync\n",
+        (void)fprintf(out, "  leader   %llu: %.0f fsyncs/s, %.1f log entries per fsync\n",
                       (unsigned long long)result->leader, per_second(result, result->log_syncs),
                       entries_per_sync(result));
     } else {
-        (void)fprintf(out, "  leader   changed or unknown; no count of fsyncs\n");
+        (void)fprintf(out, "  leader   changed or unknown; no fsync statistics\n");
     }
     uint64_t errors = result->failed + result->wrong;
     (void)fprintf(out, "  errors   %llu", (unsigned long long)errors);

@@ -138,7 +138,7 @@ static int add_server(struct cert_run *run, const char *host)
     }
     if (err == 0 && is_wildcard(host)) {
         (void)fprintf(stderr,
-                      "kvapp cert: %s is a wildcard address: specify the address used to reach the "
+                      "kvapp cert: %s is a wildcard address; specify the address used to reach the "
                       "server, or its certificate will only be valid on its own machine\n",
                       host);
     }
@@ -263,5 +263,5 @@ int cert_main(const struct options *options)
                      CERTIFICATE_RENEW_DAYS);
     }
     return fflush(stdout) == 0 ? EXIT_DONE
-                               : tool_error("cert", EXIT_FAILED, "the output could not be written");
+                               : tool_error("cert", EXIT_FAILED, "cannot write the output");
 }

@@ -30,8 +30,8 @@ static int refuse_openssl(struct certificate_directory *directory, const char *p
 {
     const char *reason = ERR_reason_error_string(ERR_peek_last_error());
     ERR_clear_error();
-    return refuse(directory, "%s cannot be made: %s", path,
-                  reason == NULL ? "OpenSSL gives no reason" : reason);
+    return refuse(directory, "%s cannot be created: %s", path,
+                  reason == NULL ? "unknown OpenSSL error" : reason);
 }
 
 /* ---- reading ---- */
@@ -75,7 +75,8 @@ static int read_key(struct certificate_directory *directory, const char *path, E
     if (file != NULL) {
         *ret_key = PEM_read_PrivateKey(file, NULL, no_password, NULL);
         (void)fclose(file);
-        err = *ret_key != NULL ? 0 : refuse(directory, "%s is not a key without a password", path);
+        err =
+            *ret_key != NULL ? 0 : refuse(directory, "%s is not an unencrypted private key", path);
     }
     return err;
 }
@@ -144,22 +145,20 @@ static int check_pair(struct certificate_directory *directory, const struct cert
     int err = 0;
     if (key == NULL && authority->key == NULL) {
         err = refuse(directory,
-                     "%s is missing, and only it can sign certificates for %s. Bring it back, or "
-                     "make a new authority with another --dir",
+                     "the CA key %s is missing, so %s cannot issue certificates; restore the key, "
+                     "or create a new CA in another --dir",
                      pair->key, pair->certificate);
     } else if (key == NULL) {
         err = refuse(directory,
-                     "%s is there without its key, %s. Bring the key back, or delete the "
+                     "%s exists, but its key %s is missing; restore the key, or delete the "
                      "certificate to get a new pair",
                      pair->certificate, pair->key);
     } else if (X509_check_private_key(certificate, key) != 1) {
-        err = refuse(directory, "%s is not the key of %s. Delete both to get a new pair", pair->key,
-                     pair->certificate);
+        err = refuse(directory, "the key %s does not match %s; delete both to get a new pair",
+                     pair->key, pair->certificate);
     } else if (authority->key != NULL && X509_verify(certificate, authority->key) != 1) {
-        err =
-            refuse(directory,
-                   "%s was signed by another authority than %s/ca.pem. Delete it to get a new one",
-                   pair->certificate, directory->path);
+        err = refuse(directory, "%s was not signed by the CA %s/ca.pem; delete it to get a new one",
+                     pair->certificate, directory->path);
     }
     ERR_clear_error();
     return err;
@@ -231,7 +230,7 @@ int certificate_directory_open(struct certificate_directory *directory, const ch
 {
     *directory = (struct certificate_directory){.path = path};
     if (!has_directory(path)) {
-        return refuse(directory, "the directory %s cannot be made: %s", path, strerror(errno));
+        return refuse(directory, "the directory %s cannot be created: %s", path, strerror(errno));
     }
     const struct certificate_request request = {.kind = CERTIFICATE_AUTHORITY,
                                                 .days = AUTHORITY_DAYS};
@@ -240,9 +239,9 @@ int certificate_directory_open(struct certificate_directory *directory, const ch
     directory->authority = authority;
     if (err == 0 && certificate_days_left(authority.certificate) < CERTIFICATE_RENEW_DAYS) {
         err = refuse(directory,
-                     "%s ends on %s, and all that it has signed ends with it. Make a new authority "
-                     "with another --dir. Let servers and clients trust both for a while: a file "
-                     "for --tls-ca can contain several",
+                     "the CA certificate %s is only valid until %s, and so is every certificate "
+                     "that it has signed; create a new CA in another --dir, and put both CA "
+                     "certificates in the --tls-ca file during the transition",
                      ret_authority->certificate, ret_authority->end);
     }
     return err;

@@ -48,8 +48,8 @@ static bool check_stream(int stream, const char *word, char *error, size_t error
 {
     if (isatty(stream) == 1) {
         return refuse(error, error_size, word,
-                      "is a terminal; name a file, or write the backup to a pipe: "
-                      "kvapp client backup - | gzip > FILE");
+                      "is a terminal; specify a file, or write the backup to a pipe: kvapp client "
+                      "backup - | gzip > FILE");
     }
     int flags = fcntl(stream, F_GETFL);
     if (flags == -1 || (flags & O_ACCMODE) == O_RDONLY) {
@@ -78,14 +78,13 @@ static bool open_stream(struct destination *destination, const char *word,
                         const struct destination_options *options, char *error, size_t error_size)
 {
     if (S_ISBLK(destination->replaced.st_mode) && !options->force) {
-        return refuse(error, error_size, word,
-                      "is a disk, and the backup would overwrite it; --force does it anyway");
+        return refuse(error, error_size, word, "is a block device; use --force to overwrite it");
     }
     bool is_pipe = S_ISFIFO(destination->replaced.st_mode);
     int stream = open_for_writing(word, is_pipe, options->interrupted);
     if (stream < 0) {
         char why[128];
-        (void)snprintf(why, sizeof why, "cannot be written to: %s", strerror(errno));
+        (void)snprintf(why, sizeof why, "cannot be opened for writing: %s", strerror(errno));
         return refuse(error, error_size, word, why);
     }
     if (!check_stream(stream, word, error, error_size)) {
@@ -103,14 +102,15 @@ static bool find_file(struct destination *destination, const char *word, bool fo
     struct stat link;
     size_t size = strlen(word);
     if (size == 0 || word[size - 1] == '/' || S_ISDIR(destination->replaced.st_mode)) {
-        return refuse(error, error_size, word, "is not the name of a file");
+        return refuse(error, error_size, word, "is not a file name");
     }
     if (destination->replaces && !force) {
         return refuse(error, error_size, word, "already exists; --force overwrites it");
     }
     if (!destination->replaces && lstat(word, &link) == 0) {
-        return refuse(error, error_size, word,
-                      "is a symbolic link to a file that does not exist; name that file instead");
+        return refuse(
+            error, error_size, word,
+            "is a symbolic link to a file that does not exist; specify that file instead");
     }
     char *path = destination->replaces ? realpath(word, NULL) : memory_copy_string(word);
     if (path == NULL) {
@@ -268,9 +268,9 @@ static bool open_locked(struct unfinished_file *unfinished, char *error, size_t 
                                      "instead of its name");
     }
     if (destination_lock(file, false) && has_its_path(unfinished)) {
-        return ftruncate(file, 0) == 0 || fail(path, "emptying it", error, error_size);
+        return ftruncate(file, 0) == 0 || fail(path, "truncating", error, error_size);
     }
-    (void)snprintf(error, error_size, "%s: another program is writing it", path);
+    (void)snprintf(error, error_size, "%s: another process is writing to it", path);
     errno = EBUSY;
     return false;
 }
@@ -331,7 +331,7 @@ bool unfinished_file_finish(struct unfinished_file *unfinished, const char *name
         if (errno != EEXIST) {
             return fail(unfinished->path, "renaming", error, error_size);
         }
-        (void)snprintf(error, error_size, "%s: another program has created this file meanwhile",
+        (void)snprintf(error, error_size, "%s: another process created this file in the meantime",
                        path);
         errno = EEXIST;
         return false;

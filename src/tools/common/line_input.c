@@ -99,7 +99,7 @@ static void read_more(struct line_input *input)
         return;
     }
     if (size < 0) {
-        input->mistake = "standard input cannot be read";
+        input->mistake = "cannot read standard input";
     }
     input->has_ended = size <= 0;
     input->raw.size += size > 0 ? (size_t)size : 0;

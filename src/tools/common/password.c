@@ -34,11 +34,10 @@ bool password_read_file(const char *option, const char *path, char password[PASS
         /* A word without a slash may be the password itself, which no log may have. */
         const bool is_path = strchr(path, '/') != NULL;
         const char *why = input.file < 0 ? strerror(number) : input.mistake;
-        (void)snprintf(error, error_size, "--%s: %.200s %s%s%s%s", option,
-                       is_path ? path : "the file that it names",
-                       input.file < 0 ? "cannot be read" : "has no first line",
-                       why == NULL ? "" : ": ", why == NULL ? "" : why,
-                       is_path ? "" : "; it takes a path, and not the password");
+        (void)snprintf(
+            error, error_size, "--%s: %.200s %s%s%s%s", option, is_path ? path : "the file",
+            input.file < 0 ? "cannot be read" : "is empty or unreadable", why == NULL ? "" : ": ",
+            why == NULL ? "" : why, is_path ? "" : "; the option takes a path, not the password");
     }
     if (input.file >= 0) {
         (void)close(input.file);
@@ -69,13 +68,14 @@ const char *password_suspicion(const char *password)
     const char last = size == 0 ? 'x' : password[size - 1];
     char clause[LOOKALIKE_SENTENCE_SIZE];
     if (size > 1 && password[0] == last && (last == '"' || last == '\'')) {
-        return "the password has quotes around it, which count as a part of it";
+        return "the password is enclosed in quotes, which count as part of it";
     }
     if (password[0] == ' ' || password[0] == '\t' || last == ' ' || last == '\t') {
-        return "the password begins or ends with a blank, which counts as a part of it";
+        return "the password begins or ends with whitespace, which counts as part of it";
     }
     return lookalike_explain(slice_of_string(password), clause)
-               ? "the password contains a no-break space, a typographic quote or the like"
+               ? "the password contains a no-break space, a typographic quote or a similar "
+                 "character"
                : NULL;
 }
 
@@ -142,8 +142,8 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
     }
     if (user != NULL && !ask(user, ret_password)) {
         return EXPLAINED(false, error, error_size,
-                         "--user needs a password, and there is no terminal to ask for it: set "
-                         "KVAPP_PASSWORD, or name a file with --password-file");
+                         "--user needs a password, and there is no terminal to prompt for it; set "
+                         "KVAPP_PASSWORD, or use --password-file");
     }
     return true;
 }

@@ -70,7 +70,7 @@ bool spool_fill(struct spool *spool, int from, char *error, size_t error_size)
     while (filled && size != 0) {
         size = read(from, bytes, FILL_SIZE);
         if (size < 0 && errno != EINTR) {
-            (void)snprintf(error, error_size, "reading failed: %s", strerror(errno));
+            (void)snprintf(error, error_size, "read failed: %s", strerror(errno));
             filled = false;
         } else if (size > 0 && !destination_write(spool->file, slice_of(bytes, (size_t)size))) {
             spool_explain(spool, errno, error, error_size);

@@ -55,13 +55,13 @@ static const char *describe_stranger(const uint8_t *bytes, size_t size)
     } kinds[] = {
         {{0x1f, 0x8b},
          2,
-         "is compressed by gzip; unpack it first, or send it through a pipe to \"-\""},
+         "is compressed with gzip; decompress it first, or pipe the decompressed data to \"-\""},
         {{0x28, 0xb5, 0x2f, 0xfd},
          4,
-         "is compressed by zstd; unpack it first, or send it through a pipe to \"-\""},
+         "is compressed with zstd; decompress it first, or pipe the decompressed data to \"-\""},
         {{0xfd, '7', 'z', 'X'},
          4,
-         "is compressed by xz; unpack it first, or send it through a pipe to \"-\""},
+         "is compressed with xz; decompress it first, or pipe the decompressed data to \"-\""},
     };
     for (size_t i = 0; i < sizeof kinds / sizeof kinds[0]; i++) {
         if (size >= kinds[i].size && memcmp(bytes, kinds[i].magic, kinds[i].size) == 0) {
@@ -69,9 +69,9 @@ static const char *describe_stranger(const uint8_t *bytes, size_t size)
         }
     }
     if (size >= 20 && get_u32(bytes + 16) == 0xed0cdaed) {
-        return "is a snapshot of etcd itself; copy the keys of a running etcd with `kvapp migrate`";
+        return "is an etcd snapshot; use `kvapp migrate` to copy the keys from a running etcd";
     }
-    return size == 0 ? "is empty" : "is no backup of kvapp";
+    return size == 0 ? "is empty" : "is not a kvapp backup";
 }
 
 int backup_header(const char *path, struct snapshot_header *ret_header, char *error,
@@ -95,9 +95,8 @@ int backup_header(const char *path, struct snapshot_header *ret_header, char *er
     int err = size < sizeof bytes ? KV_ERR_DAMAGED : snapshot_header_decode(bytes, ret_header);
     if (err != 0) {
         (void)snprintf(error, error_size, "%s: %s", path,
-                       err == KV_ERR_VERSION
-                           ? "was written in a format that this version does not know"
-                           : "the header is damaged");
+                       err == KV_ERR_VERSION ? "has a format that this version does not support"
+                                             : "the header is damaged");
     }
     return err;
 }
@@ -166,7 +165,7 @@ int backup_verify(const char *path, char *error, size_t error_size)
     struct io *io = NULL;
     int err = io_new(IO_BACKEND_PORTABLE, reason, sizeof reason, &io);
     if (err != 0) {
-        return EXPLAINED(err, error, error_size, "%s: not verified: %s", path, reason);
+        return EXPLAINED(err, error, error_size, "%s: cannot be verified: %s", path, reason);
     }
     err = verify_with(io, path, error, error_size);
     io_free(io);
@@ -220,7 +219,7 @@ static void turn(struct blocking_storage *store)
     CHECK(io_run(store->io, UINT64_MAX) == 0);
     if (store->storage != NULL && storage_waits_for_space(store->storage)) {
         char sentence[sizeof store->sentence];
-        (void)snprintf(sentence, sizeof sentence, "%s: no space is left on the disk for the log",
+        (void)snprintf(sentence, sizeof sentence, "%s: not enough disk space for the log",
                        store->path);
         fail(store, KV_ERR_FULL, sentence);
     }
@@ -311,7 +310,7 @@ int blocking_storage_load(struct blocking_storage *store, struct blocking_snapsh
     } else {
         char sentence[sizeof store->sentence];
         (void)snprintf(sentence, sizeof sentence, "%s: %s", walk->path,
-                       err != 0 ? "holds no state of this version of kvapp"
+                       err != 0 ? "contains state that this version of kvapp cannot load"
                                 : "the state does not match the digest in the header");
         fail(store, err != 0 ? err : KV_ERR_DAMAGED, sentence);
     }

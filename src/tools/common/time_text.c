@@ -317,8 +317,8 @@ static bool resolve_local(int64_t wall_ms, const char *abbreviation, int64_t *re
            EXPLAINED(false, error, error_size, "%s",
                      abbreviation[0] == '\0'
                          ? "that time did not occur, because the clocks were set forward"
-                         : "that is not the local time zone at that time; use an offset such as "
-                           "+01:00, or a name such as Europe/Berlin");
+                         : "the local time zone had a different abbreviation at that time; use an "
+                           "offset such as +01:00, or a name such as Europe/Berlin");
 }
 
 /* The C library takes an unknown zone for UTC, so look for its file. */
@@ -352,7 +352,7 @@ static bool resolve(const struct typed_time *typed, int64_t now_ms, int64_t *ret
     }
     if (!zone_exists(typed->zone)) {
         return EXPLAINED(false, error, error_size,
-                         "this machine does not know that time zone; use an offset such as +01:00");
+                         "unknown time zone; use an offset such as +01:00");
     }
     const char *own = getenv("TZ");
     char *saved = own == NULL ? NULL : memory_copy_string(own);
@@ -372,8 +372,8 @@ bool time_text_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms, char *
     if (!parse_without_zone(text, (int64_t)now_ms, &ms)) {
         if (!parse_typed(text, &typed)) {
             return EXPLAINED(false, error, error_size,
-                             "that is not a time; write it like '10m ago', 14:05, "
-                             "'2026-12-28 14:05' or 2026-12-28T14:05:30+01:00");
+                             "invalid time; use a format such as '10m ago', 14:05, '2026-12-28 "
+                             "14:05' or 2026-12-28T14:05:30+01:00");
         }
         if (!resolve(&typed, (int64_t)now_ms, &ms, error, error_size)) {
             return false;

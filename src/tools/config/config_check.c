@@ -102,9 +102,9 @@ static void check_together(struct checked *checked, struct config_file *file)
         checked->mistakes = machine_check(&options, is_shared);
     }
     if (is_shared && checked->mistakes == before) {
-        (void)printf("%s: does not say which member a server is, so start each one with --node-id "
-                     "%s --bind\n",
-                     file->path, joins ? "and" : "or");
+        (void)printf(
+            "%s: does not identify a member, so start each server with --node-id %s --bind\n",
+            file->path, joins ? "and" : "or");
     }
     options.file = NULL; /* The caller frees it. */
     options_done(&options);
@@ -126,7 +126,7 @@ static int check(const char *path)
         count += file->settings[i].line != 0;
     }
     if (checked.mistakes == 0) {
-        (void)printf("%s: no mistakes, %zu option%s\n", path, count, count == 1 ? "" : "s");
+        (void)printf("%s: no errors, %zu option%s\n", path, count, count == 1 ? "" : "s");
     }
     config_file_free(file);
     return checked.mistakes == 0 ? EXIT_DONE : EXIT_FAILED;
@@ -149,8 +149,8 @@ int config_main(const struct options *options)
     if (options->argument_count != 2 ||
         !slice_equal(options->arguments[0], slice_of_string("check"))) {
         return tool_error("config", EXIT_USAGE,
-                          "write `kvapp config check FILE`, `kvapp config reload PID` or "
-                          "`kvapp config example`");
+                          "expected `kvapp config check FILE`, `kvapp config reload PID` or `kvapp "
+                          "config example`");
     }
     return check((const char *)options->arguments[1].data);
 }

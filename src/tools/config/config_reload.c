@@ -97,18 +97,18 @@ bool config_reload(pid_t server)
         (void)close(file);
     }
     if (error != 0) {
-        (void)fprintf(stderr, "kvapp config: process %d gets no signal: %s\n", (int)server,
+        (void)fprintf(stderr, "kvapp config: cannot signal process %d: %s\n", (int)server,
                       strerror(error));
     } else if (verdict == VERDICT_REFUSED) {
-        (void)fputs("kvapp config: the server has not applied the change; its log says why\n",
+        (void)fputs("kvapp config: the server rejected the new configuration; see its log\n",
                     stderr);
     } else if (verdict == VERDICT_NONE) {
         /* After an upgrade of the package, the old version runs on. That is no failure. */
-        (void)fputs("kvapp config: the server has got the signal, but tells no result: it is busy, "
-                    "or of an older version; see its log\n",
+        (void)fputs("kvapp config: sent SIGHUP, but the server did not report a result: it is "
+                    "busy, or runs an older version; see its log\n",
                     stderr);
     } else {
-        (void)puts("OK, the server has read its configuration again");
+        (void)puts("OK, the server has reloaded its configuration");
     }
     return error == 0 && verdict != VERDICT_REFUSED;
 }

@@ -95,7 +95,7 @@ static int greet(struct channel *channel)
     grpc_reset(grpc, channel->address);
     enum grpc_outcome outcome = grpc_await_greeting(grpc);
     if (outcome == GRPC_CALL_MALFORMED) {
-        client_explain(client, "%s does not speak etcd's protocol", channel->address);
+        client_explain(client, "%s does not support the etcd protocol", channel->address);
         return KV_ERR_COMMAND_UNKNOWN;
     }
     if (outcome == GRPC_CALL_FAILED) {

@@ -52,7 +52,7 @@ int link_fail(struct channel *channel)
     case CHANNEL_INTERRUPTED:
         return fail(channel, KV_ERR_STOPPED, "interrupted");
     case CHANNEL_TIMEOUT:
-        return fail(channel, KV_ERR_TIMEOUT, "no reply in time");
+        return fail(channel, KV_ERR_TIMEOUT, channel_cause(channel));
     case CHANNEL_CLOSED:
         return fail(channel, KV_ERR_CONNECTION, "the server closed the connection");
     default:

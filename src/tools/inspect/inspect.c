@@ -27,7 +27,7 @@ static uint64_t free_space(const struct log_segment *segment)
 static void print_initial_members(const struct inspection *inspection)
 {
     if (inspection->dir.initial_members.size == 0) {
-        printf("  founders  none, the server joined others\n");
+        printf("  founders  none; the server joined an existing cluster\n");
         return;
     }
     struct buf line = {0};
@@ -47,9 +47,10 @@ static void print_identity(const struct inspection *inspection)
                identity->node_id, identity->cluster_id, identity->incarnation);
         print_initial_members(inspection);
     }
-    printf("  lock      %s\n", inspection->server_running
-                                   ? "a server is running: what it is writing may look unfinished"
-                                   : "free, no server is running");
+    printf("  lock      %s\n",
+           inspection->server_running
+               ? "held by a running server; writes in progress may look incomplete"
+               : "free, no server is running");
 }
 
 static void print_vote(const struct vote *vote, bool counts)
@@ -58,9 +59,9 @@ static void print_vote(const struct vote *vote, bool counts)
     if (vote->voted_for != 0) {
         (void)snprintf(voted_for, sizeof voted_for, "%" PRIu64, vote->voted_for);
     }
-    printf("  %10" PRIu64 "  %9s  %8" PRIu64 "  %12" PRIu64 "  %13" PRIu64 "  right%s\n",
-           vote->term, voted_for, vote->sequence, vote->synced_sequence, vote->first_segment,
-           counts ? ", this one counts" : "");
+    printf("  %10" PRIu64 "  %9s  %8" PRIu64 "  %12" PRIu64 "  %13" PRIu64 "  ok%s\n", vote->term,
+           voted_for, vote->sequence, vote->synced_sequence, vote->first_segment,
+           counts ? ", in use" : "");
 }
 
 static void print_votes(const struct inspection *inspection)
@@ -75,7 +76,7 @@ static void print_votes(const struct inspection *inspection)
     for (unsigned slot = 0; slot < 2; slot++) {
         printf("  %6" PRIu64, vote_slot_offset(slot, inspection->dir.votes.file_size));
         if (inspection->dir.votes.errs[slot] != 0) {
-            printf("  wrong, see below\n");
+            printf("  failed, see below\n");
         } else {
             print_vote(&inspection->dir.votes.at[slot], (int)slot == inspection->dir.votes.newest);
         }
@@ -115,7 +116,7 @@ static void print_log(const struct inspection *inspection)
         printf("  %-20s  %11" PRIu64 "  %8" PRIu64 "  %8" PRIu64 "  %-21s  %11" PRIu64 "  %s%s\n",
                name.text, segment->file_size, segment->batches, segment->entries, indexes,
                free_space(segment),
-               has_findings(inspection, name.text) ? "wrong, see below" : "right",
+               has_findings(inspection, name.text) ? "failed, see below" : "ok",
                segment->readable && segment->header.recycled ? " (recycled file)" : "");
     }
 }
@@ -150,8 +151,8 @@ static void print_snapshots(const struct inspection *inspection)
         printf("  %-25s  %11" PRIu64 "  %10" PRIu64 "  %6" PRIu64 "  %8" PRIu64 "  %12" PRIu64
                "  %016" PRIx64 "  %s%s\n",
                snapshot_name(index).text, walk->size, index, walk->header.term, walk->sequence,
-               walk->raw_size, walk->header.digest, walk->err == 0 ? "right" : "wrong, see below",
-               i + 1 == inspection->dir.snapshot_chosen ? ", this one counts" : "");
+               walk->raw_size, walk->header.digest, walk->err == 0 ? "ok" : "failed, see below",
+               i + 1 == inspection->dir.snapshot_chosen ? ", in use" : "");
     }
     print_snapshot_members(inspection);
 }
@@ -185,12 +186,12 @@ static void print_entries(const struct inspection *inspection, const struct show
 /* ---- findings ---- */
 
 static const char *const verdict_clauses[] = {
-    "refuses to start",
-    "cuts it as a torn tail and goes on",
-    "goes by the other copy and writes this one again",
-    "sets it aside and goes by the log and the snapshot before it",
-    "does not look there",
-    "refuses to start; `kvapp recover` takes it when nothing else is left",
+    "the server refuses to start",
+    "the server truncates it at startup",
+    "the server uses the other copy and rewrites this one",
+    "the server sets it aside, and uses the log and any earlier snapshot",
+    "the server does not read this data",
+    "the server refuses to start; as a last resort, use `kvapp recover`",
 };
 
 void finding_print(const struct finding *finding)
@@ -202,15 +203,16 @@ void finding_print(const struct finding *finding)
     if (finding->has_offset) {
         printf("offset %" PRIu64 ": ", finding->offset);
     }
-    printf("%s; a server %s\n", finding->what,
-           finding->verdict == VERDICT_REFUSED && repairable ? "that is alone refuses to start"
-                                                             : verdict_clauses[finding->verdict]);
+    printf("%s; %s\n", finding->what,
+           finding->verdict == VERDICT_REFUSED && repairable
+               ? "the server refuses to start unless a leader can repair it"
+               : verdict_clauses[finding->verdict]);
 }
 
 static void print_findings(const struct inspection *inspection)
 {
     if (inspection->finding_count > 0) {
-        printf("\nWrong\n");
+        printf("\nProblems\n");
     }
     for (size_t i = 0; i < inspection->finding_count && i < FINDINGS_MAX; i++) {
         const struct finding *finding = &inspection->findings[i];
@@ -253,7 +255,7 @@ static struct shown choose(const struct options *options, const struct inspectio
 int inspect_flush(const char *name, int exit_status)
 {
     if (fflush(stdout) != 0 || ferror(stdout)) {
-        return tool_error(name, EXIT_USAGE, "the result could not be written");
+        return tool_error(name, EXIT_USAGE, "cannot write the output");
     }
     return exit_status;
 }
@@ -270,7 +272,7 @@ int inspect_main(const struct options *options)
     char error[OPTIONS_ERROR_SIZE];
     if (options->argument_count != 1) {
         return tool_error(
-            "inspect", EXIT_USAGE, "name one data directory or archive%s",
+            "inspect", EXIT_USAGE, "specify one data directory or archive%s",
             options->argument_count > 1 && options_given(options, OPTION_PATTERN)
                 ? ", and quote the pattern so that the shell does not expand it: --pattern '*'"
                 : ": kvapp inspect PLACE");

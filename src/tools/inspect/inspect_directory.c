@@ -200,8 +200,8 @@ static void note_unknown(struct inspection *inspection, const char *name)
 {
     struct buf shown = {0};
     escape_text(slice_of_string(name), &shown);
-    inspection_note(inspection, "%.*s: is no file of kvapp's; a server leaves it alone",
-                    (int)shown.size, (const char *)shown.data);
+    inspection_note(inspection, "%.*s: not a kvapp file; the server ignores it", (int)shown.size,
+                    (const char *)shown.data);
     buf_done(&shown);
 }
 
@@ -219,29 +219,30 @@ static void note_name(struct inspection *inspection, const char *name)
     case DATA_FILE_SEGMENT:
         if (file.number < inspection->dir.vote.first_segment) {
             inspection_note(inspection,
-                            "%s: lies below the log's first segment; the next start removes it",
+                            "%s: precedes the log's first segment; the next start removes it",
                             name);
         }
         break;
     case DATA_FILE_PARTIAL_SNAPSHOT:
-        inspection_note(inspection, "%s: a part of a snapshot that a leader sends", name);
+        inspection_note(inspection, "%s: a partially received snapshot", name);
         break;
     case DATA_FILE_UNFINISHED:
         if (!inspection->server_running) {
-            inspection_note(inspection, "%s: was in the making; the next start removes it", name);
+            inspection_note(inspection,
+                            "%s: an incomplete temporary file; the next start removes it", name);
         }
         break;
     case DATA_FILE_DAMAGED_SNAPSHOT:
     case DATA_FILE_QUARANTINE:
-        inspection_note(inspection, "%s: was set aside by an earlier start", name);
+        inspection_note(inspection, "%s: damaged data that an earlier start set aside", name);
         break;
     case DATA_FILE_REPLACEMENT:
         inspection_note(
             inspection,
-            "%s: was left by a restore or a recovery that was interrupted; call it again", name);
+            "%s: left over from an interrupted restore or recovery; run that command again", name);
         break;
     case DATA_FILE_REPLACED:
-        inspection_note(inspection, "%s: holds what was there before a recovery", name);
+        inspection_note(inspection, "%s: contains the data from before a recovery", name);
         break;
     case DATA_FILE_UNKNOWN:
         note_unknown(inspection, name);
@@ -256,8 +257,7 @@ static void look_at_lock(struct inspection *inspection)
     int file = openat(inspection->folder, "LOCK", O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (file < 0) {
         if (errno != ENOENT) {
-            inspection_note(inspection,
-                            "LOCK: cannot be opened: %s; whether a server runs is not known",
+            inspection_note(inspection, "LOCK: cannot be opened: %s; a server may be running",
                             strerror(errno));
         }
         return;
@@ -300,9 +300,8 @@ static void read_identity(struct inspection *inspection)
     if (err != 0) {
         inspection_find(inspection, VERDICT_REFUSED, "IDENTITY", 0, "%s",
                         err == KV_ERR_VERSION
-                            ? "is in a format that this version does not know"
-                            : "does not match its checksum, so it is not known to which server the "
-                              "directory belongs");
+                            ? "has a format that this version does not support"
+                            : "does not match its checksum, so the directory's node id is unknown");
     }
     pieces_done(&pieces);
 }
@@ -313,20 +312,20 @@ static void judge_slot(struct inspection *inspection, unsigned slot, struct slic
 {
     uint64_t offset = vote_slot_offset(slot, file.size);
     int err = inspection->dir.votes.errs[slot];
-    const char *what = err == KV_ERR_VERSION    ? "is in a format that this version does not know"
+    const char *what = err == KV_ERR_VERSION    ? "has a format that this version does not support"
                        : err == KV_ERR_MISMATCH ? "belongs to another server"
                                                 : "does not match its checksum";
     bool refused = inspection->dir.votes.newest < 0;
     if (err != 0) {
         inspection_find(inspection, refused ? VERDICT_REFUSED : VERDICT_REPAIRED, "VOTE", offset,
-                        "copy %u of term and vote %s", slot, what);
+                        "copy %u of the vote record %s", slot, what);
     }
     uint64_t space = offset + VOTE_RECORD_SIZE;
     size_t rest = minus(least(offset + VOTE_SLOT_SPACING, file.size), space);
     size_t wrong = slice_first_nonzero(slice_of(file.data + (rest > 0 ? space : 0), rest));
     if (wrong < rest) {
         inspection_find(inspection, VERDICT_UNUSED, "VOTE", space + wrong,
-                        "a byte that should be zero is not");
+                        "nonzero byte in the padding");
     }
 }
 
@@ -340,7 +339,7 @@ static void read_votes(struct inspection *inspection)
     (void)data_dir_take_votes(&inspection->dir, file);
     if (inspection->dir.votes.file_size == 0) {
         inspection_find(inspection, VERDICT_REFUSED, "VOTE", UINT64_MAX,
-                        "has %" PRIu64 " bytes and should have %d", pieces.size, VOTE_FILE_SIZE);
+                        "has %" PRIu64 " bytes instead of %d", pieces.size, VOTE_FILE_SIZE);
     }
     for (unsigned slot = 0; slot < 2 && inspection->dir.votes.file_size != 0; slot++) {
         judge_slot(inspection, slot, file);
@@ -381,17 +380,18 @@ static void look_for_missing(struct inspection *inspection)
     const bool has_state = data_dir_has_state(dir);
     if (!dir->has_identity) {
         inspection_find(inspection, VERDICT_REFUSED, "IDENTITY", UINT64_MAX,
-                        "is missing, though the directory holds %s", has_state ? "a log" : "votes");
+                        "is missing, although the directory contains %s",
+                        has_state ? "a log" : "votes");
     }
     if (!dir->has_vote && has_state) {
         inspection_find(inspection, VERDICT_REFUSED, "VOTE", UINT64_MAX,
-                        "is missing, though the directory holds a log");
+                        "is missing, although the directory contains a log");
     } else if (data_dir_lacks_log(dir)) {
         inspection_find(inspection, VERDICT_REFUSED, "log-*", UINT64_MAX,
-                        "the log is missing: VOTE knows of batch %" PRIu64,
+                        "the log is missing, although VOTE records batch %" PRIu64,
                         dir->vote.synced_sequence);
     } else if (dir->segment_count == 0 && dir->vote.lost_until == 0) {
-        inspection_note(inspection, "the first start did not finish; the next one goes on with it");
+        inspection_note(inspection, "the first start did not finish; the next start completes it");
     }
 }
 
@@ -401,18 +401,18 @@ static void look_for_loss(struct inspection *inspection)
     const struct vote *vote = &inspection->dir.vote;
     if (vote->quarantine != 0) {
         inspection_note(inspection,
-                        "damaged-%04" PRIu64 ": log and snapshots are being moved there, because "
-                        "something of them was damaged; the next start goes on with it",
+                        "damaged-%04" PRIu64 ": the log and snapshots are being moved here because "
+                        "of damage; the next start completes the move",
                         vote->quarantine);
     }
     if (vote->outdated) {
         inspection_find(inspection, VERDICT_OUTDATED, "VOTE", UINT64_MAX,
-                        "the directory is an older copy of what it was, as its leader once found");
+                        "a leader has detected that this directory is an outdated copy");
     }
     if (vote->lost_until != 0) {
         inspection_note(inspection,
                         "the log was lost in term %" PRIu64
-                        "; the other servers repair it, and this one does not vote until then",
+                        "; this server does not vote until the leader has repaired it",
                         vote->lost_term);
     }
 }
@@ -425,20 +425,19 @@ int inspection_open(struct inspection *inspection, const char *path, char *error
     if (failed != 0) {
         char owner[512];
         io_explain_refusal(-failed, path, path, owner, sizeof owner);
-        (void)snprintf(error, error_size, "%s: the directory cannot be read: %s%s", path,
+        (void)snprintf(error, error_size, "%s: cannot read the directory: %s%s", path,
                        strerror(failed),
-                       owner[0] == '\0' ? "; name the --data-dir of a server" : owner);
+                       owner[0] == '\0' ? "; specify a server's --data-dir" : owner);
         inspection_done(inspection);
         return KV_ERR_INVALID;
     }
     struct data_dir *dir = &inspection->dir;
     data_dir_take_names(dir);
     if (!dir->has_identity && !dir->has_vote && !data_dir_has_state(dir)) {
-        (void)snprintf(
-            error, error_size,
-            "%s: is no data directory of kvapp: it holds neither IDENTITY nor VOTE nor a "
-            "file log-*; name the --data-dir of a server",
-            path);
+        (void)snprintf(error, error_size,
+                       "%s: not a kvapp data directory (no IDENTITY, VOTE or log-* file); specify "
+                       "a server's --data-dir",
+                       path);
         inspection_done(inspection);
         return KV_ERR_INVALID;
     }

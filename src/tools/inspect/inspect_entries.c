@@ -134,10 +134,10 @@ static void append_word(struct buf *out, struct slice bytes, size_t size_max)
 const struct write_condition write_conditions[] = {
     {OPTION_ABSENT, " if absent", "if_absent"},
     {OPTION_PRESENT, " if present", "if_present"},
-    {OPTION_UNLIMITED, " if it stays", "if_it_stays"},
-    {OPTION_LIMITED, " if it goes", "if_it_goes"},
-    {OPTION_LATER, " if that is later", "if_later"},
-    {OPTION_EARLIER, " if that is earlier", "if_earlier"},
+    {OPTION_UNLIMITED, " if it has no TTL", "if_it_stays"},
+    {OPTION_LIMITED, " if it has a TTL", "if_it_goes"},
+    {OPTION_LATER, " if later than its expiry", "if_later"},
+    {OPTION_EARLIER, " if earlier than its expiry", "if_earlier"},
     {0},
 };
 
@@ -154,7 +154,7 @@ static void describe_conditions(const struct command *command, struct buf *out)
         buf_print(out, "%s", (command->options & at->option) != 0 ? at->clause : "");
     }
     if (command->operation == OPERATION_GUARD) {
-        buf_print(out, ", else not the next %" PRId64, command->number);
+        buf_print(out, ", else skip the next %" PRId64, command->number);
     }
 }
 
@@ -165,10 +165,10 @@ static void describe_expiry(const struct command *command, struct buf *out)
         buf_print(out, " for %" PRId64 " ms", command->expiry.ms);
         break;
     case EXPIRY_AT:
-        buf_print(out, " until %" PRId64 " ms since 1970", command->expiry.ms);
+        buf_print(out, " until Unix time %" PRId64 " ms", command->expiry.ms);
         break;
     case EXPIRY_KEEP:
-        buf_print(out, " for as long as before");
+        buf_print(out, " keeping its TTL");
         break;
     default:
         buf_print(out, "%s", command->operation == OPERATION_EXPIRE ? " never" : "");
@@ -279,9 +279,10 @@ static void describe_command(const struct command *command, struct buf *out)
  * that is known. */
 static void describe_member(const struct raft_member *member, bool joint, struct buf *out)
 {
-    const char *role = member->voter       ? (joint && !member->voter_old ? "joins the voters" : "")
-                       : member->voter_old ? (member->keep_learner ? "becomes a learner" : "leaves")
-                       : member->keep_learner ? "learner that stays one"
+    const char *role = member->voter ? (joint && !member->voter_old ? "becoming a voter" : "")
+                       : member->voter_old
+                           ? (member->keep_learner ? "becoming a learner" : "leaving")
+                       : member->keep_learner ? "permanent learner"
                                               : "learner";
     buf_print(out, "%" PRIu64 "=", member->id);
     escape_text(slice_of_string(member->address), out);
@@ -300,10 +301,11 @@ void membership_describe(struct slice encoded, struct buf *out)
 {
     struct raft_membership membership;
     if (membership_decode(encoded, &membership) != 0) {
-        buf_print(out, "in an encoding that this version does not know (%zu bytes)", encoded.size);
+        buf_print(out, "in an encoding that this version does not support (%zu bytes)",
+                  encoded.size);
         return;
     }
-    buf_print(out, membership.joint ? "of two sets " : "");
+    buf_print(out, membership.joint ? "in joint consensus: " : "");
     for (size_t i = 0; i < membership.count; i++) {
         buf_print(out, i == 0 ? "" : ", ");
         describe_member(&membership.members[i], membership.joint, out);
@@ -314,7 +316,7 @@ static void describe_decision(const struct entry *entry, struct buf *out)
 {
     struct decision decision;
     if (decision_decode(entry->payload, entry->index, &decision) != 0) {
-        buf_print(out, "a decision that this version does not know");
+        buf_print(out, "a quarantine decision that this version does not support");
         return;
     }
     buf_print(out, "quarantine: %s", decision_name(decision.kind));
@@ -330,7 +332,7 @@ void entry_describe(const struct entry *entry, struct buf *out)
 {
     struct command command;
     if (entry->kind == ENTRY_NOOP) {
-        buf_print(out, "no-op of a new leader");
+        buf_print(out, "no-op from a new leader");
     } else if (entry->kind == ENTRY_MEMBERSHIP) {
         buf_print(out, "members ");
         membership_describe(entry->payload, out);
@@ -338,7 +340,7 @@ void entry_describe(const struct entry *entry, struct buf *out)
         describe_decision(entry, out);
     } else if (command_decode(entry_command(entry->kind, entry->payload), &command) != 0 ||
                command_check_logged(&command) != 0) {
-        buf_print(out, "a command that this version does not know (%zu bytes)",
+        buf_print(out, "a command that this version does not support (%zu bytes)",
                   entry->payload.size);
     } else {
         describe_command(&command, out);

@@ -71,7 +71,7 @@ static const uint8_t *segment_bytes(struct log_walk *log, uint64_t size)
     const uint8_t *bytes = pieces_at(pieces, log->position, (size_t)size);
     if (bytes == NULL) {
         find(walk, VERDICT_REFUSED, log->position, "cannot be read: %s",
-             pieces->error != 0 ? strerror(pieces->error) : "the file ends before");
+             pieces->error != 0 ? strerror(pieces->error) : "unexpected end of file");
         resync(walk);
         return NULL;
     }
@@ -125,8 +125,8 @@ static void place_batch(struct log_inspection *walk)
     if (order == LOG_DISAGREES) {
         if (!walk->log.resyncs) {
             find(walk, VERDICT_REFUSED, walk->log.position,
-                 "batch %" PRIu64 ", which begins with entry %" PRIu64 " after one of term %" PRIu64
-                 ", does not follow entry %" PRIu64,
+                 "batch %" PRIu64 " (first entry %" PRIu64 ", previous term %" PRIu64
+                 ") does not follow entry %" PRIu64,
                  batch->sequence, batch->first_index, batch->previous_term, terms->last);
         }
         log_terms_reset(terms, (struct log_position){batch->first_index - 1, batch->previous_term});
@@ -148,7 +148,8 @@ static void add_entries(struct log_inspection *walk)
         uint64_t term = get_u64(at + ENTRY_TERM_OFFSET);
         if (!log_terms_append(terms, term, 1)) {
             find(walk, VERDICT_REFUSED, walk->log.position,
-                 "entry %" PRIu64 " has term %" PRIu64 ", less than the one before it: %" PRIu64,
+                 "entry %" PRIu64 " has term %" PRIu64
+                 ", which is lower than the previous entry's term %" PRIu64,
                  index, term, log_terms_at(terms, index - 1));
             log_terms_reset(terms, (struct log_position){.index = index - 1});
             (void)log_terms_append(terms, term, 1);
@@ -176,8 +177,8 @@ static void check_vote(struct log_inspection *walk)
     }
     if (batch->vote_sequence > inspection->dir.vote.sequence) {
         inspection_find(inspection, VERDICT_REFUSED, "VOTE", UINT64_MAX,
-                        "holds record %" PRIu64 ", and %s knows at offset %" PRIu64
-                        " of record %" PRIu64 "; a vote that this server gave may be lost",
+                        "contains record %" PRIu64 ", but %s at offset %" PRIu64
+                        " refers to record %" PRIu64 "; a vote of this server may have been lost",
                         inspection->dir.vote.sequence,
                         segment_name(current_segment(walk)->number).text, walk->log.position,
                         batch->vote_sequence);
@@ -214,7 +215,7 @@ static void take_batch(struct log_inspection *walk)
     size_t wrong = slice_first_nonzero(slice_of(slice_end(entries), padding));
     if (wrong < padding) {
         find(walk, VERDICT_UNUSED, walk->log.position + used + wrong,
-             "a byte between two batches that should be zero is not");
+             "nonzero byte in the padding between two batches");
     }
     log_walk_skip_batch(&walk->log);
     current_segment(walk)->end = walk->log.position;
@@ -245,9 +246,9 @@ static void call_damaged(struct log_inspection *walk, const char *proof)
     const struct log_gap *gap = &walk->log.gap;
     inspection_find(walk->inspection, VERDICT_REFUSED, segment_name(gap->segment.number).text,
                     walk->gap_wrong != 0 ? walk->gap_wrong : gap->offset,
-                    "batch %" PRIu64 "%s of the log, after entry %" PRIu64
-                    ", does not match its checksum, but %s, so it was stored",
-                    walk->log.expected, gap->has_header ? ", whose header is right," : "",
+                    "batch %" PRIu64 "%s, after entry %" PRIu64
+                    ", does not match its checksum; this is not a torn write, because %s",
+                    walk->log.expected, gap->has_header ? " (valid header)" : "",
                     walk->inspection->last_index, proof);
     walk->inspection->segments[walk->gap_segment].remains = 0;
     if (walk->gap_segment == walk->segment) {
@@ -272,7 +273,7 @@ static bool must_retry(struct log_inspection *walk)
 static void give_proof(struct log_inspection *walk)
 {
     char proof[128];
-    (void)snprintf(proof, sizeof proof, "batch %" PRIu64 " stands in %s at offset %" PRIu64,
+    (void)snprintf(proof, sizeof proof, "batch %" PRIu64 " follows in %s at offset %" PRIu64,
                    walk->log.batch.sequence, segment_name(current_segment(walk)->number).text,
                    walk->log.position);
     call_damaged(walk, proof);
@@ -309,7 +310,7 @@ static bool read_header(struct log_inspection *walk)
     }
     int err = data_dir_judge_segment(&inspection->dir, segment->number, at, &segment->header);
     if (err == KV_ERR_MISMATCH) {
-        find(walk, VERDICT_REFUSED, 0, "is a log segment of another server");
+        find(walk, VERDICT_REFUSED, 0, "belongs to another server");
     }
     segment->readable =
         err != KV_ERR_VERSION && err != KV_ERR_DAMAGED && segment->header.number == segment->number;
@@ -317,10 +318,10 @@ static bool read_header(struct log_inspection *walk)
         return false;
     }
     if (!segment->readable) {
-        find(walk, VERDICT_REFUSED, 0, "%s; what the segment holds cannot be read",
-             err == KV_ERR_VERSION   ? "is in a format that this version does not know"
-             : err == KV_ERR_DAMAGED ? "the segment's header does not match its checksum"
-                                     : "the segment's header has the number of another");
+        find(walk, VERDICT_REFUSED, 0, "%s, so the segment cannot be read",
+             err == KV_ERR_VERSION   ? "this version does not support the format"
+             : err == KV_ERR_DAMAGED ? "the header does not match its checksum"
+                                     : "the header has another segment's number");
         return false;
     }
     at = segment_bytes(&walk->log, segment->header.sector_size);
@@ -334,7 +335,7 @@ static bool read_header(struct log_inspection *walk)
     size_t wrong = slice_first_nonzero(slice_of(at + SEGMENT_HEADER_SIZE, rest));
     if (wrong < rest) {
         find(walk, VERDICT_UNUSED, SEGMENT_HEADER_SIZE + wrong,
-             "a byte behind the segment's header that should be zero is not");
+             "nonzero byte in the padding after the segment header");
     }
     return true;
 }
@@ -345,9 +346,9 @@ static void check_size(struct log_inspection *walk)
     uint64_t size = segment->header.size;
     if (segment->file_size < size) {
         find(walk, VERDICT_REFUSED, segment->file_size,
-             "the file ends there and should have %" PRIu64 " bytes", size);
+             "the file is truncated; expected %" PRIu64 " bytes", size);
     } else if (segment->file_size > size) {
-        find(walk, VERDICT_UNUSED, size, "the file should end there, and has %" PRIu64 " bytes",
+        find(walk, VERDICT_UNUSED, size, "the file should end here, but has %" PRIu64 " bytes",
              segment->file_size);
     }
 }
@@ -396,7 +397,7 @@ static bool read_batches(struct log_inspection *walk)
             break;
         case LOG_UNKNOWN_VERSION:
             find(walk, VERDICT_REFUSED, log->position,
-                 "a batch is in a format that this version does not know");
+                 "a batch has a format that this version does not support");
             log->position += log->segment.sector_size;
             resync(walk);
             break;
@@ -453,12 +454,12 @@ static void judge_end(struct log_inspection *walk)
         bool is_tail = walk->segment == walk->gap_segment;
         if (is_tail && (gap->has_header || remains != 0)) {
             find(walk, VERDICT_TORN, walk->gap_wrong != 0 ? walk->gap_wrong : remains,
-                 "a torn tail behind entry %" PRIu64 ": the write of batch %" PRIu64
-                 " at offset %" PRIu64 " was not finished",
+                 "torn tail after entry %" PRIu64 ": batch %" PRIu64 " at offset %" PRIu64
+                 " was only partly written",
                  inspection->last_index, walk->log.expected, gap->offset);
         } else if (remains != 0) {
             find(walk, VERDICT_TORN, remains,
-                 "a torn tail behind entry %" PRIu64 ": remains of a write that was not finished",
+                 "torn tail after entry %" PRIu64 ": remains of an incomplete write",
                  inspection->last_index);
         }
         current_segment(walk)->remains = 0;
@@ -471,7 +472,7 @@ static void judge_remains(struct log_inspection *walk)
     for (walk->segment = 0; walk->segment < walk->inspection->segment_count; walk->segment++) {
         if (current_segment(walk)->remains != 0) {
             find(walk, VERDICT_UNUSED, current_segment(walk)->remains,
-                 "a byte behind the segment's last batch that should be zero is not");
+                 "nonzero byte after the segment's last batch");
         }
     }
 }
@@ -479,7 +480,7 @@ static void judge_remains(struct log_inspection *walk)
 static void find_missing(struct log_inspection *walk, uint64_t number)
 {
     inspection_find(walk->inspection, VERDICT_REFUSED, segment_name(number).text, UINT64_MAX,
-                    "is missing, though it is a part of the log");
+                    "is missing from the log");
     resync(walk);
 }
 

@@ -29,7 +29,7 @@ static void read_one(struct inspection *inspection, size_t at, struct io *io)
     if (step == SNAPSHOT_BAD && reading.walk.io_result == -ENOENT) {
         reading.walk.err = KV_ERR_NOT_FOUND;
         reading.walk.offset = UINT64_MAX;
-        reading.walk.what = "was removed meanwhile";
+        reading.walk.what = "was removed during the inspection";
     }
     data_dir_take_snapshot(&inspection->dir, at, &reading.walk);
     inspection->bytes_read += size;
@@ -74,7 +74,7 @@ static void find_damaged(struct inspection *inspection, bool replaced)
         bool removed = walk->err == KV_ERR_NOT_FOUND && inspection->server_running;
         if (walk->err == 0 && i + 2 < dir->snapshot_chosen) {
             inspection_note(inspection,
-                            "%s: is older than the two that are kept; the next start removes it",
+                            "%s: older than the two retained snapshots; the next start removes it",
                             name.text);
         } else if (walk->err != 0 && !removed) {
             inspection_find(inspection,
@@ -98,18 +98,17 @@ void inspection_judge_snapshots(struct inspection *inspection, const struct log_
     if (match == SNAPSHOT_BEFORE_GAP) {
         inspection_find(inspection, VERDICT_REFUSED, "log-*", UINT64_MAX,
                         "the log begins with entry %" PRIu64
-                        ", and no whole snapshot leads up to it",
+                        ", and no intact snapshot covers the earlier entries",
                         terms->base.index + 1);
     } else if (match == SNAPSHOT_CONTRADICTS_LOG) {
         inspection_find(inspection, VERDICT_REFUSED, "log-*", UINT64_MAX,
-                        "the log begins behind entry %" PRIu64
-                        ", which has another term in the snapshot",
+                        "the log begins after entry %" PRIu64
+                        ", which has a different term in the snapshot",
                         terms->base.index);
     } else if (match == SNAPSHOT_REPLACES_LOG) {
         inspection_note(inspection,
-                        "log-*: ends before entry %" PRIu64
-                        " of the newest snapshot, or has another term there; the next start "
-                        "discards it",
+                        "log-*: ends before the newest snapshot's entry %" PRIu64
+                        ", or has a different term there; the next start discards the log",
                         data_dir_snapshot(&inspection->dir)->index);
     }
 }

@@ -44,23 +44,23 @@ static void print_verdict(const struct inspection *inspection)
         printf("note: %s/%s\n", inspection->path, notes + at);
     }
     if (inspection->server_running) {
-        printf("note: %s: a server is running on it; what it was writing meanwhile is not judged\n",
+        printf("note: %s: a server is running, so writes in progress were not verified\n",
                inspection->path);
     }
     if (count == 0) {
-        printf("%s: all is right: ", inspection->path);
+        printf("%s: no problems found: ", inspection->path);
     } else {
-        printf("%s: %zu %s wrong: ", inspection->path, count,
-               count == 1 ? "thing is" : "things are");
+        printf("%s: %zu %s found: ", inspection->path, count, count == 1 ? "problem" : "problems");
     }
     print_totals(inspection);
     if (inspection_refusal(inspection) != NULL) {
-        printf(
-            "Where only log or snapshots are wrong, a server of a cluster sets them aside once a "
-            "leader answers, and the\n"
-            "others repair it. Else leave it stopped, the others go on without it; do not start it "
-            "with an empty or\n"
-            "an older directory, since it would vote without knowing what it has acknowledged.\n");
+        printf("If only the log or snapshots are damaged, start the server: once it reaches a "
+               "leader, it sets\n"
+               "them aside and is repaired. Otherwise, leave it stopped; a majority can continue "
+               "without it.\n"
+               "Never start it with an empty or older directory: it would vote without the writes "
+               "that it has\n"
+               "acknowledged.\n");
     }
 }
 
@@ -102,9 +102,8 @@ static int verify_opened(const struct backup_file *file)
         printf("%s; do not rely on this backup\n", error);
         return EXIT_FAILED;
     }
-    printf("%s: a backup, and all is right: everything up to revision %" PRIu64
-           " of cluster %016" PRIx64 "\n",
-           file->name, header.index, header.cluster_id);
+    printf("%s: valid backup up to revision %" PRIu64 " of cluster %016" PRIx64 "\n", file->name,
+           header.index, header.cluster_id);
     return EXIT_DONE;
 }
 
@@ -117,9 +116,8 @@ static int verify_backup(const char *word)
     }
     int exit_status = verify_opened(&file);
     backup_file_close(&file);
-    return fflush(stdout) == 0
-               ? exit_status
-               : tool_error("verify", EXIT_USAGE, "the result could not be written");
+    return fflush(stdout) == 0 ? exit_status
+                               : tool_error("verify", EXIT_USAGE, "cannot write the output");
 }
 
 /* ---- a data directory ---- */
@@ -161,8 +159,9 @@ static bool is_backup_directory(const char *path)
 int verify_main(const struct options *options)
 {
     if (options->argument_count != 1) {
-        return tool_error("verify", EXIT_USAGE,
-                          "name one data directory or one backup: kvapp verify DIR, or FILE");
+        return tool_error(
+            "verify", EXIT_USAGE,
+            "specify one data directory or backup: kvapp verify DIR, or kvapp verify FILE");
     }
     const char *word = (const char *)options->arguments[0].data;
     struct stat about;

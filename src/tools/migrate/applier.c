@@ -75,8 +75,9 @@ struct buf *applier_add_in(struct applier *applier, uint64_t database)
 {
     if (database >= DATABASES) { /* After a failed SELECT, EXEC would use the previous database. */
         (void)applier_fail(applier,
-                           "the source has written to database %" PRIu64 ", but kvapp only has the "
-                           "databases 0 to 15. Move those keys, and start again with --replace.",
+                           "the source has written to database %" PRIu64
+                           ", but kvapp only has databases 0 to 15. Move those keys, and start "
+                           "again with --replace.",
                            database);
     }
     if (applier->select_count == 0 || applier->database != database) {
@@ -138,8 +139,8 @@ static bool resend(struct applier *applier, const struct source_link *stored)
     }
     if (stored->error[0] != '\0') {
         return applier_fail(applier,
-                            "a write of the source has failed (%s); fix the cause, and "
-                            "start again with --replace",
+                            "a write from the source has failed (%s); fix the cause, and start "
+                            "again with --replace",
                             stored->error);
     }
     while (applier->flight_count > 0 && strcmp(applier->committed, stored->position) != 0) {

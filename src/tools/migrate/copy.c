@@ -127,12 +127,12 @@ static bool has_enough_keys(struct link_follower *follower, uint64_t old_count)
     if (!follow_is_first(follower)) {
         return await_group(follower); /* The first link reports it, and stops all. */
     }
-    return applier_fail(&follower->applier,
-                        "the source may have lost its data: it has %" PRIu64 " keys, while the "
-                        "cluster has %" PRIu64 ". To keep the cluster's keys and accept writes "
-                        "there, send it KV.FOLLOW STOP. To delete them and copy the source, start "
-                        "again with --replace.",
-                        count, old_count);
+    return applier_fail(
+        &follower->applier,
+        "the source may have lost its data: it has %" PRIu64 " keys, while the cluster has %" PRIu64
+        ". To keep the cluster's keys and accept writes there, send KV.FOLLOW STOP to the cluster. "
+        "To delete them and copy the source, start again with --replace.",
+        count, old_count);
 }
 
 static bool copy_staged(struct link_follower *follower, uint64_t old_count, char *ret_position)

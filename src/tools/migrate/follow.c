@@ -23,8 +23,8 @@ bool follow_check_link(const struct source_link *link)
                             "source lacks; back them up, and start again with --replace");
     }
     return !link_is_broken(link) ||
-           migrate_fail("a write of the source has failed%s%s, so the copy differs; fix the cause, "
-                        "and start again with --replace",
+           migrate_fail("a write from the source has failed%s%s, so the copy differs; fix the "
+                        "cause, and start again with --replace",
                         link->error[0] == '\0' ? "" : ": ", link->error);
 }
 

@@ -76,7 +76,7 @@ static bool read_source(struct migration *migration)
     const struct options *options = migration->options;
     struct source_url *url = &migration->url;
     if (options->argument_count != 1) {
-        return migrate_fail("name one source, such as redis://old:6379");
+        return migrate_fail("specify one source, such as redis://old:6379");
     }
     const char *problem = source_url_parse((const char *)options->arguments[0].data, url);
     if (problem != NULL) {

@@ -87,7 +87,7 @@ const char *source_url_parse(const char *text, struct source_url *ret_url)
     const char *host = text + strlen(scheme->prefix);
     const char *login_end = strrchr(host, '@');
     if (login_end != NULL && !parse_login(host, login_end, &url)) {
-        return "the URL's user or password is too long or has a bad escape; write % as %25";
+        return "the URL's user or password is too long or has an invalid escape; write % as %25";
     }
     host = login_end == NULL ? host : login_end + 1;
     const size_t size = strcspn(host, "/?#");
@@ -96,7 +96,7 @@ const char *source_url_parse(const char *text, struct source_url *ret_url)
     }
     for (const char *end = host + size; host <= end; host += strcspn(host, ",/") + 1) {
         if (url.servers.count == MEMBERS_MAX) {
-            return "the URL may name at most nine servers";
+            return "the URL may list at most nine servers";
         }
         if (!add_server(host, strcspn(host, ",/"), scheme->port, &url.servers)) {
             return "the URL needs a host and a valid port, as in redis://old:6379";

@@ -105,7 +105,7 @@ static bool make_question(const struct options *options, const char *page,
         return true;
     }
     if (question->options.http_host == NULL) {
-        (void)fputs("kvapp server: --probe needs the HTTP port, and --http-port 0 turns it off\n",
+        (void)fputs("kvapp server: --probe needs the HTTP port, which --http-port 0 disables\n",
                     stderr);
         return false;
     }
@@ -183,7 +183,7 @@ static int ask(struct io *io, const struct options *options, const char *page)
     const bool by_tls = question.options.tls == KVAPP_TLS_REQUIRE;
     const char *address = question.address;
     if (!exchange(io, &question, by_tls, answer)) {
-        (void)fprintf(stderr, "no server answers at %s\n", address);
+        (void)fprintf(stderr, "no server is reachable at %s\n", address);
         return PROBE_NO;
     }
     /* CONFIG SET may have changed the option tls since the start. */
@@ -197,7 +197,7 @@ static int ask(struct io *io, const struct options *options, const char *page)
     }
     const char *body = strstr(answer, "\r\n\r\n");
     if (body == NULL) {
-        (void)fprintf(stderr, "the server at %s accepts connections, but does not answer\n",
+        (void)fprintf(stderr, "the server at %s accepts connections, but does not respond\n",
                       address);
         return PROBE_NO;
     }

@@ -85,8 +85,9 @@ static bool read_entries(struct history *history, const struct history_range *ra
     struct reading reading = {.directory = directory_of(history), .visitor = visitor, .next = from};
     const struct inspection *inspection = reading.directory->inspection;
     if (inspection->has_unknown_decision) {
-        return history_fail(history, "%s: the log has a decision that this version does not know",
-                            history->name);
+        return history_fail(
+            history, "%s: the log has a quarantine decision that this version does not support",
+            history->name);
     }
     inspection_entries(inspection, from, range->last.index, minus(range->last.index + 1, from),
                        visit_entry, &reading);

@@ -32,8 +32,8 @@ static void explain_wrong_place(const char *word, char *error, size_t error_size
 {
     if (access(word, R_OK) != 0) {
         if (errno != EACCES) {
-            (void)snprintf(error, error_size, "%s: %s; name an archive or a data directory", word,
-                           strerror(errno));
+            (void)snprintf(error, error_size, "%s: %s; specify an archive or a data directory",
+                           word, strerror(errno));
         }
         return;
     }
@@ -41,15 +41,15 @@ static void explain_wrong_place(const char *word, char *error, size_t error_size
     const char *parent = path == NULL ? NULL : dirname(path);
     const char *kind = parent == NULL ? NULL : kind_of_place(parent);
     if (kind != NULL) {
-        (void)snprintf(error, error_size,
-                       "%s is not an archive or a data directory; name its parent, %s, which is %s",
-                       word, parent, kind);
-    } else {
         (void)snprintf(
             error, error_size,
-            "%s is not an archive or a data directory; name the place that `kvapp client "
-            "backup --log-every` writes to, or a server's --data-dir",
-            word);
+            "%s is not an archive or a data directory; specify its parent, %s, which is %s", word,
+            parent, kind);
+    } else {
+        (void)snprintf(error, error_size,
+                       "%s is not an archive or a data directory; specify the destination of "
+                       "`kvapp client backup --log-every`, or a server's --data-dir",
+                       word);
     }
     free(path);
 }
@@ -163,7 +163,7 @@ bool history_option_target(const struct options *options, const char *subcommand
     const bool has_revision = options_given(options, OPTION_TO_REVISION);
     if (has_time + has_revision + options_given(options, OPTION_TO_ETCD_REVISION) != 1) {
         (void)tool_error(subcommand, EXIT_USAGE,
-                         "choose the moment with one of --to-time, --to-revision and "
+                         "specify the point in time with one of --to-time, --to-revision and "
                          "--to-etcd-revision; `kvapp inspect` shows what can be restored");
         return false;
     }

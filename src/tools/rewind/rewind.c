@@ -88,7 +88,7 @@ static bool write_backup(struct rewinding *rewinding, int file)
     };
     struct backup_writer writer = {.file = file, .compressor = ZSTD_createCCtx(), .end.end = true};
     if (writer.compressor == NULL) {
-        memory_exhausted("what compressing a backup takes");
+        memory_exhausted("a compression context");
     }
     bool is_written = getentropy(&header.salt, sizeof header.salt) == 0;
     writer.place.salt = header.salt;
@@ -204,8 +204,8 @@ int rewind_main(const struct options *options)
     const size_t size = sizeof rewinding.error;
     if (options->argument_count != 1 || rewinding.output == NULL) {
         return tool_error("rewind", EXIT_USAGE,
-                          "name one data directory or archive, a moment and a new file: "
-                          "kvapp rewind PLACE --to-time '10m ago' --output FILE");
+                          "specify one data directory or archive, a point in time and an output "
+                          "file: kvapp rewind PLACE --to-time '10m ago' --output FILE");
     }
     const char *place = (const char *)options->arguments[0].data;
     const struct destination_options how = {.force = options_number(options, OPTION_FORCE) != 0};

@@ -54,7 +54,7 @@ static void on_ready(struct snapshot_walk *walk)
 {
     struct loading *loading = CONTAINER_OF(walk, struct loading, reading.walk);
     if (walk->size > 0 && progress_is_due(loading->progress)) {
-        (void)fprintf(stderr, "%" PRIu64 " %% of the backup loaded",
+        (void)fprintf(stderr, "%" PRIu64 "%% of the backup loaded",
                       walk->offset * 100 / walk->size);
     }
     loading->on_ready(walk);
@@ -240,16 +240,15 @@ static void report(const struct export *export, const struct export_counts *coun
     (void)fprintf(out, "Exported: %" PRIu64 " keys, %" PRIu64 " bytes\n", counts->keys,
                   counts->bytes);
     if (counts->expiring_hashes > 0) {
-        (void)fprintf(
-            out,
-            "  %" PRIu64 " hashes have fields that expire. In the file they do not, since "
-            "Redis 7.0 knows no such fields. --target redis-7.4 or valkey-9.0 keeps their TTLs\n",
-            counts->expiring_hashes);
+        (void)fprintf(out,
+                      "  %" PRIu64 " hashes lose their field TTLs, which Redis 7.0 does not "
+                      "support; --target redis-7.4 or valkey-9.0 keeps them\n",
+                      counts->expiring_hashes);
     }
     if (etcd_keys > 0) {
         (void)fprintf(out,
-                      "  %" PRIu64 " keys of etcd's keyspace are left out, since Redis has no "
-                      "place for them. A backup has them, and `etcdctl make-mirror` copies them\n",
+                      "  %" PRIu64 " etcd keys are left out, because an RDB file cannot contain "
+                      "them; use a backup or `etcdctl make-mirror` to copy them\n",
                       etcd_keys);
     }
 }
@@ -287,7 +286,8 @@ int export_main(const struct options *options)
         .progress = progress_of(options_number(options, OPTION_QUIET) != 0),
     };
     if (options->argument_count != 1) {
-        return tool_error("export", EXIT_USAGE, "name the new RDB file, or - for standard output");
+        return tool_error("export", EXIT_USAGE,
+                          "specify the RDB file to write, or - for standard output");
     }
     char *name = option_path((const char *)options->arguments[0].data);
     const struct destination_options how = {

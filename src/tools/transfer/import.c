@@ -71,7 +71,7 @@ static void show_progress(struct import *import)
     }
     (void)fprintf(stderr, "%" PRIu64 " keys", import->keys.counts[IMPORT_DONE]);
     if (import->file_size > 0) {
-        (void)fprintf(stderr, ", %" PRIu64 " %% of the file",
+        (void)fprintf(stderr, ", %" PRIu64 "%% of the file",
                       rdb_position(&import->input) * 100 / import->file_size);
     }
 }
@@ -88,7 +88,7 @@ static void on_waiting(struct import_keys *keys)
     } else if (import->tells_silence && now_ns - import->answered_ns >= SILENCE_S * 1000000000ULL) {
         import->tells_silence = false;
         progress_end(&import->progress);
-        (void)fprintf(stderr, "Waiting for the cluster, which has not answered for %d seconds\n",
+        (void)fprintf(stderr, "Waiting for the cluster, which has not responded for %d seconds\n",
                       SILENCE_S);
     }
     show_progress(import);
@@ -140,11 +140,11 @@ static int open_file(struct import *import, const char *word)
     }
     if (S_ISDIR(about.st_mode)) {
         return tool_error("import", EXIT_USAGE,
-                          "%s: is a directory; the file in it is mostly called dump.rdb", word);
+                          "%s: is a directory; specify the RDB file in it, usually dump.rdb", word);
     }
     if (isatty(import->file) == 1) {
         return tool_error("import", EXIT_USAGE,
-                          "%s: is a terminal; name a file, or read it from a pipe", import->name);
+                          "%s: is a terminal; specify a file, or read from a pipe", import->name);
     }
     import->file_size = S_ISREG(about.st_mode) ? (uint64_t)about.st_size : 0;
     return EXIT_DONE;
@@ -160,7 +160,7 @@ static void print_key(const struct rdb_key *key)
     (void)fprintf(stderr, "\"%.*s\"%s", (int)name.size, (const char *)name.data,
                   begin.size < key->name.size ? "..." : "");
     if (key->database != 0) {
-        (void)fprintf(stderr, " of database %u", key->database);
+        (void)fprintf(stderr, " in database %u", key->database);
     }
     buf_done(&name);
 }
@@ -171,19 +171,18 @@ static const struct {
     const char *all;
 } reasons[IMPORT_RESULTS] = {
     [IMPORT_EXPIRED] = {NULL, "had expired"},
-    [IMPORT_EXISTS] = {"exists", "exist already; --replace overwrites them"},
-    [IMPORT_VALUE_TOO_LARGE] =
-        {"has an element of %s bytes",
-         "have a member or field name above 32 MiB, or a value above 512 MiB; split it at the old "
-         "server"},
+    [IMPORT_EXISTS] = {"exists", "already exist; --replace overwrites them"},
+    [IMPORT_VALUE_TOO_LARGE] = {"has an element of %s bytes",
+                                "have a member or field name above 32 MiB, or a value above 512 "
+                                "MiB; split them at the source"},
     [IMPORT_KEY_TOO_LARGE] = {"has a name of %s bytes",
-                              "have a name above 64 KiB; rename them at the old server"},
-    [IMPORT_MODULE] = {"belongs to a module of Redis", "belong to modules of Redis"},
-    [IMPORT_FOREIGN] = {"is %s", "have a type that kvapp does not have; copy their elements into "
-                                 "hashes or plain sets at the old server"},
-    [IMPORT_REFUSED] = {"is refused: %s", "were refused; correct them at the old server"},
-    [IMPORT_DATABASE] = {"is in a database that kvapp does not have",
-                         "are in databases above 15; MOVE them at the old server"},
+                              "have a name above 64 KiB; rename them at the source"},
+    [IMPORT_MODULE] = {"belongs to a Redis module", "belong to Redis modules"},
+    [IMPORT_FOREIGN] = {"is %s", "have a type that kvapp does not support; copy their elements "
+                                 "into hashes or plain sets at the source"},
+    [IMPORT_REFUSED] = {"was refused: %s", "were refused; correct them at the source"},
+    [IMPORT_DATABASE] = {"is in a database above 15",
+                         "are in databases above 15; MOVE them at the source"},
     [IMPORT_NO_ELEMENTS] = {"has no elements", "have no elements"},
 };
 
@@ -291,10 +290,9 @@ static void on_fact(struct rdb_visitor *visitor, struct slice name, struct slice
                           slice_equal(name, slice_of_string("aof-preamble"));
     if (is_begin && slice_equal(value, slice_of_string("1"))) {
         import->has_later_writes = true;
-        (void)fputs(
-            "Note: this is the beginning of an append-only file. What was written after it is "
-            "not imported; BGSAVE writes a file with everything\n",
-            stderr);
+        (void)fputs("Note: this is only the base of an append-only file, so later writes are not "
+                    "imported; use BGSAVE to write a complete RDB file\n",
+                    stderr);
     }
 }
 
@@ -338,20 +336,20 @@ static void report(const struct import *import)
     for (enum rdb_kind kind = 0; kind < RDB_KINDS; kind++) {
         if (keys->kinds[kind] > 0) {
             (void)printf("  %" PRIu64 " %s%s\n", keys->kinds[kind], rdb_kind_name(kind),
-                         kind == RDB_KIND_HASH_EXPIRING ? " with fields that expire" : "");
+                         kind == RDB_KIND_HASH_EXPIRING ? " with field TTLs" : "");
         }
     }
     if (import->libraries[IMPORT_DONE] > 0) {
-        (void)printf("  %" PRIu64 " libraries of functions\n", import->libraries[IMPORT_DONE]);
+        (void)printf("  %" PRIu64 " function libraries\n", import->libraries[IMPORT_DONE]);
     }
     report_left_out(keys->counts, "");
-    report_left_out(import->libraries, " libraries of functions");
+    report_left_out(import->libraries, " function libraries");
     (void)fflush(stdout);
     if (keys->left_behind.size > 0) {
-        (void)fputs("Note: a part of a value may be left in the key ", stderr);
+        (void)fputs("Note: a partial value may remain in the key ", stderr);
         print_key(
             &(struct rdb_key){.name = buf_slice(&keys->left_behind), .database = keys->left_in});
-        (void)fputs(". The next run replaces it, or else it soon expires\n", stderr);
+        (void)fputs(". It expires soon, unless the next import replaces it\n", stderr);
     }
 }
 
@@ -361,9 +359,9 @@ static const char *advice(const struct import_keys *keys)
     if (keys->counts[IMPORT_DONE] == 0 && !keys->answers_missing) {
         return "";
     }
-    return keys->replaces ? "; run it again with --replace to import everything"
-                          : "; a second run imports the rest, and leaves out the keys that exist "
-                            "already";
+    return keys->replaces
+               ? "; run it again with --replace to import everything"
+               : "; run it again to import the rest; it skips the keys that already exist";
 }
 
 /* Says why the file cannot be read. The same file would fail again, and damage may have changed
@@ -379,11 +377,10 @@ static int refuse_file(const struct import *import)
         return tool_error("import", EXIT_USAGE, "%s: %s; %s", import->name, input->error,
                           input->cure);
     }
-    return tool_error("import", EXIT_USAGE,
-                      "%s: %s; copy the file again, or let the old server write a new one, and "
-                      "import that%s",
-                      import->name, input->error,
-                      import->keys.counts[IMPORT_DONE] > 0 ? " with --replace" : "");
+    return tool_error(
+        "import", EXIT_USAGE,
+        "%s: %s; copy the file again, or write a new one at the source, and import that%s",
+        import->name, input->error, import->keys.counts[IMPORT_DONE] > 0 ? " with --replace" : "");
 }
 
 /* Returns the exit status, after a message about what went wrong. */
@@ -398,8 +395,8 @@ static int judge(const struct import *import, bool is_read)
     }
     if (keys->counts[IMPORT_MODULE] > 0 && !import->skips_modules) {
         return tool_error("import", EXIT_NO_ANSWER,
-                          "the keys of Redis's modules are missing, since kvapp has no modules; if "
-                          "that is expected, --skip-modules makes it no failure");
+                          "keys of Redis module types were not imported, because kvapp does not "
+                          "support modules; if that is expected, add --skip-modules");
     }
     const uint64_t missing = count_left_out(keys->counts) - keys->counts[IMPORT_EXPIRED] +
                              count_left_out(import->libraries);
@@ -413,19 +410,18 @@ static int judge(const struct import *import, bool is_read)
 static const char *explain_other_format(struct slice begin)
 {
     if (slice_has_prefix(begin, slice_of_string("\x1f\x8b"))) {
-        return "is compressed by gzip; unpack it: gunzip -c FILE.gz | kvapp import -";
+        return "is compressed with gzip; decompress it: gunzip -c FILE.gz | kvapp import -";
     }
     if (slice_has_prefix(begin, slice_of_string("\x28\xb5\x2f\xfd"))) {
-        return "is compressed by zstd; unpack it: zstd -dc FILE.zst | kvapp import -";
+        return "is compressed with zstd; decompress it: zstd -dc FILE.zst | kvapp import -";
     }
     if (slice_has_prefix(begin, slice_of_string("VCS"))) {
-        return "is compressed by Valkey in an unknown format; let it write a plain file: CONFIG "
-               "SET "
+        return "uses an unsupported Valkey compression format; write a plain file with CONFIG SET "
                "rdbcompression yes, then BGSAVE";
     }
     if (snapshot_header_is_one(begin)) {
-        return "is a backup of kvapp; to import its keys: kvapp export --backup FILE - | kvapp "
-               "import -; to begin a new cluster with it, use kvapp restore";
+        return "is a kvapp backup; to import its keys: kvapp export --backup FILE - | kvapp import "
+               "-; to create a new cluster from it, use kvapp restore";
     }
     return NULL;
 }
@@ -466,7 +462,7 @@ static int run(struct import *import)
 int import_main(const struct options *options)
 {
     if (options->argument_count != 1) {
-        return tool_error("import", EXIT_USAGE, "name one RDB file, or - for standard input");
+        return tool_error("import", EXIT_USAGE, "specify one RDB file, or - for standard input");
     }
     struct import import = {
         .keys = {.replaces = options_number(options, OPTION_REPLACE_KEYS) != 0,

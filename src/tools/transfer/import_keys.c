@@ -96,7 +96,7 @@ static enum import_result result_of(struct import_keys *keys, const struct kvapp
     if (reply->status != 0) {
         (void)fail_request(keys, reply->status);
     } else if (!reply_value_next(&reader, &value)) {
-        (void)import_fail(keys, "a reply cannot be read");
+        (void)import_fail(keys, "the server sent an invalid reply");
     } else if (value.kind != VALUE_ERROR) {
         return IMPORT_DONE;
     } else if (slice_equal(value.bytes, slice_of_string(load_busy_error))) {

@@ -33,7 +33,7 @@ struct slice lz4_file_read(struct lz4_file *file, struct rdb_input *input)
         const size_t result =
             LZ4F_decompress(file->context, file->chunk, &size, left->data, &used, NULL);
         if (LZ4F_isError(result)) {
-            rdb_fail(input, "the LZ4 data are damaged (%s)", LZ4F_getErrorName(result));
+            rdb_fail(input, "the LZ4 data is damaged (%s)", LZ4F_getErrorName(result));
             break;
         }
         *left = slice_of(left->data + used, left->size - used);
@@ -44,7 +44,7 @@ struct slice lz4_file_read(struct lz4_file *file, struct rdb_input *input)
         if (!file->has_ended && left->size == 0) {
             *left = file->more(input);
             if (left->size == 0) {
-                rdb_fail(input, "the data end too early");
+                rdb_fail(input, "the LZ4 data is truncated");
             }
         }
     }

@@ -13,7 +13,7 @@ static const char *const outcome_texts[OUTCOMES] = {
     [OUTCOME_UNAFFECTED] = "skipped, not changed by the mistake",
     [OUTCOME_WRITTEN] = "kept, written after the mistake",
     [OUTCOME_DELETED] = "left deleted, deleted after the mistake",
-    [OUTCOME_EXPIRED] = "skipped, TTL or lease has ended",
+    [OUTCOME_EXPIRED] = "skipped, TTL or lease has expired",
     [OUTCOME_RACED] = "kept, the cluster has a newer value",
     [OUTCOME_REFUSED] = "refused by the cluster",
 };
@@ -50,7 +50,7 @@ void report_plan(const struct plan *plan, const struct notable_write *mistake, c
     }
     if (!plan->is_current && !plan->is_foreign && !plan->replaces) {
         printf("Warning: the cluster's newer log cannot be read (%s).\n"
-               "Newer values are still kept, but keys deleted after that revision come back.\n",
+               "Newer values are still kept, but keys deleted after that revision are restored.\n",
                obstacle);
     }
     (void)fflush(stdout);
@@ -71,13 +71,13 @@ static void print_ttls(const struct plan *plan)
 {
     const bool is_etcd = key_selection_is_etcd(plan->later->selection);
     if (plan->shifts_ttls) {
-        printf(is_etcd ? "Leases that have ended are granted again, with their old ids and TTLs.\n"
+        printf(is_etcd ? "Expired leases are granted again, with their old ids and TTLs.\n"
                        : "Keys and hash fields get the TTL that they had left at the mistake.\n");
     } else if (plan->tally.counts[OUTCOME_EXPIRED] > 0) {
-        printf(is_etcd ? "To grant the ended leases again and restore their keys, add "
-                         "--shift-ttls.\n"
-                       : "To give keys the TTL that they had left at the mistake, add "
-                         "--shift-ttls.\n");
+        printf(is_etcd
+                   ? "To grant the expired leases again and restore their keys, add --shift-ttls.\n"
+                   : "To give keys the TTL that they had left at the mistake, add "
+                     "--shift-ttls.\n");
     } else {
         printf(is_etcd ? "Keys keep their leases, and get new revisions.\n"
                        : "Keys and hash fields keep their original expiry times.\n");
@@ -88,15 +88,15 @@ static void print_advice(const struct plan *plan)
 {
     const uint64_t *counts = plan->tally.counts;
     if (counts[OUTCOME_WRITTEN] + counts[OUTCOME_DELETED] > 0) {
-        printf("If those later writes are part of the mistake, give its end with --until TIME or\n"
-               "--mistake FIRST-LAST. --replace overwrites all matching keys.\n");
+        printf("If those later writes are part of the mistake, specify its end with --until TIME "
+               "or\n--mistake FIRST-LAST. --replace overwrites all matching keys.\n");
     }
     if (plan->later->earliest != 0 && plan->later->earliest < plan->first) {
         printf("Matching keys were also written between the moment and the mistake. For their\n"
                "latest values, use --to-revision %" PRIu64 ".\n",
                plan->first - 1);
     }
-    printf("Keys that did not exist at the moment stay, even if the mistake created them.\n");
+    printf("Keys that did not exist at the moment are kept, even if the mistake created them.\n");
     print_ttls(plan);
 }
 

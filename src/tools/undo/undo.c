@@ -150,16 +150,16 @@ static int replay(struct undo *undo, struct history *history)
         return history_report(history, "undo");
     }
     if (err == KV_ERR_MISMATCH) {
-        return tool_error("undo", EXIT_FAILED,
-                          "%s has the history of another cluster than %s, or that cluster was "
-                          "restored since; check --cluster, or add --other-cluster to copy the "
-                          "keys anyway",
-                          history->name, undo->connection.options.cluster);
+        return tool_error(
+            "undo", EXIT_FAILED,
+            "the history in %s is not from the cluster at %s, or that cluster has been restored "
+            "since; check --cluster, or add --other-cluster to copy the keys anyway",
+            history->name, undo->connection.options.cluster);
     }
     const bool is_default = !options_given(undo->options, OPTION_CLUSTER);
     return err == 0 ? EXIT_DONE
                     : tool_error("undo", EXIT_NO_ANSWER, "%s%s", undo->error,
-                                 is_default ? "; name the servers with --cluster" : "");
+                                 is_default ? "; specify the servers with --cluster" : "");
 }
 
 /* ---- the plan ---- */
@@ -213,7 +213,7 @@ static int write_keys(struct undo *undo)
     if (!has_followed) {
         (void)tool_error("undo", EXIT_NO_ANSWER,
                          "cannot follow the cluster's log (%s), so keys that the application "
-                         "deleted in the last seconds may have come back",
+                         "deleted in the last few seconds may have been restored",
                          undo->follower.error);
     }
     if (!is_finished) {
@@ -337,12 +337,12 @@ static const char *read_options(struct undo *undo)
     plan->shifts_ttls = options_number(options, OPTION_SHIFT_TTLS) != 0;
     plan->is_foreign = options_number(options, OPTION_OTHER_CLUSTER) != 0;
     if (options->argument_count > 1 && options_given(options, OPTION_PATTERN)) {
-        return "name one data directory or archive, and quote the pattern so that the shell does "
-               "not expand it: --pattern '*'";
+        return "specify one data directory or archive, and quote the pattern so that the shell "
+               "does not expand it: --pattern '*'";
     }
     if (options->argument_count != 1) {
-        return "name one data directory or archive, a moment and the keys: "
-               "kvapp undo PLACE --to-time '10m ago' --pattern 'user:*'";
+        return "specify one data directory or archive, a point in time and the keys: kvapp undo "
+               "PLACE --to-time '10m ago' --pattern 'user:*'";
     }
     if (is_etcd == options_given(options, OPTION_PATTERN)) {
         return "choose Redis keys with --pattern, such as 'user:*' or '*', or etcd keys with "
@@ -352,7 +352,8 @@ static const char *read_options(struct undo *undo)
         return "--database is only for Redis keys";
     }
     if (limits > (plan->replaces || plan->is_foreign ? 0 : 1)) {
-        return "--mistake and --until exclude each other, --replace and --other-cluster";
+        return "--mistake and --until cannot be combined with each other, or with --replace or "
+               "--other-cluster";
     }
     if (options_given(options, OPTION_MISTAKE) &&
         !parse_mistake(options->values[OPTION_MISTAKE].text, plan)) {

@@ -192,7 +192,7 @@ def a_snapshot_that_etcdctl_saves_at_a_follower_is_a_backup(env):
     with open(path, "rb") as file:
         saved = file.read()
     expect_equal(hashlib.sha256(saved[:-32]).digest(), saved[-32:], "the sum at the end")
-    expect(b"all is right" in env.run("verify", path).stdout, "verify")
+    expect(b"valid backup" in env.run("verify", path).stdout, "verify")
     expect_equal(env.run("verify", "-", stdin=saved[:-1]).returncode, 1, "a cut backup")
     cluster.stop()
     restored = etcd.cluster(env, size=1, start=False)

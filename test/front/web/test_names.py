@@ -84,7 +84,7 @@ def a_server_at_all_addresses_serves_both_families(env: Environment):
     server.arguments = where + ["--data-dir", server.data, "--io", env.io, "--etcd-port",
                                 str(etcd_port)] + env.threads
     done = env.run("server", "--probe", "live", *where)
-    expect(b"no server answers at [::]:" in done.stderr, "the error", done.stderr)
+    expect(b"no server is reachable at [::]:" in done.stderr, "the error", done.stderr)
     server.start()
     wait_until(lambda: env.run("server", "--probe", "ready", *where).returncode == 0, 20, "ready")
     for host, shown in ((HOST, HOST), ("::1", "[::1]")):

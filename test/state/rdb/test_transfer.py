@@ -157,7 +157,7 @@ def samples_of_all_versions_are_imported_again_and_again(env):
             done = transfer(env, cluster, "import", *options, "-", stdin=sample)
             expect_equal((name, done.returncode), (name, 0), "exit status of %s" % (done,))
         done = transfer(env, cluster, "import", "-", stdin=sample)
-        expect(done.returncode == 1 and b"exist already" in done.stdout, "existing keys", done)
+        expect(done.returncode == 1 and b"already exist" in done.stdout, "existing keys", done)
         expiries = resp.ask(cluster.client_addresses[0], "HPEXPIRETIME", "hash:fields", "FIELDS",
                             2, "a", "b")
         if name in ("redis-7.4.txt", "redis-8.2.txt"):
@@ -204,7 +204,8 @@ def what_cannot_be_imported_is_named(env):
     resp.ask(address, "SET", "\x1b[1m", "old")
     done = transfer(env, cluster, "import", file)
     expect_equal(done.returncode, 1, "exit status of %s" % (done,))
-    for text in (b"Imported: 1 keys", b"Left out: 3", b"1 exist", b"1 have a name above"):
+    for text in (b"Imported: 1 keys", b"Left out: 3", b"1 already exist",
+                 b"1 have a name above"):
         expect(text in done.stdout, "summary", done.stdout)
     expect(b'"\\x1b[1m" exists' in done.stderr and b"\x1b" not in done.stderr, "names", done.stderr)
     expect_equal(resp.ask(address, "GET", "\x1b[1m"), b"old", "the existing key")
@@ -235,7 +236,7 @@ def an_interrupted_import_counts_what_was_written_and_tells_how_to_go_on(env):
         expect(count == found or (may_be_more and count < found), "count", count, found)
         expect(found < 400000 and b"interrupted; " in complaint, "it was interrupted", complaint)
         expect_equal(b"--replace" in complaint, bool(options), "advice: %r" % complaint)
-        expect_equal(b"leaves out" in complaint, not options, "advice: %r" % complaint)
+        expect_equal(b"skips the keys" in complaint, not options, "advice: %r" % complaint)
 
 
 @case()
@@ -332,7 +333,7 @@ def a_large_value_survives_its_leader_and_is_named_if_it_cannot_be_deleted(env):
             server.kill()
         process.send_signal(signal.SIGINT)
         complaint = process.communicate(timeout=20)[1]
-    expect(b'left in the key "visits:kvapp-import"' in complaint, "the note", complaint)
+    expect(b'remain in the key "visits:kvapp-import"' in complaint, "the note", complaint)
     followers[0].start()
     done = transfer(env, cluster, "import", "-", stdin=BEGIN + large_hash(b"visits", 120) + END)
     expect_equal(done.returncode, 0, "exit status of %s" % (done,))
@@ -348,8 +349,8 @@ def libraries_that_are_refused_are_named_and_the_rest_is_imported(env):
     ]) + strings(0, 3) + END
     done = transfer(env, cluster, "import", "-", stdin=file)
     expect_equal((done.returncode, imported(done.stdout)), (1, (3, False)), "%s" % (done,))
-    for text in (b'name=long" is refused: ERR a library can have at most', b'name=wrong"',
-                 b"a library is refused: ERR a library can have", b"Function d already exists"):
+    for text in (b'name=long" was refused: ERR a library can have at most', b'name=wrong"',
+                 b"a library was refused: ERR a library can have", b"Function d already exists"):
         expect(text in done.stderr, "the reason", text, done.stderr)
     expect(b"4 were refused" in done.stdout, "summary", done.stdout)
     expect_equal(resp.ask(cluster.client_addresses[0], "FCALL", "d", 0), 1, "the good one")
@@ -401,8 +402,9 @@ def an_lz4_file_of_valkey_is_imported_and_its_checksum_counts(env: Environment) 
     file = lz4_file(b"VALKEY080" + strings(0, 6000) + END)
     done = transfer(env, cluster, "import", "-", stdin=file)
     expect_equal((done.returncode, imported(done.stdout)), (0, (6000, False)), "%s" % (done,))
-    for damaged, text in ((file.replace(b"vv", b"vw", 1), b"LZ4 data are damaged"),
-                          (file[:-2], b"end too early"), (b"VCS\2" + file[4:], b"unknown format")):
+    for damaged, text in ((file.replace(b"vv", b"vw", 1), b"LZ4 data is damaged"),
+                          (file[:-2], b"is truncated"),
+                          (b"VCS\2" + file[4:], b"unsupported Valkey compression")):
         done = transfer(env, cluster, "import", "--replace", "-", stdin=damaged)
         expect(done.returncode == 2 and text in done.stderr, "the reason", done)
 
@@ -440,7 +442,7 @@ def an_import_says_that_it_waits_for_a_cluster_without_a_majority(env):
         out, complaint = process.communicate(strings(1000, 2000) + END, timeout=20)
     expect_equal(process.returncode, 3, "exit status")
     expect_equal(imported(out), (1000, True), "count")
-    for text in (b"Waiting for the cluster", b"a second run imports the rest"):
+    for text in (b"Waiting for the cluster", b"run it again to import the rest"):
         expect(text in complaint, "what it says", complaint)
 
 

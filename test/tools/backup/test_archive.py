@@ -120,7 +120,7 @@ def a_user_for_backups_archives_over_tls_and_gets_a_new_password(env: Environmen
         archive.wait_for()
         archive.wait_for(writes.add(3))
         succeed(env, cluster, "acl", "setuser", "saver", "resetpass", ">two")
-        archiver.wait_for_text("archiving the log will be retried")
+        archiver.wait_for_text("archiving failed and will be retried")
         revision = writes.add(3)
         write_file(password, "two")
         span = archive.wait_for(revision)[0]
@@ -208,7 +208,7 @@ def the_servers_retain_the_log_while_the_bucket_is_down(env: Environment) -> Non
             accept, bucket.on_request = bucket.on_request, refuse
             writes.add(100)
             compact_log(env, cluster)
-            archiver.wait_for_text("archiving the log will be retried")
+            archiver.wait_for_text("archiving failed and will be retried")
             archiver.kill()
             archiver.start()
             bucket.on_request = accept
@@ -322,7 +322,7 @@ def backups_that_the_log_has_not_reached_do_not_displace_the_bases(env: Environm
         with archive.archiver(cluster) as archiver:
             first = archive.wait_for()[0].first
             fill(cluster, 1, 600 * 1024, rounds=2)
-            archiver.wait_for_text("archiving the log will be retried")
+            archiver.wait_for_text("archiving failed and will be retried")
         for _ in range(2):
             writes.add()
             done = archive.run("client", "--cluster", cluster.text, "backup", "--keep", "9",

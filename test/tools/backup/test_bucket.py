@@ -40,7 +40,7 @@ def the_newest_backup_is_restored_verified_and_exported_over_tls(env):
     url = "s3://vault//über all/a&b+c/"
     with Bucket(authority.sign("bucket")) as bucket:
         text = back_up(env, cluster, bucket.variables(), url, status=3)
-        expect(text.endswith("in AWS_CA_BUNDLE\n"), "the cure", text)
+        expect(text.endswith("set AWS_CA_BUNDLE to its CA certificate\n"), "the cure", text)
         bucket.token, bucket.region = "a/token+==", "eu-north-1"
         variables = bucket.variables(AWS_CA_BUNDLE=authority.path, AWS_REGION="eu-north-1",
                                      AWS_SESSION_TOKEN=bucket.token + "\n")
@@ -51,7 +51,7 @@ def the_newest_backup_is_restored_verified_and_exported_over_tls(env):
         expect_equal({key.rsplit("/", 1)[0] for key in bucket.keys()}, {"über all/a&b+c"}, "prefix")
         for word, meant in ((url, newest), (first, first)):
             done = env.run("verify", word, environment=variables)
-            expect(done.stdout.decode().startswith(meant + ": a backup, and all is right"),
+            expect(done.stdout.decode().startswith(meant + ": valid backup"),
                    "what verify says", done)
         bucket.objects["über all/a&b+c"] = b""  # how some servers show a directory
         done = env.run("export", "--backup", url, "-", environment=variables)
@@ -160,7 +160,7 @@ def retries_wait_as_long_as_the_bucket_asks(env: Environment) -> None:
         expect(len(times) == 2 and times[1] - times[0] >= 2, "the pause", times)
         pauses.append("3600")
         text = back_up(env, cluster, bucket.variables(), URL, status=3)
-        expect("again in 3600 seconds" in text and len(times) == 3, "no early retry", text)
+        expect("retry in 3600 seconds" in text and len(times) == 3, "no early retry", text)
         pauses.append("200")
         with RegularBackups(env, cluster, "--every", "1h", URL + "2", variables=bucket.variables()):
             wait_until(lambda: not pauses, 30, "a pause, which SIGTERM ends")
@@ -192,7 +192,7 @@ def a_bucket_is_reached_by_its_host_name_and_through_a_proxy(env: Environment) -
 
         for variables, status, remedy in (
                 ({"HTTPS_PROXY": "me:hidden@" + proxy.address}, 3, "407 for vault.store.test:443"),
-                ({"HTTPS_PROXY": "socks5://me:hidden@" + proxy.address}, 2, "HTTPS_PROXY is not"),
+                ({"HTTPS_PROXY": "socks5://me:hidden@" + proxy.address}, 2, "HTTPS_PROXY must"),
                 ({"AWS_ENDPOINT_URL": "https://other.test"}, 3, "certificate")):
             text = back_up(env, cluster, {**named, **variables}, URL, status=status)
             expect(remedy in text and "hidden" not in text, "it says %r" % remedy, text)
@@ -239,7 +239,7 @@ def keep_says_what_it_cannot_free(env: Environment) -> None:
         bucket.archived.update(bucket.keys())
         for _ in range(2):
             text = back_up(env, cluster, bucket.variables(), "--keep", "1", URL)
-            expect("archived backups, of which %s has 1" % URL in text, "the note", text)
+            expect("archive storage class (%s has 1)" % URL in text, "the note", text)
             expect_equal((len(bucket.keys()), "versioned" in text), (2, False), "backups")
         done = env.run("verify", url, environment=bucket.variables())
         expect(b"from the archive first" in done.stderr, "the remedy", done)
@@ -263,23 +263,23 @@ def messages_name_the_cause_and_never_a_key(env):
     with Bucket() as bucket:
         with_login = bucket.url.replace("//", "//me:hidden@")
         for url, variables, status, cure in (
-                (URL, {"AWS_ACCESS_KEY_ID": "hidden"}, 3, "see AWS_ACCESS_KEY_ID"),
-                (URL, {"AWS_SECRET_ACCESS_KEY": "hidden"}, 3, "see AWS_SECRET_ACCESS_KEY"),
-                (URL, {"AWS_SESSION_TOKEN": "hidden"}, 3, "see AWS_SESSION_TOKEN"),
+                (URL, {"AWS_ACCESS_KEY_ID": "hidden"}, 3, "check AWS_ACCESS_KEY_ID"),
+                (URL, {"AWS_SECRET_ACCESS_KEY": "hidden"}, 3, "check AWS_SECRET_ACCESS_KEY"),
+                (URL, {"AWS_SESSION_TOKEN": "hidden"}, 3, "check AWS_SESSION_TOKEN"),
                 (URL, {"AWS_SESSION_TOKEN": "hidden\nx: y"}, 2, "contains a line break"),
                 (URL, {"AWS_REGION": "eu-west-1"}, 3, "set AWS_REGION=us-east-1"),
-                (URL, {"AWS_SECRET_ACCESS_KEY": ""}, 2, "needs AWS_ACCESS_KEY_ID and"),
+                (URL, {"AWS_SECRET_ACCESS_KEY": ""}, 2, "set AWS_ACCESS_KEY_ID and"),
                 (URL, {"AWS_SHARED_CREDENTIALS_FILE": "key = hidden"}, 2, "cannot be read"),
-                (URL, {"AWS_ENDPOINT_URL": with_login}, 2, "AWS_ENDPOINT_URL is not like"),
+                (URL, {"AWS_ENDPOINT_URL": with_login}, 2, "AWS_ENDPOINT_URL must have the form"),
                 (URL, {"AWS_ENDPOINT_URL": bucket.url[len("http://"):]}, 3, "begin with http://"),
                 ("s3://other", {}, 3, "create the bucket"),
-                ("s3://me:hidden@vault/main", {}, 2, "the name of a bucket")):
+                ("s3://me:hidden@vault/main", {}, 2, "a bucket name")):
             text = back_up(env, cluster, bucket.variables(**variables), url, status=status)
             expect(cure in text, "it says %r" % cure, text)
             expect(not any(key in text for key in ("hidden", bucket.key_id, bucket.secret)),
                    "no key", text)
         done = env.run("verify", URL, environment=bucket.variables())
-        expect(b"no backup below it" in done.stderr, "an empty prefix", done)
+        expect(b"no backups under this prefix" in done.stderr, "an empty prefix", done)
     expect_equal(env.json(cluster, "health")["backup"], None, "what the cluster remembers")
 
 
@@ -306,7 +306,7 @@ def a_bucket_at_its_quota_gets_the_newest_backup(env):
     with Bucket() as bucket:
         bucket.quota = 3.5 * 1024 * 1024
         texts = [back_up(env, cluster, bucket.variables(), "--keep", "24", URL) for _ in range(5)]
-        expect("is full" in "".join(texts), "the cause", texts)
+        expect("has no space for 24 backups" in "".join(texts), "the cause", texts)
         kept = [any(key in text for key in bucket.keys()) for text in texts]
         expect_equal(kept[:2] + kept[-2:], [False, False, True, True], "which ones are kept")
 

@@ -53,7 +53,7 @@ def uploads_ask_for_the_encryption_that_the_policy_requires(env: Environment) ->
         bucket.encryption = ("AES256", None)
         for variables, status, remedy in (
                 ({}, 3, "set AWS_S3_SSE to AES256 or aws:kms"),
-                ({"AWS_S3_SSE": "aws:kms"}, 3, "requires another AWS_S3_SSE"),
+                ({"AWS_S3_SSE": "aws:kms"}, 3, "requires a different AWS_S3_SSE"),
                 ({"AWS_S3_SSE": "true"}, 2, "must be AES256, aws:kms or"),
                 ({"AWS_S3_SSE": "AES256", "AWS_S3_SSE_KMS_KEY_ID": KMS_KEY}, 2, "uses no KMS key"),
                 ({"AWS_S3_SSE_KMS_KEY_ID": "a\nb: c"}, 2, "not the ID, alias or ARN"),
@@ -118,7 +118,7 @@ def failures_of_a_role_name_the_remedy_and_never_the_token(env: Environment) -> 
                 ({"AWS_WEB_IDENTITY_TOKEN_FILE": old}, 3, "renew the token"),
                 ({"AWS_WEB_IDENTITY_TOKEN_FILE": "eyJ.hidden"}, 3, "the file cannot be read"),
                 ({"AWS_WEB_IDENTITY_TOKEN_FILE": os.devnull}, 3, "it is empty"),
-                ({"AWS_ENDPOINT_URL_STS": sts.url + "?"}, 3, "AWS_ENDPOINT_URL_STS is not like")):
+                ({"AWS_ENDPOINT_URL_STS": sts.url + "?"}, 3, "AWS_ENDPOINT_URL_STS must have")):
             text = back_up(env, cluster, {**usual, **variables}, status)
             expect(remedy in text and "hidden" not in text, "it says %r" % remedy, text)
 
@@ -158,7 +158,7 @@ def failures_of_credential_process_name_the_cause_and_never_its_output(env: Envi
         variables = without_keys(bucket, AWS_CONFIG_FILE=config, HOME=env.folder)
         for command, cause in (
                 ("~/keys hidden", "full path"),
-                ("echo 'hidden", "closing quote"),
+                ("echo 'hidden", "unclosed quote"),
                 ("echo hidden", "not a JSON object"),
                 ("yes hidden", "more than 64 KiB"),
                 ("sh -c 'echo hidden; echo please log in >&2; exit 7'", "please log in"),
@@ -192,7 +192,7 @@ def a_download_resumes_and_never_mixes_two_versions(env: Environment) -> None:
         def download(cuts: list[int], ranges: list[int]) -> None:
             bucket.objects[key], bucket.cuts, bucket.starts = versions[0], cuts, []
             text = run_with(env, bucket.variables(), "verify", url)
-            expect("all is right" in text, "the result", text)
+            expect("valid backup" in text, "the result", text)
             expect_equal(bucket.starts, ranges, "where the responses began")
 
         download([1000] * 7, list(range(0, 8000, 1000)))  # more breaks than there are retries

@@ -140,7 +140,7 @@ def a_restarted_program_waits_for_its_time_but_not_for_another_destination(env):
     folder = new_folder(env)
     succeed(env, cluster, "backup", "--keep", "3", folder)
     with RegularBackups(env, cluster, "--every", "1h", folder) as regular:
-        regular.wait_for_text("takes the next one in 59 minutes")
+        regular.wait_for_text("the next one is due in 59 minutes")
     with RegularBackups(env, cluster, "--every", "1h", new_folder(env, "other")) as regular:
         regular.wait_for_text(".backup: OK")
 
@@ -210,7 +210,7 @@ def a_restore_from_a_folder_takes_its_newest_backup(env):
     folder = new_folder(env)
     restore = ("restore", folder, "--data-dir", os.path.join(env.folder, "restored"))
     done = env.run(*restore)
-    expect(done.returncode != 0 and b"without regular backups" in done.stderr, "refusal", done)
+    expect(done.returncode != 0 and b"no scheduled backups" in done.stderr, "refusal", done)
     for _ in range(2):
         newest = succeed(env, cluster, "backup", "--keep", "2", folder).split(": OK")[0]
     done = env.run(*restore)
@@ -228,7 +228,7 @@ def backups_to_a_folder_that_cannot_be_written_name_the_cure(env):
     regular = RegularBackups(env, cluster, "--every", "1s", folder)
     regular.command[:0] = plain
     with regular:
-        regular.wait_for_text("give the folder to the user who takes the backups")
+        regular.wait_for_text("make it writable for the user that takes the backups")
 
 
 @case()
@@ -255,14 +255,14 @@ def a_full_volume_loses_its_oldest_backups_but_only_if_that_helps(env):
         add_data(b"first", 2)
         texts = [succeed(env, cluster, "backup", "--keep", "24", folder) for _ in range(5)]
         kept = sorted(os.listdir(folder))
-        expect("is full" in texts[-1], "the cause", texts)
+        expect("has no space for 24 backups" in texts[-1], "the cause", texts)
         expect_equal([os.path.exists(text.split(": OK")[0]) for text in texts],
                      [False, False, True, True, True], "which ones are kept")
         with RegularBackups(env, cluster, "--every", "1s", folder) as regular:
-            regular.wait_for_text("let --keep delete old backups")
+            regular.wait_for_text("use --keep to delete old backups")
         add_data(b"second", 4)
         done = env.client(cluster, "backup", "--keep", "24", folder)
-        expect(b"must hold two backups" in done.stderr, "the cure", done)
+        expect(b"space for at least two backups" in done.stderr, "the cure", done)
         expect_equal(sorted(os.listdir(folder)), kept, "files")
 
 
@@ -293,7 +293,7 @@ def a_backup_goes_through_a_pipe_where_only_the_data_directory_is_writable(env):
     done = subprocess.run(["unshare", "--mount", "sh", "-c", script, env.binary, cluster.text],
                           env=environment_of(KVAPP_DATA_DIR=cluster.servers[0].data, TMPDIR=""),
                           capture_output=True, timeout=20, check=False)
-    expect(b"all is right" in done.stdout, "what verify says", done)
+    expect(b"valid backup" in done.stdout, "what verify says", done)
 
 
 @case(timeout=60)
@@ -361,7 +361,8 @@ def verify_chooses_the_newest_backup_except_in_a_data_directory(env: Environment
              for place in (folder, folder, data)]
     cluster.stop()
     done = env.run("verify", folder)
-    expect(done.returncode == 0 and done.stdout.startswith(paths[1] + b": a backup"), "which", done)
+    expect(done.returncode == 0 and done.stdout.startswith(paths[1] + b": valid backup"),
+           "which", done)
     done = env.run("verify", data)
     expect(os.path.exists(paths[2]) and b" batches, " in done.stdout, "the log is verified", done)
 

@@ -124,7 +124,7 @@ static void wrong_replies_of_every_kind_are_reported(void **state)
         enum fake_fault fault;
         const char *complaint;
     } cases[] = {
-        {FAKE_FOREIGN_VALUE, "a value does not have the size that was written"},
+        {FAKE_FOREIGN_VALUE, "a value has a different size than was written"},
         {FAKE_STALE_VALUE, "a read returned an older value than an earlier reply"},
         {FAKE_NOT_FOUND, "a key that was written does not exist"},
         {FAKE_LOST_WRITE, "a write got an older revision than an earlier reply"},
@@ -152,7 +152,7 @@ static void a_value_of_another_key_is_reported_even_with_the_same_size(void **st
     char output[4096];
     fake_client_set_fault(FAKE_FOREIGN_VALUE, 50);
     assert_int_equal(run_bench(gets, sizeof gets / sizeof gets[0], output, sizeof output), 1);
-    assert_non_null(strstr(output, "a value was never written to this key"));
+    assert_non_null(strstr(output, "a read returned a value that was never written to this key"));
     fake_client_set_fault(FAKE_NO_FAULT, 0);
 }
 

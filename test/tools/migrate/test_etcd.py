@@ -189,7 +189,7 @@ def following_resumes_after_failures_and_copies_again_after_a_compaction(env: En
     with Etcd(env) as other:
         rpc.Client(other).put(b"a", b"1")
         expect("another etcd" in migrate(env, cluster, other.url, status=1), "another source")
-        expect("never go back" in migrate(env, cluster, other.url, "--replace", status=1),
+        expect("cannot decrease" in migrate(env, cluster, other.url, "--replace", status=1),
                "a lower revision")
     cluster.wait_equal()
 

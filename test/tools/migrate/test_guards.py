@@ -172,9 +172,9 @@ def scan_checks_the_events_at_the_cut_over_and_after_reconnecting(env: Environme
     cluster, redis = env.cluster(size=1), Redis(env, *EVENTS)
     migrate = Migrate(env, cluster, redis.url, "--scan").wait_for("caught up")
     redis.send(("CONFIG", "SET", "notify-keyspace-events", ""), ("SET", "missed", 1))
-    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(1, "needs events")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(1, "needs keyspace")
     redis.send(("SET", "writable", 1), ("CLIENT", "KILL", "TYPE", "pubsub"))
-    migrate.expect_exit(1, "needs events")
+    migrate.expect_exit(1, "needs keyspace")
 
 
 @case(timeout=60)

@@ -143,7 +143,7 @@ def a_lost_backlog_causes_a_new_copy_and_a_promoted_replica_does_not(env: Enviro
     expect_same(redis, cluster)
     replica = Redis(env)
     Migrate(env, cluster, replica.url).expect_exit(1, "follows another source")
-    Migrate(env, cluster, f"{redis.url},{replica.address}").expect_exit(1, "the primary alone")
+    Migrate(env, cluster, f"{redis.url},{replica.address}").expect_exit(1, "only the primary")
     replica.send(("REPLICAOF", HOST, redis.port))
     wait_until(lambda: replica.info("master_link_status") == "up", 30, "the replica")
     redis.send(("SET", "b", 1), ("WAIT", 2, 0))

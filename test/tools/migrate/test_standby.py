@@ -158,9 +158,9 @@ def a_standby_keeps_etcd_keys_of_its_own(env: Environment) -> None:
     for site in first, second:
         rpc.Client(site.servers[0]).put(b"site", site.text.encode())
     own = etcd_keys(second)
-    Migrate(env, second, url_of(first), "--check").expect_exit(0, "etcd keys stay behind")
-    Migrate(env, second, url_of(first), "--replace").wait_for("stay behind").wait_for("caught up")
-    Migrate(env, second, url_of(first), "--cut-over").expect_exit(0, "etcd keys stay behind")
+    Migrate(env, second, url_of(first), "--check").expect_exit(0, "etcd keys are not copied")
+    Migrate(env, second, url_of(first), "--replace").wait_for("not copied").wait_for("caught up")
+    Migrate(env, second, url_of(first), "--cut-over").expect_exit(0, "etcd keys are not copied")
     expect_equal(etcd_keys(second), own, "its etcd keys")
     expect_equal((writable(first), writable(second)), ((False, True), (True, True)), "writable")
 

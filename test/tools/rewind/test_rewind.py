@@ -149,7 +149,7 @@ def a_time_includes_the_writes_up_to_it(env: Environment) -> None:
     for words in (("--to-time", "1h ago"), ("--to-time", "2099-01-01"), ("--to-revision", "999")):
         said = refusal(env, server, 1, *words)
         expect(re.search(r"Restorable:\n  2\S+ to 2\S+, revisions 1 to \d+", said), "range", said)
-    expect("not a time" in refusal(env, server, 2, "--to-time", "teatime"), "a wrong time")
+    expect("invalid time" in refusal(env, server, 2, "--to-time", "teatime"), "a wrong time")
     expect("one of --to-time" in refusal(env, server, 2), "no moment")
 
 

@@ -53,20 +53,20 @@ static void mistakes_are_explained(void **state)
 {
     (void)state;
     static const char *const cases[][2] = {
-        {"", "not a time"},
-        {"10m", "not a time"},
-        {"ago", "not a time"},
-        {"@", "not a time"},
-        {"14", "not a time"},
-        {"24:00", "not a time"},
-        {"13:00pm", "not a time"},
-        {"2026-02-29 14:05", "not a time"},
-        {"14:05 +25:00", "not a time"},
+        {"", "invalid time"},
+        {"10m", "invalid time"},
+        {"ago", "invalid time"},
+        {"@", "invalid time"},
+        {"14", "invalid time"},
+        {"24:00", "invalid time"},
+        {"13:00pm", "invalid time"},
+        {"2026-02-29 14:05", "invalid time"},
+        {"14:05 +25:00", "invalid time"},
         {"999999999 weeks ago", "before 1970"},
         {"2026-10-25 02:30", "+02:00 for the first time or +01:00 for the second"},
         {"2026-03-29 02:30", "did not occur"},
-        {"14:05 PST", "not the local time zone"},
-        {"14:05 Mars/Olympus", "does not know that time zone"},
+        {"14:05 PST", "different abbreviation"},
+        {"14:05 Mars/Olympus", "unknown time zone"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         char error[256] = "";

@@ -26,7 +26,7 @@ SAME = "skipped, already have the old value"
 UNAFFECTED = "skipped, not changed by the mistake"
 WRITTEN = "kept, written after the mistake"
 DELETED = "left deleted, deleted after the mistake"
-EXPIRED = "skipped, TTL or lease has ended"
+EXPIRED = "skipped, TTL or lease has expired"
 RACED = "kept, the cluster has a newer value"
 
 

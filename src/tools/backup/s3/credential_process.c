@@ -142,7 +142,7 @@ bool s3_credential_process_run(const char *command, unsigned timeout_s, bool (*i
     const size_t count = s3_config_split_command(command, &words);
     if (count == 0) {
         buf_done(&words);
-        return EXPLAINED(false, error, error_size, "credential_process lacks a closing quote");
+        return EXPLAINED(false, error, error_size, "credential_process has an unclosed quote");
     }
     struct child child = {.pipe = -1};
     char *program = (char *)words.data;

@@ -25,7 +25,7 @@ bool s3_download_wants(const struct http_response *response)
 static bool fail_to_write(struct s3 *s3)
 {
     return s3_fail(s3, S3_REFUSED,
-                   "writing a temporary file failed: %s; set TMPDIR to use another directory",
+                   "cannot write a temporary file: %s; set TMPDIR to another directory",
                    strerror(errno));
 }
 
@@ -90,5 +90,5 @@ bool s3_download_finish(struct s3 *s3, struct s3_download *download,
         return false;
     }
     return response->status == 200 || download->received == download->size ||
-           s3_fail(s3, S3_PASSING, "%s has sent only a part of the object", s3->settings.address);
+           s3_fail(s3, S3_PASSING, "%s sent only part of the object", s3->settings.address);
 }

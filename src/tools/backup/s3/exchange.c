@@ -136,7 +136,7 @@ static bool keep_piece(struct attempt *attempt, struct slice piece)
         request->response.state = RESPONSE_COMPLETE; /* The server ignores Range. */
     }
     if (request->answer.size > TEXT_SIZE_MAX) {
-        s3_fail(attempt->s3, S3_REFUSED, "the server's answer is too long");
+        s3_fail(attempt->s3, S3_REFUSED, "the server's response is too large");
     }
     return request->answer.size <= TEXT_SIZE_MAX;
 }
@@ -161,7 +161,7 @@ static void explain_tls(struct attempt *attempt)
     const char *cause = io_tls_error(attempt->channel.stream);
     const char *remedy = "";
     if (strstr(cause, "not trust") != NULL) {
-        remedy = "; name its certificate in AWS_CA_BUNDLE";
+        remedy = "; set AWS_CA_BUNDLE to its CA certificate";
     } else if (strstr(cause, "not speak") != NULL) {
         remedy = attempt->s3->settings.is_for_sts
                      ? "; should AWS_ENDPOINT_URL_STS begin with http://?"
@@ -247,8 +247,8 @@ static bool run(struct attempt *attempt, const struct s3_checksums *sums)
         return attempt->is_explained ? false : explain(attempt);
     }
     return request->response.state == RESPONSE_COMPLETE ||
-           s3_fail(attempt->s3, S3_REFUSED, "%s does not answer in HTTP: see %s", settings->address,
-                   s3_settings_endpoint_variable(settings));
+           s3_fail(attempt->s3, S3_REFUSED, "%s did not send an HTTP response; check %s",
+                   settings->address, s3_settings_endpoint_variable(settings));
 }
 
 bool s3_exchange_run(struct s3 *s3, struct s3_request *request, const struct s3_checksums *sums)

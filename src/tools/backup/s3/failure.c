@@ -18,7 +18,7 @@ bool s3_fail(struct s3 *s3, enum s3_failure failure, const char *format, ...)
 
 bool s3_fail_as_other_server(struct s3 *s3)
 {
-    return s3_fail(s3, S3_REFUSED, "%s does not answer as %s does: see %s", s3->settings.address,
+    return s3_fail(s3, S3_REFUSED, "%s did not send an %s response; check %s", s3->settings.address,
                    s3->settings.is_for_sts ? "STS" : "S3",
                    s3_settings_endpoint_variable(&s3->settings));
 }
@@ -32,14 +32,14 @@ void s3_fail_by_proxy(struct s3 *s3, const struct http_response *response)
 {
     const char *proxy = s3->settings.proxy.address;
     if (response->state == RESPONSE_MALFORMED) {
-        s3_fail(s3, S3_REFUSED, "%s is not an HTTP proxy: see HTTPS_PROXY", proxy);
+        s3_fail(s3, S3_REFUSED, "%s is not an HTTP proxy; check HTTPS_PROXY", proxy);
         return;
     }
     s3->retry_after_s = http_response_retry_after_s(response, time(NULL));
     s3_fail(s3, is_transient(response->status) ? S3_PASSING : S3_REFUSED,
-            "the proxy %s answered %u for %s; %s", proxy, response->status, s3->settings.address,
+            "the proxy %s returned %u for %s; %s", proxy, response->status, s3->settings.address,
             response->status == 407 ? "set HTTPS_PROXY=http://USER:PASSWORD@HOST:PORT"
-                                    : "see its rules, or add the host to NO_PROXY");
+                                    : "check its access rules, or add the host to NO_PROXY");
 }
 
 /* ---- errors of S3 ---- */
@@ -57,9 +57,9 @@ struct refusal {
 
 /* The first match counts. Each table ends with an empty row. */
 static const struct refusal key_refusals[] = {
-    {"InvalidAccessKeyId", S3_REFUSED, "see AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL"},
-    {"SignatureDoesNotMatch", S3_REFUSED, "see AWS_SECRET_ACCESS_KEY"},
-    {"Token", S3_REFUSED, "see AWS_SESSION_TOKEN"},
+    {"InvalidAccessKeyId", S3_REFUSED, "check AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL"},
+    {"SignatureDoesNotMatch", S3_REFUSED, "check AWS_SECRET_ACCESS_KEY"},
+    {"Token", S3_REFUSED, "check AWS_SESSION_TOKEN"},
     {0},
 };
 
@@ -71,9 +71,9 @@ static const struct refusal sts_refusals[] = {
     /* STS also says this if it could not fetch the provider's keys. */
     {"InvalidIdentityToken", S3_PASSING,
      "check AWS_WEB_IDENTITY_TOKEN_FILE, and that IAM has an OIDC provider for its issuer"},
-    {"IDPRejectedClaim", S3_REFUSED, "see AWS_WEB_IDENTITY_TOKEN_FILE"},
+    {"IDPRejectedClaim", S3_REFUSED, "check AWS_WEB_IDENTITY_TOKEN_FILE"},
     {"RegionDisabled", S3_REFUSED, "activate STS in this region, or set AWS_ENDPOINT_URL_STS"},
-    {"ValidationError", S3_REFUSED, "see AWS_ROLE_ARN and AWS_ROLE_SESSION_NAME"},
+    {"ValidationError", S3_REFUSED, "check AWS_ROLE_ARN and AWS_ROLE_SESSION_NAME"},
     {"IDPCommunicationError", S3_PASSING, NULL},
     {"Throttl", S3_PASSING, NULL},
     {0},
@@ -83,9 +83,9 @@ static const struct refusal refusals[] = {
     {"NoSuchBucket", S3_REFUSED, "create the bucket first"},
     {"NoSuchKey", S3_MISSING, NULL},
     {"InvalidRange", S3_MISSING, NULL}, /* An empty object has no first bytes. */
-    {"AccessDenied", S3_DENIED, "see the permissions of the key for this bucket"},
-    {"AuthorizationHeaderMalformed", S3_REFUSED, "see AWS_REGION"},
-    {"RequestTimeTooSkewed", S3_REFUSED, "set the clock of this machine"},
+    {"AccessDenied", S3_DENIED, "check the access key's permissions for this bucket"},
+    {"AuthorizationHeaderMalformed", S3_REFUSED, "check AWS_REGION"},
+    {"RequestTimeTooSkewed", S3_REFUSED, "correct this machine's clock"},
     {"InvalidObjectState", S3_ARCHIVED, "restore the object from the archive first"},
     {"PreconditionFailed", S3_EXISTS, NULL},
     {"ConditionalRequestConflict", S3_EXISTS, NULL},
@@ -134,7 +134,7 @@ static struct refusal refusal_by_status(unsigned status, const char *code, const
 static struct refusal refusal_of_sts(unsigned status, const char *code)
 {
     const struct refusal *known = find(sts_refusals, code);
-    return known != NULL ? *known : refusal_by_status(status, code, "see AWS_ENDPOINT_URL_STS");
+    return known != NULL ? *known : refusal_by_status(status, code, "check AWS_ENDPOINT_URL_STS");
 }
 
 /* S3 does not say which condition of a policy has denied an upload, so name the likely one. */
@@ -148,16 +148,16 @@ static const char *encryption_remedy(const struct s3 *s3, const struct s3_reques
         return NULL;
     }
     if (failure == S3_REFUSED && mentions(message, "encryption")) {
-        return "see AWS_S3_SSE, and which encryption the server supports";
+        return "check AWS_S3_SSE, and which encryption the server supports";
     }
     if (failure != S3_DENIED) {
         return NULL;
     }
     return s3->settings.values[S3_ENCRYPTION] == NULL
-               ? "see the permissions of the key for this bucket; if the bucket policy requires "
-                 "encryption, set AWS_S3_SSE to AES256 or aws:kms"
-               : "see the permissions of the key for this bucket, and whether the bucket policy "
-                 "requires another AWS_S3_SSE or AWS_S3_SSE_KMS_KEY_ID";
+               ? "check the access key's permissions for this bucket; if the bucket policy "
+                 "requires encryption, set AWS_S3_SSE to AES256 or aws:kms"
+               : "check the access key's permissions for this bucket, and whether the bucket "
+                 "policy requires a different AWS_S3_SSE or AWS_S3_SSE_KMS_KEY_ID";
 }
 
 static struct refusal refusal_of_s3(const struct s3 *s3, struct s3_request *request,
@@ -230,7 +230,7 @@ void s3_fail_by_response(struct s3 *s3, struct s3_request *request)
     } else if (refusal.remedy != NULL) {
         (void)snprintf(remedy, sizeof remedy, "; %s", refusal.remedy);
     }
-    s3_fail(s3, refusal.failure, "%s answered %u%s%.60s%s%.300s%s%s", s3->settings.address,
+    s3_fail(s3, refusal.failure, "%s returned %u%s%.60s%s%.300s%s%s", s3->settings.address,
             request->response.status, code == NULL ? "" : " ", code == NULL ? "" : code,
             message == NULL ? "" : " (", message == NULL ? "" : message, message == NULL ? "" : ")",
             remedy);

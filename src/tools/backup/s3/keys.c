@@ -42,11 +42,11 @@ static const char *from_fields(const char *fields[FIELDS], struct s3_keys *ret_k
         return "lacks AccessKeyId or SecretAccessKey";
     }
     if (!s3_fits_header(fields[ID]) || !s3_fits_header(fields[TOKEN])) {
-        return "has a line break or the like in AccessKeyId or SessionToken";
+        return "has a line break or another invalid character in AccessKeyId or SessionToken";
     }
     const time_t expires = fields[EXPIRATION] == NULL ? 0 : parse_time(fields[EXPIRATION]);
     if (fields[EXPIRATION] != NULL && expires <= 0) {
-        return "has an Expiration that is not like 2030-01-31T12:00:00Z";
+        return "has an invalid Expiration (expected a time such as 2030-01-31T12:00:00Z)";
     }
     *ret_keys = s3_keys_of(fields[ID], fields[SECRET], fields[TOKEN]);
     ret_keys->expires = expires;

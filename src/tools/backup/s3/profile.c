@@ -191,7 +191,7 @@ static bool read_file(char **values, const char *name, const char *usual, bool i
     buf_done(&text);
     /* The variable may have the content of the file by mistake. */
     return cause == NULL ||
-           EXPLAINED(false, error, error_size, "%.200s cannot be read: %s; see %s",
+           EXPLAINED(false, error, error_size, "%.200s cannot be read: %s; check %s",
                      strpbrk(path, "=\n") == NULL ? path : "the file", cause, name);
 }
 
@@ -199,12 +199,13 @@ static bool read_file(char **values, const char *name, const char *usual, bool i
 
 static bool explain_missing(char *error, size_t error_size)
 {
-    return EXPLAINED(false, error, error_size,
-                     "a bucket needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN "
-                     "and AWS_WEB_IDENTITY_TOKEN_FILE, or keys or a credential_process in the "
-                     "profile [%.100s] (AWS_PROFILE) of " CREDENTIALS_VARIABLE
-                     " or " CONFIG_VARIABLE ", which default to the files in ~/.aws",
-                     profile_name());
+    return EXPLAINED(
+        false, error, error_size,
+        "no S3 credentials; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_ROLE_ARN and "
+        "AWS_WEB_IDENTITY_TOKEN_FILE, or put keys or a credential_process in the profile [%.100s] "
+        "(AWS_PROFILE) of " CREDENTIALS_VARIABLE " or " CONFIG_VARIABLE
+        ", which default to the files in ~/.aws",
+        profile_name());
 }
 
 /* Keeps one source. Keys in the config file come last, as in the AWS CLI. */
@@ -219,7 +220,7 @@ static bool choose_source(char **values, bool prefers_keys, char *error, size_t 
         return (s3_fits_header(values[S3_KEY_ID]) && s3_fits_header(values[S3_TOKEN])) ||
                EXPLAINED(false, error, error_size,
                          "AWS_ACCESS_KEY_ID or AWS_SESSION_TOKEN contains a line break, a no-break "
-                         "space or the like");
+                         "space or another invalid character");
     }
     forget(values, S3_KEY_ID, S3_TOKEN);
     if (values[S3_TOKEN_FILE] != NULL) {

@@ -65,7 +65,7 @@ static bool back_off(struct s3 *s3, const struct s3_request *request)
     if (s3->retry_after_s > RETRY_AFTER_S_MAX) {
         const size_t size = strlen(s3->error);
         return EXPLAINED(false, s3->error + size, sizeof s3->error - size,
-                         "; it asks to try again in %" PRIu64 " seconds", s3->retry_after_s);
+                         "; the server asks to retry in %" PRIu64 " seconds", s3->retry_after_s);
     }
     if (request->retries + 1 == ATTEMPTS_MAX) {
         return false;

@@ -300,10 +300,12 @@ static bool list_page(struct s3 *s3, const char *prefix, char **token, struct li
         read_entries(page, prefix, "<Contents>", "Size", take_object, listing);
         if (strstr(page, "<IsTruncated>true") != NULL) {
             *token = xml_next(&page, "NextContinuationToken");
-            is_read = *token != NULL ||
-                      s3_fail(s3, S3_REFUSED,
-                              "%s sends only a part of the list, since it lacks ListObjectsV2",
-                              s3->settings.address);
+            is_read =
+                *token != NULL ||
+                s3_fail(
+                    s3, S3_REFUSED,
+                    "%s returned a truncated listing, because it does not support ListObjectsV2",
+                    s3->settings.address);
         }
     }
     s3_request_done(&request);

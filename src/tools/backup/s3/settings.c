@@ -62,7 +62,7 @@ static bool check_values(const struct s3_settings *settings, char *error, size_t
     }
     return consists_of(settings->values[S3_REGION], NAME_BYTES) ||
            EXPLAINED(false, error, error_size,
-                     "AWS_REGION is not the name of a region, such as eu-central-1");
+                     "AWS_REGION must be a region name, such as eu-central-1");
 }
 
 /* ---- the endpoint ---- */
@@ -170,9 +170,9 @@ static bool find_server(struct s3_settings *settings, const char *bucket, char *
                    consists_of(settings->root, NAME_BYTES "/");
     }
     buf_done(&text);
-    return is_valid ||
-           EXPLAINED(false, error, error_size, "%s is not like https://HOST or http://HOST:PORT",
-                     s3_settings_endpoint_variable(settings));
+    return is_valid || EXPLAINED(false, error, error_size,
+                                 "%s must have the form https://HOST or http://HOST:PORT",
+                                 s3_settings_endpoint_variable(settings));
 }
 
 static bool find_bucket(struct s3_settings *settings, const char *bucket, char *error,
@@ -181,8 +181,8 @@ static bool find_bucket(struct s3_settings *settings, const char *bucket, char *
     if (bucket[0] == '\0' || !consists_of(bucket, NAME_BYTES)) {
         return EXPLAINED(
             false, error, error_size,
-            "s3:// must be followed by the name of a bucket, as in s3://BUCKET/PREFIX; "
-            "AWS_ENDPOINT_URL names the server, and the keys are variables, too");
+            "s3:// must be followed by a bucket name, as in s3://BUCKET/PREFIX; set the server in "
+            "AWS_ENDPOINT_URL, and the credentials in other AWS_* variables");
     }
     if (!find_server(settings, bucket, error, error_size)) {
         return false;
@@ -215,8 +215,8 @@ static bool find_proxy(struct s3_settings *settings, char *error, size_t error_s
     *proxy = (struct proxy){0};
     return proxy_is_exception(exceptions, settings->address) ||
            EXPLAINED(false, error, error_size,
-                     "HTTPS_PROXY is not like http://HOST:PORT or http://USER:PASSWORD@HOST:PORT; "
-                     "other kinds of proxies are not supported");
+                     "HTTPS_PROXY must have the form http://HOST:PORT or "
+                     "http://USER:PASSWORD@HOST:PORT; other proxy types are not supported");
 }
 
 /* ---- all settings ---- */

@@ -20,7 +20,7 @@ static bool read_token(struct s3 *s3, const char *path, struct buf *out)
     buf_done(&text);
     /* The variable may have the token itself by mistake. Every JSON Web Token begins like this. */
     return cause == NULL ||
-           s3_fail(s3, S3_REFUSED, "%.200s cannot be read: %s; see AWS_WEB_IDENTITY_TOKEN_FILE",
+           s3_fail(s3, S3_REFUSED, "%.200s cannot be read: %s; check AWS_WEB_IDENTITY_TOKEN_FILE",
                    strncmp(path, "eyJ", 3) == 0 ? "the file" : path, cause);
 }
 
@@ -56,8 +56,9 @@ static bool ask(struct s3 *sts, char *const *source, struct s3_keys *ret_keys)
         const char *mistake =
             has_keys ? s3_keys_from_xml((const char *)request.answer.data, ret_keys) : NULL;
         if (mistake != NULL) {
-            has_keys = s3_fail(sts, S3_REFUSED, "the response of %s %s; see AWS_ENDPOINT_URL_STS",
-                               sts->settings.address, mistake);
+            has_keys =
+                s3_fail(sts, S3_REFUSED, "the response from %s %s; check AWS_ENDPOINT_URL_STS",
+                        sts->settings.address, mistake);
         }
         s3_request_done(&request);
     }
@@ -81,5 +82,5 @@ bool s3_web_identity_assume(struct s3 *s3, char *const source[S3_SETTING_COUNT],
     s3_settings_done(&sts.settings);
     s3->retry_after_s = sts.retry_after_s;
     return has_keys || s3_fail(s3, sts.failure == S3_PASSING ? S3_PASSING : S3_REFUSED,
-                               "the role cannot be assumed: %s", sts.error);
+                               "cannot assume the role: %s", sts.error);
 }

@@ -97,8 +97,8 @@ bool etcd_check(struct etcd_follower *follower)
         return false;
     }
     if (survey.largest > ETCD_REQUEST_SIZE_MAX) {
-        migrate_say("The largest key and value have %zu bytes. Clients can only rewrite them if "
-                    "--etcd-max-request-bytes is higher.",
+        migrate_say("The largest key and value have %zu bytes. Raise --etcd-max-request-bytes, or "
+                    "clients cannot rewrite them.",
                     survey.largest);
     }
     if (survey.problems > 0) {

@@ -177,7 +177,7 @@ static bool fail_ahead(struct etcd_follower *follower, int64_t revision)
     }
     return etcd_follower_fail(follower, SETBACK_FINAL,
                               "the cluster is at revision %" PRId64 " and etcd at %" PRId64
-                              ", but revisions never go back; migrate into a new cluster",
+                              ", but revisions cannot decrease; migrate into a new cluster",
                               revision, follower->source.revision);
 }
 
@@ -324,7 +324,7 @@ static bool copy(struct etcd_follower *follower)
 static bool fail_replaced(struct etcd_follower *follower)
 {
     return etcd_follower_fail(follower, SETBACK_FINAL,
-                              "this etcd does not continue what the cluster has copied: it was "
+                              "this etcd's history does not match the cluster's copy, so etcd was "
                               "replaced or restored; use --replace or a new cluster");
 }
 

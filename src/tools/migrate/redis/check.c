@@ -103,7 +103,8 @@ static bool check_key(struct check *check, struct slice key, struct buf *noted)
     }
     const struct key_type *type = find_type(reply.text);
     char unknown[128];
-    (void)snprintf(unknown, sizeof unknown, "kvapp does not have the type %.*s", SHOWN(reply.text));
+    (void)snprintf(unknown, sizeof unknown, "kvapp does not support the type %.*s",
+                   SHOWN(reply.text));
     if (!channel_read(check->scan.channel, &reply)) {
         return false;
     }
@@ -192,7 +193,7 @@ static bool check_command(struct check *check, const char *name)
         return false;
     }
     if (is_write(reply)) {
-        migrate_say("Warning: clients of %s have used %s, which kvapp does not have",
+        migrate_say("Warning: clients of %s have used %s, which kvapp does not support",
                     check->shard->address, name);
     }
     return true;
@@ -293,10 +294,10 @@ static bool check_memory(struct check *check)
     const uint64_t needed = memory_estimate_bytes(&check->memory);
     if (needed > room - room / TIGHT_PARTS) {
         check->problem_count += needed > room;
-        migrate_say("%s: the keys need about %" PRIu64
-                    " MiB of memory, and the cluster has %" PRIu64
-                    " MiB for them. It evicts nothing during a migration, so raise its limit.",
-                    needed > room ? "Problem" : "Warning", needed / MIB, room / MIB);
+        migrate_say(
+            "%s: the keys need about %" PRIu64 " MiB of memory, and the cluster has %" PRIu64
+            " MiB for them. It evicts nothing during a migration, so raise its memory limit.",
+            needed > room ? "Problem" : "Warning", needed / MIB, room / MIB);
     }
     return true;
 }
@@ -365,8 +366,8 @@ static bool check_all(struct check *check)
     if (!source->is_kvapp && !check_rollback(source)) {
         return false;
     }
-    migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64 " do not fit, %" PRIu64
-                " other problem%s.",
+    migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64
+                " cannot be migrated, %" PRIu64 " other problem%s.",
                 check->key_count, memory_estimate_bytes(&check->memory) / MIB, check->bad_key_count,
                 check->problem_count, check->problem_count == 1 ? "" : "s");
     return check->bad_key_count + check->problem_count == 0;

@@ -28,7 +28,7 @@ static bool await_complete_copy(struct source *source)
         for (size_t i = 0; i < source->count; i++) {
             const struct source_link *link = &source->shards[i].link;
             if (link->epoch == 0 || source->link_count != source->count) {
-                return migrate_fail("the cluster follows a source with other shards");
+                return migrate_fail("the cluster follows a source with different shards");
             }
             if (!follow_check_link(link)) {
                 return false;
@@ -49,9 +49,8 @@ static bool await_complete_copy(struct source *source)
 static bool check_mirror(struct source *source)
 {
     if (!mirror_can_refresh(source->shards[0].link.position)) {
-        migrate_say(
-            "Warning: the running `kvapp migrate` is version 0.5, which misses flushes, and "
-            "changes of functions and consumer groups.");
+        migrate_say("Warning: the running `kvapp migrate` is version 0.5, which misses flushes, "
+                    "and changes to functions and consumer groups.");
     }
     return mirror_is_possible(source);
 }
@@ -59,8 +58,8 @@ static bool check_mirror(struct source *source)
 static bool check_links(struct source *source)
 {
     if (source->link_count == 0) {
-        return migrate_fail("the cluster follows no Redis: either the cut-over is done, or "
-                            "`kvapp migrate %s` was never started",
+        return migrate_fail("the cluster is not following a Redis source: either the cut-over is "
+                            "done, or `kvapp migrate %s` was never started",
                             source->migration->url.shown);
     }
     if (!await_complete_copy(source)) {
@@ -288,7 +287,7 @@ static bool conclude_failover(struct hand_over *hand_over, struct feed *stand_in
     bool is_replica = false;
     if (!await_failover(source, stand_in, &is_replica) || !settle_links(source)) {
         return migrate_fail("the outcome is unknown; INFO replication at the source and "
-                            "KV.FOLLOWING at the cluster show who accepts writes");
+                            "KV.FOLLOWING at the cluster show which side accepts writes");
     }
     if (source->link_count > 0) {
         (void)migrate_fail(

@@ -256,14 +256,14 @@ bool fence_prove(struct shard *shard)
     unsigned fenced = 0;
     if (shard->fence == FENCE_BY_LINK) {
         return fence_find_keyspaces(shard, &fenced) &&
-               (fenced != 0 || migrate_fail("the source's fence was removed meanwhile"));
+               (fenced != 0 || migrate_fail("the source's fence was removed in the meantime"));
     }
     if (!read_run_id(shard, run_id) || !shard_demand(shard, WORDS("INFO", "replication"), &info)) {
         return false;
     }
     if (strcmp(run_id, shard->run_id) != 0 ||
         !slice_is_word(info_field(info.text, "role"), "master")) {
-        return migrate_fail("%s has restarted or failed over meanwhile", shard->address);
+        return migrate_fail("%s has restarted or failed over in the meantime", shard->address);
     }
     if (shard->fence == FENCE_BY_PAUSE) {
         return true;

@@ -85,7 +85,7 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
 {
     struct copy *copy = CONTAINER_OF(visitor, struct copy, visitor);
     const char *problem = key->kind == RDB_KIND_MODULE || key->kind == RDB_KIND_FOREIGN
-                              ? "kvapp does not have its type"
+                              ? "kvapp does not support its type"
                               : source_key_problem(key->name, key->database);
     if (problem != NULL) {
         return refuse_key(copy, key, problem);

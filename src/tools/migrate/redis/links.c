@@ -50,8 +50,8 @@ static bool check_resumable(struct source *source)
     for (size_t i = 0; i < source->count; i++) {
         const struct source_link *link = &source->shards[i].link;
         if (link->epoch == 0 || source->link_count != source->count) {
-            return migrate_fail("the cluster follows a source with other shards; start again with "
-                                "--replace");
+            return migrate_fail(
+                "the cluster follows a source with different shards; start again with --replace");
         }
         if (!follow_check_link(link) || !check_history(source, &source->shards[i])) {
             return false;
@@ -151,7 +151,7 @@ static enum link_end run_followers(struct source *source, bool copies, bool may_
         worker->follower.is_kvapp = source->is_kvapp;
         channel_close(&source->shards[started].channel);
         if (pthread_create(&worker->thread, NULL, work, worker) != 0) {
-            (void)migrate_fail("a thread cannot be started; check `ulimit -u`");
+            (void)migrate_fail("cannot start a thread; check `ulimit -u`");
             atomic_store(&stops, true);
             end = LINK_FAILED;
             break;

@@ -61,7 +61,8 @@ bool mirror_is_possible(struct source *source)
     }
     return (memchr(flags.text.data, 'E', flags.text.size) != NULL &&
             memchr(flags.text.data, 'A', flags.text.size) != NULL) ||
-           migrate_fail("--scan needs events: set notify-keyspace-events to EA at the source");
+           migrate_fail("--scan needs keyspace notifications; set notify-keyspace-events to EA at "
+                        "the source");
 }
 
 static void next_position(struct mirror *mirror, char ret_position[LINK_TEXT_SIZE])

@@ -19,7 +19,7 @@ static bool check_no_errors(struct shard *shard)
     struct response info;
     return shard_demand(shard, WORDS("INFO", "stats"), &info) &&
            (response_info_number(info.text, "unexpected_error_replies") == 0 ||
-            migrate_fail("%s failed to apply some writes of the cluster; its log lists them. To "
+            migrate_fail("%s failed to apply some writes from the cluster; its log lists them. To "
                          "roll back without them, send it CONFIG RESETSTAT.",
                          shard->address));
 }
@@ -154,11 +154,10 @@ static bool check_no_other_primary(struct source *source)
            address_list_find_address(&target->servers, primary) != NULL ||
            (channel_is_up(&target->channel) &&
             shard_replicates_cluster(source, shard, &replicates) && replicates) ||
-           migrate_fail(
-               "%s is a replica of %s, so it was not reopened. If that is the primary now, "
-               "run this command for it. If it leads to the cluster, first send the "
-               "source REPLICAOF NO ONE.",
-               shard->address, primary);
+           migrate_fail("%s is a replica of %s, so it was not reopened. If that server is the "
+                        "primary now, run this command for it. If that address forwards to the "
+                        "cluster, first send REPLICAOF NO ONE to the source.",
+                        shard->address, primary);
 }
 
 bool source_reopen(void *context, bool has_diverged)
@@ -201,7 +200,8 @@ static bool force(struct source *source)
     }
     if (source->moves_etcd && fenced == 0) {
         migrate_say("Warning: the cluster's etcd keys are assumed to be a copy of the source's, so "
-                    "--replace will delete them. If they are not, send it KV.FOLLOW STOP etcd.");
+                    "--replace will delete them. If they are not, send KV.FOLLOW STOP etcd to the "
+                    "cluster.");
     }
     struct hand_over hand_over = source_hand_over(source);
     return hand_over_force_back(&hand_over);
@@ -231,8 +231,9 @@ bool source_roll_back(struct source *source)
         return give_up(source);
     }
     if (!shard_call(shard, WORDS("REPLICAOF", "NO", "ONE"), &reply)) {
-        return migrate_fail("the cluster refuses writes. If the source is still a replica, run "
-                            "--roll-back again; otherwise, run `kvapp migrate` without it.");
+        return migrate_fail(
+            "the cluster refuses writes. If the source is still a replica, run --roll-back again; "
+            "otherwise, run `kvapp migrate` without --roll-back.");
     }
     if (reply.type == '-') {
         (void)migrate_fail("REPLICAOF failed: %.*s", SHOWN(reply.text));

@@ -43,8 +43,9 @@ static bool find_use(struct target *target, struct slice info, enum etcd_use *re
                : is_used              ? ETCD_WANTED
                                       : ETCD_UNUSED;
     if (*ret_use == ETCD_OCCUPIED && is_used) {
-        migrate_say("Warning: the source's etcd keys stay behind, because the cluster has other "
-                    "etcd data. To copy them, first delete its etcd keys, users and roles.");
+        migrate_say(
+            "Warning: the source's etcd keys are not copied, because the cluster has other etcd "
+            "data. To copy them, first delete the cluster's etcd keys, users and roles.");
     }
     return true;
 }
@@ -199,7 +200,7 @@ bool site_follow(struct source *source, struct site_follower **ret_follower)
     for (size_t i = 0; i < sizeof jobs / sizeof jobs[0]; i++, follower->thread_count++) {
         if (pthread_create(&follower->threads[i], NULL, jobs[i], follower) != 0) {
             (void)site_stop_following(follower);
-            return migrate_fail("a thread cannot be started; check `ulimit -u`");
+            return migrate_fail("cannot start a thread; check `ulimit -u`");
         }
     }
     *ret_follower = follower;

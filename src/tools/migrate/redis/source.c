@@ -22,7 +22,7 @@ const char *source_key_problem(struct slice name, uint64_t database)
     if (name.size > KEY_SIZE_MAX) {
         return "its name is longer than 64 KiB";
     }
-    return database >= DATABASES ? "kvapp only has the databases 0 to 15" : NULL;
+    return database >= DATABASES ? "kvapp only has databases 0 to 15" : NULL;
 }
 
 /* ---- talking to a primary ---- */
@@ -358,7 +358,7 @@ static bool open_source(struct source *source)
         !source->is_kvapp && response_info_number(info.text, "cluster_enabled") == 1;
     if (source->migration->url.servers.count > 1 && !source->is_kvapp && !source->is_cluster) {
         return migrate_fail("only a kvapp cluster or a Redis Cluster can have several addresses; "
-                            "name the primary alone");
+                            "specify only the primary");
     }
     if (source->is_cluster && !discover(source, &source->shards[0])) {
         return shard_fail(&source->shards[0]);

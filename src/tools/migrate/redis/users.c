@@ -174,8 +174,8 @@ static bool write_user(struct user_copy *copy, struct user *user, struct slice r
     }
     if (reply.type == '-') {
         of_rules[0] = '\0';
-        migrate_say("Warning: %s the user %s yourself: %.*s", is_new ? "create" : "update",
-                    user->name, SHOWN(reply.text));
+        migrate_say("Warning: cannot %s the user %s (%.*s); do it manually",
+                    is_new ? "create" : "update", user->name, SHOWN(reply.text));
     }
     if (!read_digest(copy, user)) {
         return false;
@@ -255,7 +255,7 @@ static bool drop_user(struct user_copy *copy, struct slice name)
             "it was changed or is in use there. Delete it with ACL DELUSER.",
             user.name);
     } else if (is_done && !is_in_use) {
-        migrate_say("The user %s exists only in the cluster, and stays.", user.name);
+        migrate_say("The user %s exists only in the cluster, and is kept.", user.name);
     }
     free(user.record);
     return is_done;
