@@ -385,3 +385,18 @@ bool time_text_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms, char *
     *ret_ms = (uint64_t)ms;
     return true;
 }
+
+bool time_text_parse_iso(const char *text, uint64_t *ret_ms)
+{
+    struct typed_time typed = {0};
+    if (!take_date(&text, &typed) || !(take_char(&text, 't') || take_char(&text, ' ')) ||
+        !take_time_of_day(&text, &typed) || !parse_zone(text, &typed)) {
+        return false;
+    }
+    const int64_t ms = wall_time_ms(&typed, 0) - typed.offset_s * 1000;
+    if (ms < 0 || (!typed.has_offset && typed.zone[0] != '\0')) {
+        return false;
+    }
+    *ret_ms = (uint64_t)ms;
+    return true;
+}

@@ -21,6 +21,9 @@
 bool time_text_parse(const char *text, uint64_t now_ms, uint64_t *ret_ms, char *error,
                      size_t error_size);
 
+/* Parses an ISO 8601 date and time, in UTC unless it has an offset. Safe in any thread. */
+bool time_text_parse_iso(const char *text, uint64_t *ret_ms);
+
 /* A text by value, so that it can be used in an expression: time_text_utc(ms).text. */
 struct time_text {
     char text[64];

@@ -211,7 +211,17 @@ static void an_expiration_may_have_a_fraction_and_an_offset(void **state)
         s3_keys_done(&keys);
     }
     assert_non_null(s3_keys_from_json(slice_of_string(JSON_KEYS ", \"Expiration\": 1}"), &keys));
-    assert_non_null(s3_keys_from_json(slice_of_string(JSON_KEYS ",\"Expiration\":\"1h\"}"), &keys));
+    static const char *const invalid[] = {"1h",
+                                          "1h ago",
+                                          "2030-01-31",
+                                          "2030-01-31 12:00:00 CET",
+                                          "1970-01-01T00:00:00Z",
+                                          "1970-01-01T00:00:00+01:00"};
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++) {
+        char text[200];
+        (void)snprintf(text, sizeof text, JSON_KEYS ", \"Expiration\": \"%s\"}", invalid[i]);
+        assert_non_null(s3_keys_from_json(slice_of_string(text), &keys));
+    }
 }
 
 static void a_program_that_hangs_is_killed(void **state)

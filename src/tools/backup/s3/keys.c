@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/text_encoding.h"
 #include "tools/backup/s3/xml.h"
+#include "tools/common/time_text.h"
 
 #include <jansson.h>
 #include <stdlib.h>
@@ -12,25 +13,6 @@ enum { ID, SECRET, TOKEN, EXPIRATION, FIELDS };
 /* Both formats use these names. */
 static const char *const names[FIELDS] = {"AccessKeyId", "SecretAccessKey", "SessionToken",
                                           "Expiration"};
-
-/* Parses ISO 8601, in UTC unless it has an offset. Returns 0 for any other text. */
-static time_t parse_time(const char *text)
-{
-    struct tm parts = {0};
-    struct tm zone = {0};
-    const char *at = strptime(text, "%Y-%m-%d", &parts);
-    if (at == NULL || *at == '\0' || strchr("Tt ", *at) == NULL) {
-        return 0;
-    }
-    at = strptime(at + 1, "%H:%M:%S", &parts);
-    if (at != NULL && *at == '.') {
-        at += 1 + strspn(at + 1, "0123456789");
-    }
-    if (at != NULL && *at != '\0') {
-        at = strcmp(at, "z") == 0 ? "" : strptime(at, "%z", &zone);
-    }
-    return at == NULL || *at != '\0' ? 0 : timegm(&parts) - zone.tm_gmtoff;
-}
 
 /* An empty field counts as missing. */
 static const char *from_fields(const char *fields[FIELDS], struct s3_keys *ret_keys)
@@ -44,12 +26,13 @@ static const char *from_fields(const char *fields[FIELDS], struct s3_keys *ret_k
     if (!s3_fits_header(fields[ID]) || !s3_fits_header(fields[TOKEN])) {
         return "has a line break or another invalid character in AccessKeyId or SessionToken";
     }
-    const time_t expires = fields[EXPIRATION] == NULL ? 0 : parse_time(fields[EXPIRATION]);
-    if (fields[EXPIRATION] != NULL && expires <= 0) {
+    uint64_t expires_ms = 0; /* An expiry of 0 seconds means never. */
+    if (fields[EXPIRATION] != NULL &&
+        (!time_text_parse_iso(fields[EXPIRATION], &expires_ms) || expires_ms < 1000)) {
         return "has an invalid Expiration (expected a time such as 2030-01-31T12:00:00Z)";
     }
     *ret_keys = s3_keys_of(fields[ID], fields[SECRET], fields[TOKEN]);
-    ret_keys->expires = expires;
+    ret_keys->expires = (time_t)(expires_ms / 1000);
     return NULL;
 }
 
