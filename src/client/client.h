@@ -139,6 +139,17 @@ struct pending_request *client_submit_request(struct kvapp_client *client, reque
 /* Queues the request for a session. `done` gets the client as its context. */
 void client_open_session(struct kvapp_client *client, request_done_fn done);
 
+/* ---- words.c ---- */
+
+struct rendering;
+
+/* Appends the result of a command whose row has `render` to `result`. Supplies the rendering's
+ * sink. */
+void client_render(struct rendering *rendering, struct buf *result);
+
+/* Takes over `result` as the data of the reply. */
+void client_set_result(struct kvapp_client *client, struct buf *result, struct kvapp_reply *reply);
+
 /* ---- endpoints.c ---- */
 
 /* Returns the endpoint with this address and adds it if it is new. Returns NULL if there is no room

@@ -20,8 +20,7 @@ static struct slice slice_of_word(const struct kvapp_word *word)
 
 /* ---- results ---- */
 
-/* Moves the result of an older operation into the reply. */
-static void set_result(struct kvapp_client *client, struct buf *result, struct kvapp_reply *reply)
+void client_set_result(struct kvapp_client *client, struct buf *result, struct kvapp_reply *reply)
 {
     buf_done(&client->reply);
     client->reply = *result;
@@ -123,6 +122,14 @@ static void put_result(const struct value_sink *sink, const struct reply_value *
     reply_put_value(CONTAINER_OF(sink, struct result_sink, sink)->result, value);
 }
 
+void client_render(struct rendering *rendering, struct buf *result)
+{
+    const struct result_sink sink = {.sink.put = put_result, .result = result};
+    rendering->sink = &sink.sink;
+    rendering->form->row->render(rendering);
+    rendering->sink = NULL;
+}
+
 /* Whether the command is a read, or a write that is applied once even if it is sent again. */
 static bool can_be_retried(const struct command *command)
 {
@@ -165,17 +172,15 @@ static void render(struct kvapp_client *client, const struct translation *transl
         .alone = count == 1 ? &alone : NULL,
     };
     struct buf result = {0};
-    const struct result_sink sink = {.sink.put = put_result, .result = &result};
     struct rendering rendering = {
         .form = &translation->form,
         .replies = &replies,
         .context = &(const struct rendering_context){0},
-        .sink = &sink.sink,
     };
-    translation->row->render(&rendering);
+    client_render(&rendering, &result);
     reply->status = rendering.status;
     if (rendering.status == 0) {
-        set_result(client, &result, reply);
+        client_set_result(client, &result, reply);
     } else {
         buf_done(&result);
     }

@@ -43,8 +43,7 @@ int parser_set(const struct parser *parser, const struct option *option, const c
 
 /* ---- words ---- */
 
-/* A single dash and negative numbers are arguments. One of these is -inf, the lowest score. */
-static bool looks_like_option(struct slice word)
+bool options_looks_like_option(struct slice word)
 {
     return !slice_equal(word, slice_of_string("-inf")) && word.size > 1 && word.data[0] == '-' &&
            (word.data[1] < '0' || word.data[1] > '9');
@@ -94,7 +93,7 @@ static bool takes_next(const struct option *option, const struct slice *words, s
 static size_t find_first_word(const struct slice *words, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
-        if (!looks_like_option(words[i])) {
+        if (!options_looks_like_option(words[i])) {
             return i;
         }
         struct slice value;
@@ -284,7 +283,8 @@ static int read_words(const struct parser *parser, const struct slice *words, si
         }
         if (!options_end && slice_equal(words[i], slice_of("--", 2))) {
             options_end = true;
-        } else if (!options_end && looks_like_option(words[i]) && !is_rule(options, words[i])) {
+        } else if (!options_end && options_looks_like_option(words[i]) &&
+                   !is_rule(options, words[i])) {
             int err = read_option(parser, words, count, &i);
             if (err != 0) {
                 return err;
@@ -467,7 +467,7 @@ static void read_program_options(struct options *options, const struct slice *wo
     for (size_t i = 0; i < count; i++) {
         struct slice value;
         const struct option *option =
-            looks_like_option(words[i]) ? find_option(words[i], &value) : NULL;
+            options_looks_like_option(words[i]) ? find_option(words[i], &value) : NULL;
         if (option == NULL || (option->owners & OWNER_PROGRAM) == 0) {
             return;
         }

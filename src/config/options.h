@@ -104,6 +104,9 @@ int options_parse(const struct slice *words, size_t count, environment_fn enviro
 int options_parse_words(enum option_owner owner, const struct slice *words, size_t count,
                         struct options *ret_options, char *error, size_t error_size);
 
+/* A single dash and negative numbers, including -inf, are arguments rather than options. */
+bool options_looks_like_option(struct slice word);
+
 void options_done(struct options *options);
 
 /* Sets the options that neither the environment nor the command line has from `file`, and the rest

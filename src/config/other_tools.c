@@ -13,7 +13,7 @@ static const struct other_word commands[] = {
     {"rm|remove|erase", "delete <key>", NULL},
     {"ls|dir|find|search", "list [prefix]", NULL},
     {"getall|export", "scan [prefix]", NULL},
-    {"clear|rmdir", "delete-range <prefix>", NULL},
+    {"rmdir", "delete-range <prefix>", NULL},
     {"increment|inc", "incr <key>", NULL},
     {"decrement", "incr <key> -1", NULL},
     {"use|db|etcd", "select <keyspace>", NULL},
@@ -26,7 +26,7 @@ static const struct other_word commands[] = {
     {"q|:q|bye|logout|leave", "quit", NULL},
     {"kv", NULL, "Omit kv: the commands are get, put and so on."},
     {"version", NULL, "'kvapp --version' prints the version."},
-    {"auth|login|hello", NULL, "--user NAME logs in and prompts for the password."},
+    {"login|hello", NULL, "--user NAME logs in and prompts for the password."},
     {"user|users", "acl list", NULL},
     {"changes|follow|tail", "watch [prefix]", NULL},
     {"replicaof|slaveof|migrate", NULL, "'kvapp migrate' copies the data of a running Redis."},
@@ -80,7 +80,7 @@ bool other_tools_needs_connection(struct slice name)
 {
     return option_choice_index(
                "subscribe|psubscribe|ssubscribe|unsubscribe|punsubscribe|sunsubscribe|"
-               "monitor|multi|exec|discard|unwatch|reset|readonly|readwrite|sync|"
+               "monitor|reset|readonly|readwrite|sync|"
                "psync|replconf",
                name) >= 0;
 }

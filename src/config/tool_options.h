@@ -36,9 +36,13 @@ OPTION(FILE, "file", OPTION_PATH, "FILE", OWNER_CLIENT,
     .help = "Execute the commands in this file, one per line. Like `kvapp client < FILE`, but "
             "needs no shell.")
 
+OPTION(STOP_ON_ERROR, "stop-on-error", OPTION_FLAG, NULL, OWNER_CLIENT,
+    .help = "Stop at the first command of a file or pipe that fails. A missing key or an unmet "
+            "condition is not a failure.")
+
 OPTION(QUIET, "quiet", OPTION_FLAG, NULL, OWNER_CLIENT | OWNER_IMPORT | OWNER_EXPORT,
     .environment = "KVAPP_QUIET", .letter = 'q',
-    .help = "Print only results and errors: no greeting, no progress.",
+    .help = "Print only results, warnings and errors: no greeting, hints or progress.",
     .other_owners = OWNER_IMPORT | OWNER_EXPORT,
     .other_help = "Print only the summary and errors.")
 

@@ -787,4 +787,14 @@ def large_elements_are_refused_until_the_upgrade_is_finished(env: Environment) -
     expect_equal([ask(cluster.wait_leader(), *words) for words in writes], [1, 1], "replies")
 
 
+@case_for_each(timeout=60)
+def the_shell_runs_transactions_on_a_released_server(env, release):
+    cluster = env.cluster(size=1, binary=old_binary(env, release))
+    done = env.client(cluster, "--quiet", stdin="\n".join((
+        "MULTI", "INCR n", "DISCARD", "MULTI", "INCR n", "FROB", "EXEC",
+        "WATCH n m", "SET m 1", "MULTI", "INCR n", "EXEC",
+        "WATCH n m", "MULTI", "INCR n", "INCR n", "EXEC", "MULTI", "GET n", "EXEC")))
+    expect_equal(done.stdout.split()[-5:], [b"1", b"2", b"OK", b"QUEUED", b"2"], "replies")
+
+
 run()

@@ -464,6 +464,9 @@ uint32_t command_level(const struct command *command)
     if (needs_long_keys(command)) {
         return LEVEL_LONG_KEYS;
     }
+    if (command->operation == OPERATION_BATCH && (command->options & OPTION_RETURN) != 0) {
+        return LEVEL_BATCH_REPLIES;
+    }
     if (command->operation == OPERATION_JOIN && command->number > LEVEL_BUDGETS) {
         return (uint32_t)command->number;
     }

@@ -82,6 +82,7 @@ enum {
     LEVEL_MIGRATION = 8,      /* Servers follow sources: admin/follow.h. */
     LEVEL_LONG_KEYS = 9,      /* Keys may be empty, or longer than SHORT_KEY_SIZE_MAX. */
     LEVEL_LARGE_MEMBERS = 9,  /* Servers know OPTION_LARGE_MEMBERS. */
+    LEVEL_BATCH_REPLIES = 9,  /* A batch in a session may have OPTION_RETURN. */
 };
 
 enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */

@@ -86,10 +86,12 @@ const struct command_row operation_rows[OPERATIONS] = {
     [OPERATION_CLEAR] = {"clear", .flags = ROW_WRITES, .traits = DELETES_UNNAMED,
                          .native = {keyspace_clear, 0, 0, 0, "flushdb"}},
     [OPERATION_PURGE] = {"purge", .flags = ROW_WRITES, .native = {NULL, 0, 0, 0, NULL}},
-    [OPERATION_BATCH] =
-        {"batch", .flags = ROW_WRITES,
-         .native = {NULL, COMMAND_COMMANDS, COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
-                    OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE | OPTION_UPLOADED, NULL}},
+    [OPERATION_BATCH] = {"batch", .flags = ROW_WRITES,
+                         .native = {NULL, COMMAND_COMMANDS,
+                                    COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
+                                    OPTION_RETURN | OPTION_PARTLY | OPTIONS_OF_SERIES |
+                                        OPTION_LARGE | OPTION_UPLOADED,
+                                    NULL}},
     [OPERATION_GUARD] = {"guard", .traits = IS_TRIVIAL,
                          .native = {NULL, COMMAND_KEY | COMMAND_NUMBER,
                                     COMMAND_EXPECT | COMMAND_OPTIONS, OPTION_PRESENT, "watch"}},

@@ -422,7 +422,10 @@ void sessions_store(struct sessions *sessions, const struct command *command,
                                   .status = reply->status,
                                   .more = reply->more};
     if (stored.sequence > session->low_water_mark) {
-        if (reply->data.size > 0) {
+        if (reply->data.size > 0 && command->operation == OPERATION_BATCH) {
+            /* The replies of reads, such as a key's memory, may differ from server to server. */
+            stored.status = KV_ERR_RESULT_GONE;
+        } else if (reply->data.size > 0) {
             store_data(sessions, session, reply->data, &stored);
         }
         change_begin(sessions, session);

@@ -54,6 +54,7 @@ void cli_print_help_for(const struct options *options);
 struct cli_connection {
     struct kvapp_client_options options;
     char address[ADDRESS_SIZE_MAX]; /* of the only server, if there is no list */
+    char user[256];                 /* after `auth` in the shell */
     char password[PASSWORD_SIZE];
     char reason[512]; /* why kvapp_client_new failed */
     const struct options *given;

@@ -3,9 +3,10 @@
 #include "base/utf8.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <unistd.h>
 
-enum { READ_SIZE = 64 * 1024 };
+enum { READ_SIZE = 64 * 1024, PEEK_SIZE = 1024 * 1024 };
 
 /* ---- line ends of old Macs ---- */
 
@@ -142,6 +143,16 @@ bool line_input_next(struct line_input *input, struct slice *ret_line)
     *ret_line = take(input, size, size < rest.size ? 1 : 0);
     input->searched = input->text.size;
     return true;
+}
+
+struct slice line_input_peek(struct line_input *input)
+{
+    struct pollfd file = {.fd = input->file, .events = POLLIN};
+    while (!input->has_ended && input->text.size - input->at < PEEK_SIZE &&
+           poll(&file, 1, 0) == 1) {
+        read_more(input);
+    }
+    return slice_of(input->text.data + input->at, input->text.size - input->at);
 }
 
 void line_input_done(struct line_input *input)

@@ -26,6 +26,10 @@ struct line_input {
 /* Returns the next line without its end, or false. The line is valid until the next call. */
 bool line_input_next(struct line_input *input, struct slice *ret_line);
 
+/* Returns the text after the last line: what can be read without waiting, up to about 1 MiB.
+ * Invalidates the last line. */
+struct slice line_input_peek(struct line_input *input);
+
 void line_input_done(struct line_input *input);
 
 #endif

@@ -56,6 +56,10 @@ int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_
 struct grpc_link *grpc_link_new(struct kvapp_client *client);
 void grpc_link_free(struct grpc_link *link); /* Takes NULL. */
 
+/* Whether the link can connect and log in. With `needs_user`, etcd's authentication must also be
+ * enabled. Leaves kvapp_client_error unchanged. */
+bool grpc_link_connects(struct grpc_link *link, bool needs_user);
+
 int etcd_keys_get(struct grpc_link *link, struct slice key, struct kvapp_reply *ret_reply);
 /* A time to live becomes a new lease, rounded up to seconds. */
 int etcd_keys_put(struct grpc_link *link, struct slice key, struct slice value,

@@ -5,6 +5,8 @@
 #include "tools/connection/link.h"
 #include "tools/connection/links.h"
 #include "tools/connection/redis_result.h"
+#include "tools/connection/resp_channel.h"
+#include "tools/connection/transaction.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -99,13 +101,17 @@ static int check_result(struct redis_link *redis)
     return KV_ERR_INVALID;
 }
 
-static int exchange(struct redis_link *redis, const struct slice *words, size_t count)
+static void put_request(struct redis_link *redis, const struct slice *words, size_t count)
+{
+    request_begin(&redis->channel.out, count);
+    for (size_t i = 0; i < count; i++) {
+        request_add(&redis->channel.out, words[i]);
+    }
+}
+
+static int receive(struct redis_link *redis)
 {
     struct channel *channel = &redis->channel;
-    request_begin(&channel->out, count);
-    for (size_t i = 0; i < count; i++) {
-        request_add(&channel->out, words[i]);
-    }
     buf_clear(&redis->result);
     const uint64_t since_us = io_clock_us(channel->io);
     uint64_t missing = 1;
@@ -117,6 +123,12 @@ static int exchange(struct redis_link *redis, const struct slice *words, size_t 
         }
     }
     return status == 0 ? 0 : link_fail_malformed(channel);
+}
+
+static int exchange(struct redis_link *redis, const struct slice *words, size_t count)
+{
+    put_request(redis, words, count);
+    return receive(redis);
 }
 
 /* For commands that only change the connection. */
@@ -143,17 +155,22 @@ static int greet(struct channel *channel)
     return status == KV_ERR_INVALID ? KV_ERR_CONNECTION : status; /* The server refuses it. */
 }
 
+static int select_database(struct redis_link *redis, uint8_t database)
+{
+    if (database == redis->database) {
+        return 0;
+    }
+    const struct decimal number = decimal(database);
+    const struct slice select[] = {slice_of_string("SELECT"), slice_of_string(number.text)};
+    const int status = prepare(redis, select, 2);
+    redis->database = status == 0 ? database : redis->database;
+    return status;
+}
+
 static int open_database(struct redis_link *redis, const char *server, uint8_t database)
 {
-    int status = link_open(&redis->channel, server, greet);
-    if (status == 0 && database != redis->database) {
-        char number[4];
-        (void)snprintf(number, sizeof number, "%u", database);
-        const struct slice select[] = {slice_of_string("SELECT"), slice_of_string(number)};
-        status = prepare(redis, select, 2);
-        redis->database = status == 0 ? database : redis->database;
-    }
-    return status;
+    const int status = link_open(&redis->channel, server, greet);
+    return status != 0 ? status : select_database(redis, database);
 }
 
 static int execute(struct redis_link *redis, bool is_write, const struct slice *words, size_t count)
@@ -238,6 +255,89 @@ int redis_link_call_at(struct redis_link *redis, enum redis_target target, uint8
     int status = open_target(redis, target, database);
     if (status == 0) {
         status = execute(redis, target == REDIS_TO_LEADER, words, count);
+    }
+    return finish(redis, status, ret_reply);
+}
+
+/* ---- transactions ---- */
+
+/* Sends a KV.FENCE for each watched key. */
+static int send_fences(struct redis_link *redis, const struct transaction *transaction)
+{
+    int status = 0;
+    struct reader keys = reader_of(buf_slice(&transaction->watched));
+    while (status == 0 && keys.left > 0) {
+        const struct watched_revision watched = transaction_next_watched(&keys);
+        const struct decimal revision = decimal(watched.revision);
+        const struct slice words[] = {slice_of_string("KV.FENCE"), watched.key,
+                                      slice_of_string(revision.text)};
+        status = select_database(redis, watched.database);
+        status = status != 0 ? status : prepare(redis, words, 3);
+    }
+    return status;
+}
+
+/* Tries each database first: if a queued SELECT failed, EXEC would continue in the wrong one. */
+static int try_databases(struct redis_link *redis, const struct transaction *transaction)
+{
+    struct reader commands = reader_of(buf_slice(&transaction->commands));
+    struct buf scratch = {0};
+    uint32_t tried = 0;
+    int status = 0;
+    while (status == 0 && commands.left > 0) {
+        const uint8_t database = transaction_next_command(&commands, &scratch).database;
+        status = (tried >> database & 1) != 0 ? 0 : select_database(redis, database);
+        tried |= 1U << database;
+    }
+    buf_done(&scratch);
+    return status != 0 ? status : select_database(redis, transaction->database);
+}
+
+/* Pipelines the commands, once the server has accepted MULTI. */
+static int send_queue(struct redis_link *redis, const struct transaction *transaction,
+                      uint8_t *ret_database)
+{
+    enum { PIPELINE_MAX = 1000 };
+    const struct slice multi = slice_of_string("MULTI");
+    struct reader commands = reader_of(buf_slice(&transaction->commands));
+    struct buf scratch = {0};
+    int status = prepare(redis, &multi, 1);
+    while (status == 0 && commands.left > 0) {
+        size_t sent = 0;
+        for (; sent < PIPELINE_MAX && commands.left > 0; sent++) {
+            const struct queued_command command = transaction_next_command(&commands, &scratch);
+            put_request(redis, command.words, command.count);
+            *ret_database = command.database;
+        }
+        for (; status == 0 && sent > 0; sent--) {
+            status = receive(redis);
+            status = status != 0 ? status : check_result(redis);
+        }
+    }
+    buf_done(&scratch);
+    return status;
+}
+
+int redis_link_transact(struct redis_link *redis, const struct transaction *transaction,
+                        struct kvapp_reply *ret_reply)
+{
+    const struct slice exec = slice_of_string("EXEC");
+    uint8_t database = transaction->database;
+    int status = open_target(redis, REDIS_TO_LEADER, database);
+    status = status != 0 ? status : send_fences(redis, transaction);
+    status = status != 0 ? status : try_databases(redis, transaction);
+    status = status != 0 ? status : send_queue(redis, transaction, &database);
+    if (status == 0) {
+        status = execute(redis, true, &exec, 1);
+    } else if (status == KV_ERR_OUTCOME_UNKNOWN) {
+        status = KV_ERR_CONNECTION; /* EXEC was not sent. */
+    }
+    if (status == 0 && reply_is_null(&(struct reply){.data = buf_slice(&redis->result)})) {
+        status = KV_ERR_CONDITION;
+    }
+    redis->database = database;
+    if (status != 0) {
+        channel_close(&redis->channel); /* This discards the transaction and its fences. */
     }
     return finish(redis, status, ret_reply);
 }

@@ -11,6 +11,7 @@
 #include "tools/shell/command_help.h"
 #include "tools/shell/commands.h"
 #include "tools/shell/keyspace/keyspace.h"
+#include "tools/shell/output_result.h"
 #include "tools/shell/shell.h"
 #include "tools/shell/steps.h"
 
@@ -331,6 +332,52 @@ static void use_client(struct cli *cli, struct kvapp_client *client)
     }
 }
 
+static void replace_client(struct cli *cli, struct kvapp_client *client)
+{
+    keyspace_close_links(cli);
+    kvapp_client_free(cli->client);
+    use_client(cli, client);
+}
+
+static bool fits_text(struct slice word, size_t size)
+{
+    return word.size < size && (word.size == 0 || memchr(word.data, '\0', word.size) == NULL);
+}
+
+enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call)
+{
+    struct cli_connection *connection = cli->connection;
+    if (cli->output.program != NULL || connection == NULL) {
+        return output_usage(&cli->output, "Error: auth works only in the shell; --user NAME logs "
+                                          "in and prompts for the password");
+    }
+    const struct slice user = call->count == 2 ? call->arguments[0] : slice_of_string("default");
+    const struct slice password = call->arguments[call->count - 1];
+    if (user.size == 0 || !fits_text(user, sizeof connection->user) ||
+        !fits_text(password, sizeof connection->password)) {
+        return output_usage(&cli->output, "Error: the user name is empty, or the name or password "
+                                          "is too long or contains a zero byte");
+    }
+    text_copy(connection->user, sizeof connection->user, user);
+    text_copy(connection->password, sizeof connection->password, password);
+    connection->options.user = connection->user;
+    connection->options.password = connection->password;
+    connection->has_password_file = false;
+    struct kvapp_client *client;
+    int err = kvapp_client_new(&connection->options, &client);
+    if (err != 0) {
+        return output_error(&cli->output, err, connection->reason);
+    }
+    replace_client(cli, client);
+    struct kvapp_peers peers;
+    err = kvapp_members(client, &peers);
+    if (err != 0 && !(err == KV_ERR_LOGIN && grpc_link_connects(keyspace_etcd_link(cli), true))) {
+        return cli_show_error(cli, err);
+    }
+    cli->has_failed_login = false;
+    return output_status(&cli->output, "OK");
+}
+
 /* As long as the files are the same, the client stays: it has learned where the other servers
  * are. */
 void cli_read_login_again(struct cli *cli)
@@ -351,9 +398,7 @@ void cli_read_login_again(struct cli *cli)
         return;
     }
     connection->files_stamp = stamp;
-    keyspace_close_links(cli);
-    kvapp_client_free(cli->client);
-    use_client(cli, client);
+    replace_client(cli, client);
 }
 
 void cli_copy_init(struct cli *copy, struct cli_connection *connection, const struct cli *cli)

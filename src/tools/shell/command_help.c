@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/edit_distance.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 /* ---- help ---- */
@@ -131,8 +132,14 @@ enum exit_status command_help_run(struct cli *cli, const struct cli_call *call)
 
 /* Returns the command whose name is closest to a mistyped one, or NULL. Those of kvapp's own come
  * first, and of several that are equally close the first one is returned. */
-static const char *nearest_command(struct slice name)
+static const char *nearest_command(struct slice typed)
 {
+    char lower[64] = "";
+    const struct slice name =
+        slice_of(lower, typed.size < sizeof lower ? typed.size : sizeof lower);
+    for (size_t i = 0; i < name.size; i++) {
+        lower[i] = (char)tolower(typed.data[i]);
+    }
     const char *nearest = NULL;
     size_t nearest_distance = SIZE_MAX;
     struct cli_row_command scratch;

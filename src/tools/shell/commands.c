@@ -2,7 +2,6 @@
 
 #include "tools/backup/commands_backup.h"
 #include "tools/common/advice.h"
-#include "tools/common/clock.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/commands_config.h"
 #include "tools/shell/commands_keys.h"
@@ -13,17 +12,15 @@
 #include "tools/shell/range/commands_range.h"
 #include "tools/shell/range/commands_watch.h"
 #include "tools/shell/redis/commands_types.h"
-#include "tools/shell/redis/notes.h"
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/status.h"
-#include "tools/shell/steps.h"
 #include "tools/shell/top/top.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
 
-#include <ctype.h>
 #include <stdio.h>
+#include <unistd.h>
 
 enum {
     STATUS_WAIT_MS = 1000, /* a member that does not reply within this time is unreachable */
@@ -64,9 +61,8 @@ enum exit_status cli_show_error(struct cli *cli, int status)
     return output_error(&cli->output, status, kvapp_client_error(cli->client));
 }
 
-/* Prints the usage and, unless it is NULL, a line with an explanation. */
-static enum exit_status show_usage_with(struct cli *cli, const struct cli_command *command,
-                                        const char *explanation)
+enum exit_status cli_show_usage_with(struct cli *cli, const struct cli_command *command,
+                                     const char *explanation)
 {
     return output_usage(&cli->output, "Usage: %s%s%s%s%s%s", output_program(&cli->output),
                         command->name, command->arguments[0] == '\0' ? "" : " ", command->arguments,
@@ -75,7 +71,7 @@ static enum exit_status show_usage_with(struct cli *cli, const struct cli_comman
 
 enum exit_status cli_show_usage(struct cli *cli, const struct cli_command *command)
 {
-    return show_usage_with(cli, command, NULL);
+    return cli_show_usage_with(cli, command, NULL);
 }
 
 bool cli_parse_number(struct cli *cli, enum option_type type, const char *what, struct slice word,
@@ -127,9 +123,19 @@ static enum exit_status run_quit(struct cli *cli, const struct cli_call *call)
     return EXIT_DONE;
 }
 
+static enum exit_status run_clear(struct cli *cli, const struct cli_call *call)
+{
+    (void)call;
+    if (isatty(fileno(cli->output.out))) {
+        (void)fputs("\033[H\033[2J", cli->output.out);
+    }
+    return EXIT_DONE;
+}
+
 static const struct cli_command own_commands[] = {
     {
         .name = "get",
+        .has_namesake = true,
         .arguments = "<key>",
         .help = "Print the value of a key",
         .details = "-x writes the exact bytes of the value, without a newline:\n"
@@ -173,6 +179,7 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "scan",
+        .has_namesake = true,
         .arguments = "[prefix] [--limit N] [--start KEY] [--end KEY]",
         .help = "Print the keys of strings with their values, separated by a tab",
         .arguments_max = 1,
@@ -211,6 +218,7 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "incr",
+        .has_namesake = true,
         .arguments = "<key> [number]",
         .help = "Add 1, or this number, to the number in a key, and print the result",
         .arguments_min = 1,
@@ -220,6 +228,7 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "append",
+        .has_namesake = true,
         .arguments = "<key> <value>",
         .help = "Append to the value of a key",
         .details = "\"\" is an empty value, and -- precedes a value that starts with a dash.\n"
@@ -232,6 +241,7 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "expire",
+        .has_namesake = true,
         .arguments = "<key> <ms>",
         .help = "Delete a key automatically after this time; 0: never",
         .details = "The time is in milliseconds unless it has a unit: 250ms, 60s, 5m, 2h, 1d.",
@@ -242,6 +252,7 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "ttl",
+        .has_namesake = true,
         .arguments = "<key>",
         .help = "Print the milliseconds until a key expires, or never",
         .arguments_min = 1,
@@ -251,6 +262,7 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "select",
+        .has_namesake = true,
         .arguments = "<keyspace>",
         .help = "Use a Redis database from 0 to 15, or etcd's keyspace: select etcd",
         .details = KEYSPACE_ETCD_COMMANDS ". Outside the shell, use --keyspace.",
@@ -260,12 +272,16 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "watch",
+        .has_namesake = true,
         .arguments = "[prefix] [--from REVISION] [--limit N]",
         .help = "Print each change to keys that begin with prefix, until Ctrl-C",
-        .details = "Each line shows the revision, database, event and key. The change stream must "
-                   "be enabled, and the user needs permission to read it:\n"
-                   "    kvapp client config set changes-stream changes",
-        .arguments_max = 1,
+        .details =
+            "Each line shows the revision, database, event and key. The change stream must "
+            "be enabled, and the user needs permission to read it:\n"
+            "    kvapp client config set changes-stream changes\n"
+            "In the shell, this is Redis's WATCH if it has several keys, or if a later line of the "
+            "file is MULTI.",
+        .arguments_max = SIZE_MAX,
         .needs_no_session = true,
         .options = OWNER_WATCH,
         .keys = KEYS_OF_REDIS,
@@ -334,17 +350,19 @@ static const struct cli_command own_commands[] = {
     },
     {
         .name = "config",
+        .has_namesake = true,
         .arguments = "get [pattern] | set <option> <value> | save",
         .help =
             "Show or change options and cluster-wide settings; save writes the configuration files",
         .arguments_min = 1,
-        .arguments_max = 3,
+        .arguments_max = SIZE_MAX,
         .options = OWNER_CLIENT_CONFIG,
         .has_subcommands = true,
         .run = commands_config_run,
     },
     {
         .name = "acl",
+        .has_namesake = true,
         .arguments = "list|getuser|whoami|setuser|deluser ...",
         .help = "Show or change users and their permissions",
         .details = "    acl list                     all users with their rules\n"
@@ -410,13 +428,22 @@ static const struct cli_command own_commands[] = {
         .arguments = "[command]",
         .help = "Show this help, or the help of one command",
         .arguments_max = SIZE_MAX, /* `help member add` is about member */
+        .is_local = true,
         .run = command_help_run,
+    },
+    {
+        .name = "clear",
+        .arguments = "",
+        .help = "Clear the screen",
+        .is_local = true,
+        .run = run_clear,
     },
     {
         .name = "quit",
         .other_name = "exit",
         .arguments = "",
         .help = "Exit the shell",
+        .is_local = true,
         .run = run_quit,
     },
     {0},
@@ -447,143 +474,4 @@ const struct cli_command *cli_command_find(struct slice name, struct cli_row_com
 {
     const struct cli_command *own = cli_command_find_own(name);
     return own != NULL ? own : commands_types_find(name, scratch);
-}
-
-/* Returns an option that belongs to another command, or NULL. On the command line, the
- * options of all commands are parsed together. */
-static const struct option *misplaced_option(const struct cli_command *command,
-                                             const struct options *options)
-{
-    for (size_t i = 0; i < OPTION_COUNT; i++) {
-        unsigned owners = option_table[i].owners & OWNERS_OF_COMMANDS;
-        if (owners != 0 && (owners & command->options) == 0 &&
-            options_given(options, (enum option_id)i)) {
-            return &option_table[i];
-        }
-    }
-    return NULL;
-}
-
-/* Reports an option that belongs to other commands, and names these commands. */
-static enum exit_status refuse_misplaced(struct cli *cli, const struct cli_command *command,
-                                         const struct option *option)
-{
-    struct buf owners = {0};
-    const char *joint = "; it belongs to ";
-    for (const struct cli_command *other = own_commands; other->name != NULL; other++) {
-        if ((other->options & option->owners) != 0) {
-            buf_print(&owners, "%s%s", joint, other->name);
-            joint = ", ";
-        }
-    }
-    (void)output_usage(&cli->output, "Error: %s has no option --%s%.*s", command->name,
-                       option->name, (int)owners.size, (const char *)owners.data);
-    buf_done(&owners);
-    return EXIT_USAGE;
-}
-
-/* Runs a command with its subcommand in lower case. */
-static enum exit_status run_subcommand(struct cli *cli, const struct cli_call *call)
-{
-    struct slice arguments[3];
-    char name[16] = "";
-    CHECK(call->count <= sizeof arguments / sizeof arguments[0]);
-    if (call->count == 0 || call->arguments[0].size >= sizeof name) {
-        return call->command->run(cli, call);
-    }
-    memcpy(arguments, call->arguments, call->count * sizeof arguments[0]);
-    for (size_t i = 0; i < arguments[0].size; i++) {
-        name[i] = (char)tolower(arguments[0].data[i]);
-    }
-    arguments[0] = slice_of(name, arguments[0].size);
-    struct cli_call lowered = *call;
-    lowered.arguments = arguments;
-    return call->command->run(cli, &lowered);
-}
-
-static enum exit_status run_checked(struct cli *cli, const struct cli_call *call)
-{
-    const struct option *misplaced = misplaced_option(call->command, call->options);
-    if (misplaced != NULL) {
-        return refuse_misplaced(cli, call->command, misplaced);
-    }
-    if (call->count < call->command->arguments_min || call->count > call->command->arguments_max) {
-        bool lacks_last = call->count > 0 && call->count + 1 == call->command->arguments_min;
-        bool takes_none = call->command->arguments_max == 0;
-        (void)show_usage_with(cli, call->command,
-                              lacks_last || takes_none ? call->command->details : NULL);
-        notes_after_usage(cli, call);
-        return EXIT_USAGE;
-    }
-    if (!keyspace_enter(cli, call->command)) {
-        return EXIT_USAGE;
-    }
-    uint64_t start_ns = clock_now_ns();
-    enum exit_status exit_status =
-        call->command->has_subcommands ? run_subcommand(cli, call) : call->command->run(cli, call);
-    if (exit_status == EXIT_DONE) {
-        notes_after_success(cli, call);
-    } else if (exit_status == EXIT_USAGE) {
-        notes_after_usage(cli, call);
-    }
-    steps_print(cli);
-    if (cli->verbose) {
-        (void)fflush(cli->output.out);
-        (void)fprintf(cli->remarks, "(leader %llu, %.3f ms)\n",
-                      (unsigned long long)kvapp_client_leader(cli->client),
-                      (double)(clock_now_ns() - start_ns) / 1e6);
-    }
-    return exit_status;
-}
-
-/* `put --help` in the shell. The parser rejects it, since only `kvapp client` has that option. */
-static bool asks_for_help(const struct slice *words, size_t count)
-{
-    for (size_t i = 0; i < count; i++) {
-        if (slice_equal(words[i], slice_of_string("--help")) ||
-            slice_equal(words[i], slice_of_string("-h"))) {
-            return true;
-        }
-    }
-    return false;
-}
-
-enum exit_status cli_command_run(struct cli *cli, const struct slice *words, size_t count,
-                                 const struct options *options)
-{
-    if (count == 0) {
-        return EXIT_DONE;
-    }
-    struct cli_row_command scratch;
-    const struct cli_command *command = cli_command_find(words[0], &scratch);
-    if (command == NULL) {
-        return command_help_reject(cli, words[0]);
-    }
-    struct cli_call call = {.command = command,
-                            .arguments = words + 1,
-                            .count = count - 1,
-                            .options = options,
-                            .has_capitals = isupper(words[0].data[0]) != 0};
-    if (options != NULL) {
-        return run_checked(cli, &call);
-    }
-    struct options parsed;
-    char sentence[OPTIONS_ERROR_SIZE];
-    const bool has_rules = options_precede_rules(words, count); /* such as -@dangerous */
-    if (options_parse_words(command->options, call.arguments, has_rules ? 0 : call.count, &parsed,
-                            sentence, sizeof sentence) != 0) {
-        if (asks_for_help(call.arguments, call.count)) {
-            command_help_print(cli->output.out, command, output_program(&cli->output));
-            return EXIT_DONE;
-        }
-        return output_usage(&cli->output, "Error: %s", sentence);
-    }
-    if (!has_rules) {
-        call.arguments = parsed.arguments;
-        call.count = parsed.argument_count;
-    }
-    call.options = &parsed;
-    enum exit_status exit_status = run_checked(cli, &call);
-    options_done(&parsed);
-    return exit_status;
 }

@@ -8,7 +8,19 @@
 #include "config/options.h"
 #include "tools/common/cli.h"
 #include "tools/connection/links.h"
+#include "tools/connection/transaction.h"
 #include "tools/shell/output.h"
+
+/* The transaction of the shell: redis/multi.h. */
+struct cli_multi {
+    struct transaction transaction;
+    struct buf lines;  /* a u64 for each queued command: its line in the file */
+    size_t line;       /* of MULTI */
+    unsigned keyspace; /* selected at MULTI */
+    bool is_open;
+    bool is_aborted;
+    bool has_failed_watch;
+};
 
 /* The state that all commands share. */
 struct cli {
@@ -19,6 +31,10 @@ struct cli {
     struct redis_link *redis; /* NULL until first use */
     struct grpc_link *etcd;   /* NULL until first use */
     unsigned notes_used;      /* of the limit in redis/notes.c */
+    unsigned warnings_used;   /* of the same limit */
+    struct cli_multi multi;
+    bool is_multi_ahead;   /* During `watch`: a later line of the input begins a transaction. */
+    bool has_failed_login; /* Commands are refused until `auth` succeeds. */
     uint32_t timeout_ms;
     bool uses_tls;    /* The connections are encrypted. */
     bool verbose;     /* after each command, print the leader and the time it took */
@@ -83,6 +99,8 @@ struct cli_command {
     enum cli_keys keys;
     enum redis_target target;  /* if the command is sent in the Redis protocol */
     bool has_subcommands;      /* The first argument is a subcommand, in any letter case. */
+    bool has_namesake;         /* Redis has a command of this name. */
+    bool is_local;             /* It also runs in a transaction, and after a failed login. */
     bool prints_value;         /* with its arguments and -x, the command prints exact bytes */
     bool needs_no_session;     /* Its writes may be applied twice. */
     enum option_owner options; /* the command's own options, such as OWNER_RANGE; 0: none */
@@ -117,6 +135,19 @@ const struct cli_command *cli_command_find(struct slice name, struct cli_row_com
  */
 enum exit_status cli_command_run(struct cli *cli, const struct slice *words, size_t count,
                                  const struct options *options);
+
+/* The same in the shell, where all of `words` are arguments. */
+enum exit_status cli_command_run_verbatim(struct cli *cli, const struct slice *words, size_t count);
+
+/* Whether the command can run with the current login and keyspace. If not, prints why. */
+bool cli_may_run(struct cli *cli, const struct cli_command *command);
+
+/* Redis's AUTH: replaces the client by one with another login. */
+enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call);
+
+/* Prints the usage and, unless it is NULL, a line with an explanation. Returns EXIT_USAGE. */
+enum exit_status cli_show_usage_with(struct cli *cli, const struct cli_command *command,
+                                     const char *explanation);
 
 /* Prints "Usage: ..." for the command, as an error. Returns EXIT_USAGE. */
 enum exit_status cli_show_usage(struct cli *cli, const struct cli_command *command);

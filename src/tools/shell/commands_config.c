@@ -1,12 +1,13 @@
 /*
  * Each server has its own options, so a command goes to every member, or to that of --node-id. A
  * list shows a value once for all servers that have it. Cluster-wide settings are in the store, and
- * one call reads or changes them.
+ * one call reads or changes them. Redis's parameters, such as `save`, go over Redis connections.
  */
 #include "tools/shell/commands_config.h"
 
 #include "config/config_file.h"
 #include "tools/common/text_table.h"
+#include "tools/shell/output_result.h"
 
 #include "base/glob.h"
 #include "base/memory.h"
@@ -102,7 +103,39 @@ static void print_errors(struct cli *cli, const json_t *errors)
     }
 }
 
+/* Sends the command to one server as Redis's CONFIG. The caller frees *ret_link, which owns the
+ * reply. */
+static int call_redis(struct cli *cli, const struct cli_call *call, const char *address,
+                      struct redis_link **ret_link, struct kvapp_reply *ret_reply)
+{
+    struct slice *words = memory_new(call->count + 1, sizeof *words);
+    words[0] = slice_of_string("config");
+    memcpy(words + 1, call->arguments, call->count * sizeof *words);
+    *ret_link = redis_link_new(cli->client, address, 0);
+    const int status = redis_link_call(*ret_link, 0, words, call->count + 1, ret_reply);
+    free(words);
+    return status;
+}
+
 /* ---- get ---- */
+
+/* Prints the parameters of any server, or of that of --node-id, as Redis's CONFIG GET does. Returns
+ * EXIT_NOT, without printing, if there are none. */
+static enum exit_status get_from_redis(struct cli *cli, const struct cli_call *call,
+                                       const struct kvapp_peers *peers)
+{
+    struct redis_link *link;
+    struct kvapp_reply reply;
+    const char *address =
+        options_typed(call->options, OPTION_NODE_ID) ? peers->at[0].address : NULL;
+    const int status = call_redis(cli, call, address, &link, &reply);
+    const enum exit_status exit_status = status != 0 ? cli_show_error(cli, status)
+                                         : output_result_is_empty(&reply)
+                                             ? EXIT_NOT
+                                             : output_result(&cli->output, &reply, NULL);
+    redis_link_free(link);
+    return exit_status;
+}
 
 static void add_option(void *context, const struct kvapp_option *option)
 {
@@ -228,7 +261,7 @@ static enum exit_status run_get(struct cli *cli, const struct cli_call *call,
     struct config_table table = {.pattern = named == NULL ? pattern : slice_of_string(named->name)};
     json_t *errors = json_array();
     enum exit_status worst = EXIT_DONE;
-    for (size_t i = 0; i < peers->count; i++) {
+    for (size_t i = 0; call->count <= 2 && i < peers->count; i++) {
         table.server = i;
         const int status = kvapp_config_list(cli->client, peers->at[i].address, add_option, &table);
         if (status != 0) {
@@ -237,10 +270,18 @@ static enum exit_status run_get(struct cli *cli, const struct cli_call *call,
         }
     }
     /* The servers' own options are of use without a leader, too. */
-    const int status = matches_setting(table.pattern) ? add_settings(cli, &table, peers->count) : 0;
+    const int status = call->count <= 2 && matches_setting(table.pattern)
+                           ? add_settings(cli, &table, peers->count)
+                           : 0;
     if (status != 0 && table.count == 0) {
         json_decref(errors);
         return cli_show_error(cli, status);
+    }
+    const enum exit_status of_redis =
+        worst == EXIT_DONE && table.count == 0 ? get_from_redis(cli, call, peers) : EXIT_NOT;
+    if (of_redis != EXIT_NOT) {
+        json_decref(errors);
+        return of_redis;
     }
     if (status != 0 && !cli->output.json) {
         (void)fprintf(cli->output.complaints, "Note: the cluster-wide settings are missing: %s\n",
@@ -257,6 +298,7 @@ static enum exit_status run_get(struct cli *cli, const struct cli_call *call,
     }
     if (worst == EXIT_DONE && table.count == 0) {
         worst = EXIT_NOT;
+        cli->output.has_missed = true;
         if (!cli->output.json) {
             (void)fprintf(cli->output.complaints,
                           "No option has such a name; '%sconfig get' lists all\n",
@@ -274,6 +316,17 @@ static int change(struct cli *cli, const struct cli_call *call, const char *addr
 {
     if (call->count == 1) {
         return kvapp_config_save(cli->client, address);
+    }
+    if (call->count > 3 || config_file_option(call->arguments[1]) == NULL) {
+        struct redis_link *link;
+        struct kvapp_reply reply;
+        const int status = call_redis(cli, call, address, &link, &reply);
+        redis_link_free(link);
+        /* For a mistyped name, the native request has the better error. */
+        if (call->count > 3 || status == 0 ||
+            strstr(kvapp_client_error(cli->client), "CONFIG SET failed") != NULL) {
+            return status;
+        }
     }
     const struct kvapp_option option = {
         .name = (const char *)call->arguments[1].data,
@@ -370,8 +423,9 @@ static enum exit_status run_change_setting(struct cli *cli, const struct cli_cal
 enum exit_status commands_config_run(struct cli *cli, const struct cli_call *call)
 {
     const struct slice verb = call->arguments[0];
-    const bool gets = slice_equal(verb, slice_of_string("get")) && call->count <= 2;
-    const bool sets = slice_equal(verb, slice_of_string("set")) && call->count == 3;
+    const bool gets = slice_equal(verb, slice_of_string("get"));
+    const bool sets =
+        slice_equal(verb, slice_of_string("set")) && call->count >= 3 && call->count % 2 == 1;
     const bool saves = slice_equal(verb, slice_of_string("save")) && call->count == 1;
     if (!gets && !sets && !saves) {
         return cli_show_usage(cli, call->command);
@@ -381,7 +435,8 @@ enum exit_status commands_config_run(struct cli *cli, const struct cli_call *cal
     if (found != EXIT_DONE) {
         return found;
     }
-    const struct option *option = sets ? config_file_option(call->arguments[1]) : NULL;
+    const struct option *option =
+        sets && call->count == 3 ? config_file_option(call->arguments[1]) : NULL;
     if (option != NULL && option->is_cluster_wide) {
         return run_change_setting(cli, call, option, peers.count);
     }

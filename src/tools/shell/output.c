@@ -375,6 +375,7 @@ void output_failure(struct output *output, struct slice key, const struct kvapp_
                     const char *detail)
 {
     CHECK(reply->status != 0);
+    output->has_missed = reply->status == KV_ERR_NOT_FOUND || reply->status == KV_ERR_CONDITION;
     if (!output->json) {
         print_failure(output, key, reply, detail);
         return;
@@ -470,6 +471,22 @@ enum exit_status output_outcome(struct output *output, const struct kvapp_reply 
     return is_applied ? EXIT_DONE : EXIT_NOT;
 }
 
+/* ---- other errors ---- */
+
+static void print_message(struct output *output, const char *name, const char *prefix,
+                          const char *message)
+{
+    if (output->json) {
+        json_t *object = new_object(false);
+        set_error(object, name, message);
+        set_line(output, object);
+        output_json(output, object);
+    } else {
+        print_line_number(output);
+        (void)fprintf(output->complaints, "%s%s\n", prefix, message);
+    }
+}
+
 enum exit_status output_usage(struct output *output, const char *format, ...)
 {
     struct buf sentence = {0};
@@ -478,17 +495,15 @@ enum exit_status output_usage(struct output *output, const char *format, ...)
     buf_vprint(&sentence, format, arguments);
     va_end(arguments);
     buf_put_u8(&sentence, 0);
-    if (output->json) {
-        json_t *object = new_object(false);
-        set_error(object, "usage", (const char *)sentence.data);
-        set_line(output, object);
-        output_json(output, object);
-    } else {
-        print_line_number(output);
-        (void)fprintf(output->complaints, "%s\n", (const char *)sentence.data);
-    }
+    print_message(output, "usage", "", (const char *)sentence.data);
     buf_done(&sentence);
     return EXIT_USAGE;
+}
+
+enum exit_status output_refusal(struct output *output, const char *name, const char *message)
+{
+    print_message(output, name, "Error: ", message);
+    return EXIT_NOT;
 }
 
 /* ---- lists ---- */

@@ -28,6 +28,7 @@ struct output {
     bool exact; /* print a value as its bytes and nothing else: unchanged, without a newline */
     bool quiet; /* leave out what is no result, such as greetings and progress */
     bool has_escaped; /* a byte was printed as an escape */
+    bool has_missed;  /* The last reply was a missing key or an unmet condition, not an error. */
     size_t line;      /* of the file of commands, for errors; 0: the commands come from elsewhere */
     struct buf scratch;
 };
@@ -71,6 +72,9 @@ void output_failure(struct output *output, struct slice key, const struct kvapp_
 
 /* The same for a request that has no key. Returns the exit status. */
 enum exit_status output_error(struct output *output, int status, const char *detail);
+
+/* Prints an error that has no status; `name` is its name in JSON. Returns EXIT_NOT. */
+enum exit_status output_refusal(struct output *output, const char *name, const char *message);
 
 /* Reports a wrong command with a sentence. Returns EXIT_USAGE. */
 __attribute__((format(printf, 2, 3))) enum exit_status output_usage(struct output *output,

@@ -1,6 +1,7 @@
 #include "tools/shell/output_result.h"
 
 #include "base/assert.h"
+#include "base/escape.h"
 #include "base/number.h"
 #include "base/utf8.h"
 
@@ -228,6 +229,7 @@ enum exit_status output_result(struct output *output, const struct kvapp_reply *
                                const char *if_empty)
 {
     const bool is_null = first_value(reply).kind == KVAPP_VALUE_NULL;
+    output->has_missed = is_null;
     if (output->json) {
         json_t *object =
             json_pack("{s:b, s:o, s:I}", "ok", 1, "result", json_of_result(output, reply),
@@ -242,4 +244,77 @@ enum exit_status output_result(struct output *output, const struct kvapp_reply *
         (void)fprintf(output->complaints, "%s\n", if_empty != NULL ? if_empty : "Nothing found");
     }
     return is_null ? EXIT_NOT : EXIT_DONE;
+}
+
+enum exit_status output_status(struct output *output, const char *word)
+{
+    if (output->json) {
+        output_json(output, json_pack("{s:b, s:s}", "ok", 1, "result", word));
+    } else {
+        (void)fprintf(output->out, "%s\n", word);
+    }
+    return EXIT_DONE;
+}
+
+/* ---- transactions ---- */
+
+/* Returns the result at *cursor, with the values that it consists of. */
+static struct kvapp_reply next_result(const struct kvapp_reply *all, size_t *cursor)
+{
+    const size_t start = *cursor;
+    struct kvapp_value value;
+    for (size_t left = 1; left > 0 && kvapp_reply_value(all, cursor, &value); left--) {
+        left += value.count;
+    }
+    return (struct kvapp_reply){.data = (const uint8_t *)all->data + start,
+                                .size = *cursor - start};
+}
+
+static void add_error(struct output *output, size_t index, const struct kvapp_value *error,
+                      json_t *errors)
+{
+    struct buf text = {0};
+    escape_text(slice_of(error->bytes, error->size), &text);
+    buf_put_u8(&text, 0);
+    const char *message = (const char *)text.data;
+    output_add(errors, json_pack("{s:I, s:o}", "index", (json_int_t)index, "message",
+                                 output_json_text(message)));
+    if (!output->json) {
+        (void)output_refusal(output, "invalid", message);
+    }
+    buf_done(&text);
+}
+
+enum exit_status output_transaction(struct output *output, const struct kvapp_reply *reply,
+                                    struct slice lines)
+{
+    const size_t exec_line = output->line;
+    struct reader numbers = reader_of(lines);
+    json_t *errors = json_array();
+    struct kvapp_value all = {0};
+    size_t cursor = 0;
+    (void)kvapp_reply_value(reply, &cursor, &all);
+    for (size_t i = 0; i < all.count; i++) {
+        const struct kvapp_reply result = next_result(reply, &cursor);
+        const struct kvapp_value first = first_value(&result);
+        output->line = (size_t)reader_u64(&numbers);
+        if (first.kind == KVAPP_VALUE_ERROR) {
+            add_error(output, i, &first, errors);
+        } else if (!output->json && output_result_is_empty(&result)) {
+            (void)fputc('\n', output->out);
+        } else if (!output->json) {
+            print_values(output, &result);
+        }
+    }
+    output->line = exec_line;
+    const bool is_ok = json_array_size(errors) == 0;
+    if (output->json) {
+        output_json(output, json_pack("{s:b, s:o, s:O, s:I}", "ok", is_ok, "result",
+                                      json_of_result(output, reply), "errors", errors, "revision",
+                                      (json_int_t)reply->revision));
+    } else if (!is_ok) {
+        (void)fputs("The other commands of the transaction were applied\n", output->complaints);
+    }
+    json_decref(errors);
+    return is_ok ? EXIT_DONE : EXIT_NOT;
 }

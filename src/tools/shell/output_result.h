@@ -16,6 +16,19 @@
 enum exit_status output_result(struct output *output, const struct kvapp_reply *reply,
                                const char *if_empty);
 
+/* Prints a word such as "OK" as the result. Returns EXIT_DONE. */
+enum exit_status output_status(struct output *output, const char *word);
+
+/*
+ * Prints the array that EXEC returns: each result as if its command had run alone, and a null as an
+ * empty line. `lines` has a u64 for each command: its line in the file. Returns EXIT_NOT if a
+ * command has failed. In JSON, "errors" then has its place in "result":
+ *
+ *     {"ok":false,"result":["OK","..."],"errors":[{"index":1,"message":"..."}],"revision":12}
+ */
+enum exit_status output_transaction(struct output *output, const struct kvapp_reply *reply,
+                                    struct slice lines);
+
 /* Whether the result is a null, or a collection without elements. */
 bool output_result_is_empty(const struct kvapp_reply *reply);
 

@@ -1,13 +1,12 @@
 /*
  *     shell_run ──► connect ──► terminal: editor_next ──────────┐
- *                      └──────► file or pipe: line_input_next ──┴─► run_line ──► cli_command_run
+ *                      └──────► file or pipe: line_input_next ──┴─► run_line ──► line_run
  *
  * Ctrl-C ends a waiting command. On a terminal, the shell then shows its prompt again. Otherwise,
  * it prints the outcome of the command and ends.
  */
 #include "tools/shell/shell.h"
 
-#include "config/lookalike.h"
 #include "tools/common/advice.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
@@ -15,7 +14,9 @@
 #include "tools/shell/completion.h"
 #include "tools/shell/editor.h"
 #include "tools/shell/keyspace/keyspace.h"
-#include "tools/shell/shell_words.h"
+#include "tools/shell/line.h"
+#include "tools/shell/redis/multi.h"
+#include "tools/shell/redis/notes.h"
 #include "tools/shell/status/status.h"
 
 #include "base/limits.h"
@@ -33,8 +34,8 @@ enum {
 
 struct shell {
     struct cli *cli;
-    bool connected; /* the shell has printed that it is connected */
-    struct shell_words words;
+    bool connected;  /* the shell has printed that it is connected */
+    bool needs_auth; /* The servers require a login, which the first command may supply. */
 };
 
 /* Prints a line for people. With --json and --quiet, standard output contains only replies. */
@@ -58,6 +59,23 @@ static bool is_refused(const struct shell *shell)
     return advice_unreachable_status(kvapp_client_error(shell->cli->client)) == KV_ERR_LOGIN;
 }
 
+/* After cli_get_status has failed: whether the shell can work in the etcd keyspace nevertheless. */
+static bool is_etcd_user(const struct shell *shell)
+{
+    struct cli *cli = shell->cli;
+    const struct kvapp_client_options *options = &cli->connection->options;
+    if (cli->keyspace == KEYSPACE_ETCD) { /* The certificate may name an etcd user. */
+        return options->password == NULL && options->tls_cert != NULL &&
+               grpc_link_connects(keyspace_etcd_link(cli), false);
+    }
+    if (options->password == NULL || !is_refused(shell) ||
+        !grpc_link_connects(keyspace_etcd_link(cli), true)) {
+        return false;
+    }
+    notes_print(cli, "this user exists only for etcd: use 'select etcd'");
+    return true;
+}
+
 /*
  * Waits until a leader is known, but no longer than a request timeout. Servers that have just
  * started need time to elect one. Returns whether any server replied. A refused login is not sent
@@ -67,12 +85,23 @@ static bool connect_cluster(struct shell *shell, bool on_terminal)
 {
     struct cli *cli = shell->cli;
     uint64_t deadline_ns = clock_now_ns() + (uint64_t)cli->timeout_ms * 1000000U;
+    /* An etcd user cannot log in with the native protocol, which `status` needs. */
+    const bool has_password = cli->connection->options.password != NULL;
+    if (cli->keyspace == KEYSPACE_ETCD && has_password &&
+        grpc_link_connects(keyspace_etcd_link(cli), true)) {
+        say_connected(shell);
+        return true;
+    }
     bool any = false;
     for (bool first = true;; first = false) {
         struct kvapp_member members[MEMBERS_MAX] = {0};
         size_t count = 0;
         any = cli_get_status(cli, members, &count);
         if (any && status_leader(members, count) != 0) {
+            say_connected(shell);
+            return true;
+        }
+        if (!any && is_etcd_user(shell)) {
             say_connected(shell);
             return true;
         }
@@ -99,31 +128,10 @@ static void report_unconnected(struct shell *shell, bool any)
     (void)fflush(shell->cli->output.complaints);
 }
 
-/* Files of commands may have comments, on lines of their own. */
-static bool is_comment(struct slice line)
-{
-    size_t at = 0;
-    while (at < line.size && (line.data[at] == ' ' || line.data[at] == '\t')) {
-        at++;
-    }
-    return at < line.size && line.data[at] == '#';
-}
-
 static enum exit_status run_line(struct shell *shell, struct slice line)
 {
-    if (is_comment(line)) {
-        return EXIT_DONE;
-    }
     struct cli *cli = shell->cli;
-    char sentence[128];
-    const enum exit_status exit_status =
-        shell_words_split(&shell->words, line, sentence, sizeof sentence) != 0
-            ? output_usage(&cli->output, "Error: %s", sentence)
-            : cli_command_run(cli, shell->words.at, shell->words.count, NULL);
-    char clause[LOOKALIKE_SENTENCE_SIZE];
-    if (exit_status == EXIT_USAGE && !cli->output.json && lookalike_explain(line, clause)) {
-        (void)fprintf(cli->output.complaints, "In this command, %s\n", clause);
-    }
+    const enum exit_status exit_status = line_run(cli, line);
     if (!shell->connected && kvapp_client_leader(cli->client) != 0) {
         say_connected(shell);
     }
@@ -147,30 +155,25 @@ static char *history_path(void)
     return path;
 }
 
-/* Whether the line ends within a quote, so that it continues on the next one. */
-static bool is_open(struct shell *shell, struct slice line)
-{
-    char sentence[128];
-    return !is_comment(line) &&
-           shell_words_split(&shell->words, line, sentence, sizeof sentence) == KV_ERR_INCOMPLETE;
-}
-
 static void run_terminal(struct shell *shell, struct editor *editor)
 {
     struct cli *cli = shell->cli;
     struct buf text = {0}; /* of a command, which may have several lines */
     struct slice line;
     while (!cli->quit) {
-        char prompt[32] = "kvapp> ";
+        char prompt[32];
         char name[KEYSPACE_NAME_SIZE];
-        if (cli->keyspace != 0) {
-            (void)snprintf(prompt, sizeof prompt, "kvapp[%s]> ",
-                           keyspace_name(cli->keyspace, name));
+        const char *mode = cli->multi.is_open ? "(TX)" : "";
+        if (cli->keyspace == 0) {
+            (void)snprintf(prompt, sizeof prompt, "kvapp%s> ", mode);
+        } else {
+            (void)snprintf(prompt, sizeof prompt, "kvapp[%s]%s> ",
+                           keyspace_name(cli->keyspace, name), mode);
         }
         switch (editor_next(editor, text.size == 0 ? prompt : "    \"> ", &line)) {
         case EDITOR_LINE:
             buf_append_slice(&text, line);
-            if (is_open(shell, buf_slice(&text))) {
+            if (line_is_open(buf_slice(&text))) {
                 buf_put_u8(&text, '\n');
             } else {
                 (void)run_line(shell, buf_slice(&text));
@@ -211,6 +214,9 @@ static void offer_keys(void *context, struct slice prefix, struct completion *co
     struct kvapp_reply reply = {0};
     struct kvapp_item item;
     size_t cursor = 0;
+    if (cli->keyspace == KEYSPACE_NONE || cli->has_failed_login) {
+        return;
+    }
     cli->give_up_ns = clock_now_ns() + KEYS_WAIT_NS;
     (void)keyspace_enter(cli, cli_command_find_own(slice_of_string("list")));
     const int status = keyspace_list(cli, &range, &reply);
@@ -247,6 +253,39 @@ static void say_bytes(const struct shell *shell, size_t line)
     }
 }
 
+/* Whether a later line, of those that have arrived, uses or cancels a WATCH. */
+static bool is_multi_ahead(struct line_input *input)
+{
+    for (struct slice text = line_input_peek(input); text.size > 0;) {
+        size_t size = 0;
+        while (size < text.size && text.data[size] != '\n' && text.data[size] != '\r') {
+            size++;
+        }
+        const struct slice name = line_name(slice_of(text.data, size));
+        if (slice_is_word(name, "multi") || slice_is_word(name, "unwatch")) {
+            return true;
+        }
+        size += size < text.size;
+        text = slice_of(text.data + size, text.size - size);
+    }
+    return false;
+}
+
+static enum exit_status run_input_line(struct shell *shell, struct line_input *input,
+                                       struct slice line)
+{
+    if (!slice_is_word(line_name(line), "watch")) {
+        return run_line(shell, line);
+    }
+    struct buf copy = {0};
+    buf_append_slice(&copy, line);
+    shell->cli->is_multi_ahead = is_multi_ahead(input);
+    const enum exit_status exit_status = run_line(shell, buf_slice(&copy));
+    shell->cli->is_multi_ahead = false;
+    buf_done(&copy);
+    return exit_status;
+}
+
 static enum exit_status run_pipe(struct shell *shell)
 {
     enum exit_status worst = EXIT_DONE;
@@ -254,6 +293,7 @@ static enum exit_status run_pipe(struct shell *shell)
     struct line_input input = {.file = STDIN_FILENO};
     struct slice line;
     const bool has_numbers = reads_file();
+    const bool stops = options_number(shell->cli->connection->given, OPTION_STOP_ON_ERROR) != 0;
     bool is_utf8 = true;
     while (!shell->cli->quit && !ferror(output->out)) {
         interrupt_release();
@@ -262,15 +302,31 @@ static enum exit_status run_pipe(struct shell *shell)
         if (!has_line) {
             break;
         }
+        if (shell->needs_auth && !line_is_blank(line)) {
+            if (!slice_is_word(line_name(line), "auth")) {
+                break;
+            }
+            shell->needs_auth = false;
+        }
         output->line = has_numbers ? input.number : 0;
         if (has_numbers && is_utf8 && !utf8_is_valid(line)) {
             is_utf8 = false;
             say_bytes(shell, input.number);
         }
-        const enum exit_status exit_status = run_line(shell, line);
+        output->has_missed = false;
+        const enum exit_status exit_status = run_input_line(shell, &input, line);
         worst = exit_status > worst ? exit_status : worst;
+        if (stops && exit_status != EXIT_DONE && !output->has_missed) {
+            (void)fprintf(shell->cli->remarks, "Stopped at line %zu because of --stop-on-error\n",
+                          input.number);
+            break;
+        }
     }
     output->line = 0;
+    if (shell->needs_auth) {
+        report_unconnected(shell, false);
+        worst = EXIT_NO_ANSWER;
+    }
     if (input.mistake != NULL) {
         (void)output_usage(output, "Error: %s", input.mistake);
         worst = input.encoding == TEXT_UNKNOWN ? EXIT_USAGE : EXIT_NO_ANSWER;
@@ -290,10 +346,14 @@ enum exit_status shell_run(struct cli *cli)
     }
     enum exit_status exit_status = EXIT_DONE;
     bool any = connect_cluster(&shell, editor != NULL);
-    if (!shell.connected) {
+    shell.needs_auth =
+        !any && editor == NULL && is_refused(&shell) && cli->connection->options.password == NULL;
+    if (!shell.connected && !shell.needs_auth) {
         report_unconnected(&shell, any);
     }
-    if (!any && (editor == NULL || is_refused(&shell))) {
+    if (shell.needs_auth) {
+        exit_status = run_pipe(&shell);
+    } else if (!any && (editor == NULL || is_refused(&shell))) {
         exit_status = EXIT_NO_ANSWER;
     } else {
         say(&shell, "Type 'help' for available commands, 'quit' to exit");
@@ -303,7 +363,8 @@ enum exit_status shell_run(struct cli *cli)
             exit_status = run_pipe(&shell);
         }
     }
-    shell_words_done(&shell.words);
+    const enum exit_status last = multi_done(cli);
+    exit_status = editor == NULL && last > exit_status ? last : exit_status;
     editor_free(editor);
     return exit_status;
 }

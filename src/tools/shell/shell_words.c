@@ -22,6 +22,7 @@ struct splitter {
     struct shell_words *words;
     struct slice line;
     size_t at;
+    bool is_redis; /* by the rules of redis-cli */
     char *error;
     size_t error_size;
 };
@@ -55,11 +56,19 @@ static int split_escape(struct splitter *splitter)
     case 'x':
         break;
     default:
+        if (splitter->is_redis) {
+            buf_put_u8(bytes, kind == 'a' ? '\a' : kind == 'b' ? '\b' : kind);
+            return 0;
+        }
         return refuse(splitter,
                       "in double quotes, a backslash must be followed by \\ \" n r t or xNN");
     }
     int high = splitter->at < line.size ? number_hex_digit(line.data[splitter->at]) : -1;
     int low = splitter->at + 1 < line.size ? number_hex_digit(line.data[splitter->at + 1]) : -1;
+    if ((high < 0 || low < 0) && splitter->is_redis) {
+        buf_put_u8(bytes, kind);
+        return 0;
+    }
     if (high < 0 || low < 0) {
         return refuse(splitter, "\\x needs two hexadecimal digits, as in \\x0a");
     }
@@ -80,6 +89,10 @@ static int split_quoted(struct splitter *splitter, uint8_t quote)
             }
             return 0;
         }
+        if (byte == '\\' && quote == '\'' && splitter->is_redis && splitter->at < line.size &&
+            line.data[splitter->at] == quote) {
+            byte = line.data[splitter->at++];
+        }
         if (byte != '\\' || quote == '\'') {
             buf_put_u8(&splitter->words->bytes, byte);
             continue;
@@ -93,11 +106,23 @@ static int split_quoted(struct splitter *splitter, uint8_t quote)
                      "a quote is not closed");
 }
 
+static bool is_quote(uint8_t byte)
+{
+    return byte == '"' || byte == '\'';
+}
+
+static bool ends_bare(const struct splitter *splitter, uint8_t byte)
+{
+    return splitter->is_redis
+               ? is_quote(byte) || (ascii_is_space(byte) && byte != '\v' && byte != '\f')
+               : ascii_is_space(byte);
+}
+
 static void split_bare(struct splitter *splitter)
 {
     struct slice line = splitter->line;
     size_t begin = splitter->at;
-    while (splitter->at < line.size && !ascii_is_space(line.data[splitter->at])) {
+    while (splitter->at < line.size && !ends_bare(splitter, line.data[splitter->at])) {
         splitter->at++;
     }
     buf_append(&splitter->words->bytes, line.data + begin, splitter->at - begin);
@@ -110,11 +135,12 @@ static void add_word(struct shell_words *words, size_t begin)
     buf_put_u8(&words->bytes, 0);
 }
 
-int shell_words_split(struct shell_words *words, struct slice line, char *error, size_t error_size)
+static int split(struct splitter splitter)
 {
-    struct splitter splitter = {
-        .words = words, .line = line, .error = error, .error_size = error_size};
+    struct shell_words *words = splitter.words;
+    const struct slice line = splitter.line;
     buf_clear(&words->bytes);
+    buf_clear(&words->quoted);
     words->count = 0;
     for (;;) {
         while (splitter.at < line.size && ascii_is_space(line.data[splitter.at])) {
@@ -124,17 +150,19 @@ int shell_words_split(struct shell_words *words, struct slice line, char *error,
             break;
         }
         size_t begin = words->bytes.size;
-        uint8_t first = line.data[splitter.at];
-        if (first == '"' || first == '\'') {
-            splitter.at++;
-            int err = split_quoted(&splitter, first);
+        if (!is_quote(line.data[splitter.at])) {
+            split_bare(&splitter);
+        }
+        const bool is_quoted = splitter.at < line.size && is_quote(line.data[splitter.at]);
+        if (is_quoted) {
+            const uint8_t quote = line.data[splitter.at++];
+            int err = split_quoted(&splitter, quote);
             if (err != 0) {
                 words->count = 0;
                 return err;
             }
-        } else {
-            split_bare(&splitter);
         }
+        buf_put_u8(&words->quoted, is_quoted);
         add_word(words, begin);
     }
     size_t offset = 0;
@@ -146,8 +174,31 @@ int shell_words_split(struct shell_words *words, struct slice line, char *error,
     return 0;
 }
 
+int shell_words_split(struct shell_words *words, struct slice line, char *error, size_t error_size)
+{
+    return split(
+        (struct splitter){.words = words, .line = line, .error = error, .error_size = error_size});
+}
+
+int shell_words_split_redis(struct shell_words *words, struct slice line, char *error,
+                            size_t error_size)
+{
+    return split((struct splitter){
+        .words = words, .line = line, .is_redis = true, .error = error, .error_size = error_size});
+}
+
+bool shell_words_equal(const struct shell_words *a, const struct shell_words *b)
+{
+    bool is_equal = a->count == b->count;
+    for (size_t i = 0; is_equal && i < a->count; i++) {
+        is_equal = slice_equal(a->at[i], b->at[i]);
+    }
+    return is_equal;
+}
+
 void shell_words_done(struct shell_words *words)
 {
+    buf_done(&words->quoted);
     buf_done(&words->bytes);
     free(words->at);
     *words = (struct shell_words){0};

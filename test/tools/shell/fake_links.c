@@ -1,6 +1,7 @@
 /* The fake client has no servers, so its links reach none. test/e2e/test_keyspaces.py has real
  * ones. */
 #include "tools/connection/links.h"
+#include "tools/connection/transaction.h"
 
 #pragma GCC diagnostic ignored "-Wunused-parameter"
 // NOLINTBEGIN(misc-unused-parameters)
@@ -55,6 +56,29 @@ struct grpc_link *grpc_link_new(struct kvapp_client *client)
 
 void grpc_link_free(struct grpc_link *link)
 {
+}
+
+bool grpc_link_connects(struct grpc_link *link, bool needs_user)
+{
+    return false;
+}
+
+int transaction_watch(struct transaction *transaction, struct kvapp_client *client,
+                      uint8_t database, struct slice key)
+{
+    return KV_ERR_CONNECTION;
+}
+
+int transaction_execute(const struct transaction *transaction, struct kvapp_client *client,
+                        struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
+}
+
+int redis_link_transact(struct redis_link *link, const struct transaction *transaction,
+                        struct kvapp_reply *ret_reply)
+{
+    return fail(ret_reply);
 }
 
 int etcd_keys_get(struct grpc_link *link, struct slice key, struct kvapp_reply *ret_reply)

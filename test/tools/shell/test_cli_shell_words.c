@@ -237,7 +237,7 @@ static void tab_completes_commands_and_their_options(void **state)
     assert_offers("ou", 2, 7, "outcome");
     assert_offers("  delet", 5, 6, "delete delete-range delete-if");
     assert_offers("delete-", 7, 7, "delete-range delete-if");
-    assert_offers("ex", 2, 2, "expire exit exists expireat expiretime");
+    assert_offers("ex", 2, 2, "expire exit exists expireat expiretime exec");
     assert_offers("y", 0, 0, "");
     assert_offers("get g", 0, 0, "");
     assert_offers("help ou", 2, 7, "outcome");

@@ -20,6 +20,9 @@
  * many commands succeeded, so a retry gets the same reply. If a guard failed and nothing but guards
  * was executed, the status is KV_ERR_CONDITION. From LEVEL_BUDGETS on, the discarded replies still
  * use up the room, because only the room limits the work and growth of commands like XREADGROUP.
+ *
+ * With OPTION_RETURN, the first reply to a batch with a session has all replies. A retry gets
+ * KV_ERR_RESULT_GONE. A failed guard gives KV_ERR_CONDITION as above, so that a retry can tell.
  */
 #include "base/amounts.h"
 #include "base/limits.h"
@@ -83,6 +86,11 @@ uint64_t batch_skip(const struct command *guard, struct reader *commands, struct
     return count;
 }
 
+static bool has_replies(const struct command *batch)
+{
+    return batch->session == 0 || (batch->options & OPTION_RETURN) != 0;
+}
+
 /* Counts results for the reply to a batch with a session. */
 struct tally {
     uint64_t succeeded;
@@ -102,9 +110,14 @@ static void tally_add(struct tally *tally, enum operation operation, const struc
     }
 }
 
+static bool tally_is_refused(const struct tally *tally)
+{
+    return tally->guard_failed && !tally->something_executed;
+}
+
 static void tally_reply(const struct tally *tally, uint64_t applied, struct reply *reply)
 {
-    bool refused = tally->guard_failed && !tally->something_executed;
+    const bool refused = tally_is_refused(tally);
     *reply = (struct reply){
         .status = refused ? KV_ERR_CONDITION : 0,
         .revision = refused ? tally->guard_revision : applied,
@@ -225,7 +238,7 @@ static struct reply execute_all(struct run *run)
 {
     struct store *store = run->store;
     const bool discards = run->mode == REPLIES_DISCARDED;
-    struct buf *replies = run->batch->session == 0 && !discards ? &store->replies : NULL;
+    struct buf *replies = has_replies(run->batch) && !discards ? &store->replies : NULL;
     struct command command;
     for (const uint8_t *from = run->commands.at; command_next(&run->commands, &command);
          from = run->commands.at) {
@@ -247,10 +260,12 @@ static struct reply execute_all(struct run *run)
                 note_work(store, store->room * WORK_REPLY_BYTE);
             }
         }
+        if (run->batch->session != 0) {
+            tally_add(&run->tally, command.operation, &one);
+        }
         if (replies != NULL) {
             add_reply(replies, &one);
         } else if (!discards) {
-            tally_add(&run->tally, command.operation, &one);
             run->room -= executor_has_budget(store) ? BATCH_EMPTY_REPLY_SIZE + one.data.size : 0;
         }
         const bool fails = command.operation == OPERATION_GUARD && one.status != 0;
@@ -329,7 +344,7 @@ void batch_execute(struct store *store, const struct command *batch, struct repl
         continue_batch(&run, reply);
     } else if (last.status != 0 && !run.may_end_early) {
         *reply = last;
-    } else if (batch->session != 0) {
+    } else if (!has_replies(batch) || tally_is_refused(&run.tally)) {
         tally_reply(&run.tally, store->map.revision, reply);
     } else {
         reply->count = count - run.left;

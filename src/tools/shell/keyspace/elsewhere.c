@@ -16,7 +16,9 @@ static bool is_wanted(struct cli *cli)
     const struct kvapp_client_options *options = &cli->connection->options;
     const bool has_login =
         options->user != NULL || options->password != NULL || options->tls_cert != NULL;
-    return (!has_login || notes_are_watched(cli)) && notes_reserve(cli);
+    /* The login may be that of an etcd user, which a Redis connection would refuse. */
+    const bool may_ask = notes_are_watched(cli) && cli->keyspace != KEYSPACE_ETCD;
+    return (!has_login || may_ask) && notes_reserve(cli);
 }
 
 static bool has_key(struct cli *cli, unsigned keyspace, struct slice key)

@@ -6,8 +6,8 @@
 
 const char *keyspace_name(unsigned keyspace, char name[KEYSPACE_NAME_SIZE])
 {
-    if (keyspace == KEYSPACE_ETCD) {
-        (void)snprintf(name, KEYSPACE_NAME_SIZE, "etcd");
+    if (keyspace >= KEYSPACE_ETCD) {
+        (void)snprintf(name, KEYSPACE_NAME_SIZE, "%s", keyspace == KEYSPACE_ETCD ? "etcd" : "none");
     } else {
         (void)snprintf(name, KEYSPACE_NAME_SIZE, "%u", keyspace);
     }
@@ -52,6 +52,13 @@ enum exit_status keyspace_run_select(struct cli *cli, const struct cli_call *cal
 bool keyspace_enter(struct cli *cli, const struct cli_command *command)
 {
     const bool is_etcd = cli->keyspace == KEYSPACE_ETCD;
+    if (cli->keyspace == KEYSPACE_NONE && command->keys != KEYS_NONE) {
+        (void)output_usage(&cli->output,
+                           "Error: %s was not run, because an earlier select failed; select a "
+                           "keyspace first, such as 'select 0'",
+                           command->name);
+        return false;
+    }
     if (is_etcd && command->keys == KEYS_OF_REDIS) {
         (void)output_usage(
             &cli->output,

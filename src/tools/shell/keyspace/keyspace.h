@@ -7,7 +7,11 @@
 
 #include "tools/shell/commands.h"
 
-enum { KEYSPACE_ETCD = DATABASES, KEYSPACE_NAME_SIZE = 12 };
+enum {
+    KEYSPACE_ETCD = DATABASES,
+    KEYSPACE_NONE, /* after a failed `select`: commands for keys are refused */
+    KEYSPACE_NAME_SIZE = 12,
+};
 
 #define KEYSPACE_ETCD_COMMANDS                                                                     \
     "etcd's keyspace has get, put, put-if, delete, delete-if, delete-range, list, scan and ttl"
@@ -16,7 +20,7 @@ enum { KEYSPACE_ETCD = DATABASES, KEYSPACE_NAME_SIZE = 12 };
 bool keyspace_select(struct cli *cli, struct slice name);
 enum exit_status keyspace_run_select(struct cli *cli, const struct cli_call *call);
 
-/* Writes "3" or "etcd", and returns `name`. */
+/* Writes "3", "etcd" or "none", and returns `name`. */
 const char *keyspace_name(unsigned keyspace, char name[KEYSPACE_NAME_SIZE]);
 
 /* Directs the client to the command's database. If the command does not work in the selected

@@ -10,6 +10,7 @@
 
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
+#include "tools/shell/redis/multi.h"
 #include "tools/shell/redis/notes.h"
 
 #include "base/number.h"
@@ -223,16 +224,7 @@ give_up(struct output *output, const char *error, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
-    if (output->json) {
-        json_t *object = json_object();
-        output_set(object, "ok", json_false());
-        output_set(object, "error", json_string(error));
-        output_set(object, "message", output_json_text(message));
-        output_json(output, object);
-    } else {
-        (void)fprintf(output->complaints, "Error: %s\n", message);
-    }
-    return EXIT_NOT;
+    return output_refusal(output, error, message);
 }
 
 static void remark(const struct output *output, const char *sentence)
@@ -394,13 +386,38 @@ static enum exit_status run(struct watch *watch, uint64_t from)
     return follow(watch);
 }
 
+/* Whether `watch KEY...` is Redis's WATCH, because it makes no sense as the command of this file:
+ * that takes one prefix, never ends without --limit, and needs the change stream. */
+static bool is_redis_watch(struct cli *cli, const struct cli_call *call)
+{
+    if (call->count > 1 || cli->is_multi_ahead) {
+        return true;
+    }
+    struct buf name = {0};
+    const bool lacks_stream = call->has_capitals && (ask_name(cli, &name) != 0 || name.size == 0);
+    buf_done(&name);
+    return lacks_stream;
+}
+
 enum exit_status commands_watch_run(struct cli *cli, const struct cli_call *call)
 {
     client_select(cli->client, 0); /* The change stream is in database 0, and covers all of them. */
-    if (call->has_capitals) {
-        notes_print(cli, "watch prints changes; for WATCH in a transaction, use a Redis client");
-    }
     const struct options *options = call->options;
+    const bool may_be_redis = cli->output.program == NULL && call->count > 0 &&
+                              !options_given(options, OPTION_LIMIT) &&
+                              !options_given(options, OPTION_FROM);
+    if (may_be_redis && is_redis_watch(cli, call)) {
+        return multi_run_watch(cli, call);
+    }
+    if (call->count > 1) {
+        return cli_show_usage(cli, call->command);
+    }
+    if (may_be_redis && call->has_capitals) {
+        notes_warn(cli, "watch prints changes; for Redis's WATCH of one key, name the key twice");
+        cli->multi.has_failed_watch = true;
+    } else if (call->has_capitals) {
+        notes_print(cli, "watch prints changes; Redis's WATCH works only in the shell");
+    }
     struct watch watch = {
         .cli = cli,
         .page_entries = PAGE_ENTRIES_MAX,

@@ -1,12 +1,17 @@
 #include "tools/shell/redis/commands_redis.h"
 
 #include "tools/shell/redis/commands_types.h"
+#include "tools/shell/redis/multi.h"
 
 /* The server checks the arguments beyond the first `min`. */
 #define ROW(command, type, min, usage, summary)                                                    \
     .name = (command), .arguments = (usage), .help = (summary), .group = (type),                   \
     .arguments_min = (min), .arguments_max = SIZE_MAX, .prints_value = true,                       \
     .run = commands_types_run
+
+#define OF_TRANSACTION(command, summary, function)                                                 \
+    .name = (command), .arguments = "", .help = (summary), .group = "transactions",                \
+    .run = (function)
 
 #define ON_ONE_SERVER                                                                              \
     .target = REDIS_TO_FIRST, .details = "This command goes to the first server in --cluster."
@@ -18,9 +23,24 @@
 const struct cli_command commands_redis[] = {
     {ROW("ping", "connection", 0, "[<message>]", "Checks that a server replies")},
     {ROW("echo", "connection", 1, "<message>", "Returns the message")},
+    {.name = "auth",
+     .arguments = "[<user>] <password>",
+     .help = "Logs the shell in as another user",
+     .group = "connection",
+     .arguments_min = 1,
+     .arguments_max = 2,
+     .run = cli_run_auth},
     {ROW("client", "connection", 1, "list|kill|info|pause|unpause|unblock ...",
          "Shows or closes the connections of a server"),
      ON_ONE_SERVER},
+    {OF_TRANSACTION("multi", "Starts a transaction in the shell", multi_run_multi),
+     .details = "Until EXEC, commands are queued and have their Redis meaning.", .is_local = true,
+     IN_DATABASE},
+    {OF_TRANSACTION("exec", "Applies the queued commands atomically", multi_run_exec),
+     .is_local = true},
+    {OF_TRANSACTION("discard", "Discards the queued commands", multi_run_discard),
+     .is_local = true},
+    {OF_TRANSACTION("unwatch", "Forgets the keys of WATCH", multi_run_unwatch)},
     {ROW("info", "server", 0, "[<section>...]", "Returns the state and statistics of a server"),
      ON_ONE_SERVER},
     {ROW("time", "server", 0, "", "Returns the time of a server"), ON_ONE_SERVER},

@@ -25,6 +25,28 @@ void notes_print(struct cli *cli, const char *format, ...)
     va_end(arguments);
 }
 
+void notes_warn(struct cli *cli, const char *format, ...)
+{
+    const bool is_limited = !notes_are_watched(cli);
+    if (is_limited && cli->warnings_used == UNWATCHED_NOTES_MAX) {
+        return;
+    }
+    cli->warnings_used += is_limited;
+    (void)fflush(cli->output.out);
+    if (cli->output.line != 0) {
+        (void)fprintf(cli->remarks, "line %zu: ", cli->output.line);
+    }
+    va_list arguments;
+    va_start(arguments, format);
+    (void)fputs("Warning: ", cli->remarks);
+    (void)vfprintf(cli->remarks, format, arguments);
+    (void)fputc('\n', cli->remarks);
+    va_end(arguments);
+    if (cli->warnings_used == UNWATCHED_NOTES_MAX) {
+        (void)fputs("Further warnings are suppressed\n", cli->remarks);
+    }
+}
+
 bool notes_reserve(struct cli *cli)
 {
     if (cli->output.quiet || (cli->notes_used == UNWATCHED_NOTES_MAX && !notes_are_watched(cli))) {
@@ -61,9 +83,9 @@ static void note_time(struct cli *cli, struct slice time, bool always)
         (always || looks_like_seconds(number))) {
         /* A lease lasts whole seconds. */
         const uint64_t ms = cli->keyspace == KEYSPACE_ETCD ? (number + 999) / 1000 * 1000 : number;
-        notes_print(cli,
-                    "the key expires in %llu milliseconds; for seconds, as in Redis, write %llus",
-                    (unsigned long long)ms, (unsigned long long)number);
+        notes_warn(cli,
+                   "the key expires in %llu milliseconds; for seconds, as in Redis, write %llus",
+                   (unsigned long long)ms, (unsigned long long)number);
     }
 }
 
@@ -89,8 +111,8 @@ static void note_set_options(struct cli *cli, const struct cli_call *call)
 static void note_cursor(struct cli *cli, const struct cli_call *call)
 {
     if (call->count > 0 && slice_equal(call->arguments[0], slice_of_string("0"))) {
-        notes_print(cli, "scan takes a prefix, not a cursor; 'list' prints all keys, and 'keys "
-                         "PATTERN' those that match");
+        notes_warn(cli, "scan takes a prefix, not a cursor; 'list' prints all keys, and 'keys "
+                        "PATTERN' those that match");
     }
 }
 
@@ -105,10 +127,11 @@ void notes_after_success(struct cli *cli, const struct cli_call *call)
     } else if (strcmp(name, "expire") == 0) {
         note_time(cli, call->arguments[1], may_expect_redis(cli, call));
         if (slice_equal(call->arguments[1], slice_of_string("0"))) {
-            notes_print(cli, "the key now never expires; in Redis, EXPIRE with 0 deletes it");
+            notes_warn(cli, "the key now never expires; in Redis, EXPIRE with 0 deletes it");
         }
     } else if (strcmp(name, "ttl") == 0 && may_expect_redis(cli, call)) {
-        notes_print(cli, "ttl counts milliseconds, like Redis's PTTL");
+        (call->has_capitals ? notes_warn
+                            : notes_print)(cli, "ttl counts milliseconds, like Redis's PTTL");
     } else if (strcmp(name, "scan") == 0) {
         note_cursor(cli, call);
     }

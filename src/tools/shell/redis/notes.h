@@ -7,6 +7,10 @@
 /* Prints a line after the command's output, if notes_reserve allows it. */
 __attribute__((format(printf, 2, 3))) void notes_print(struct cli *cli, const char *format, ...);
 
+/* Prints a line even with --quiet, because the command may not do what a Redis user expects. Other
+ * notes do not count toward its limit. */
+__attribute__((format(printf, 2, 3))) void notes_warn(struct cli *cli, const char *format, ...);
+
 /* Whether a note, or the requests for one, are wanted: never with --quiet, and only a limited
  * number of times unless notes are watched. */
 bool notes_reserve(struct cli *cli);

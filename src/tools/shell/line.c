@@ -1,0 +1,209 @@
+#include "tools/shell/line.h"
+
+#include "config/lookalike.h"
+#include "tools/shell/command_help.h"
+#include "tools/shell/keyspace/keyspace.h"
+#include "tools/shell/redis/multi.h"
+#include "tools/shell/redis/notes.h"
+#include "tools/shell/shell_words.h"
+
+#include <stdio.h>
+
+enum { SENTENCE_SIZE = 128 };
+
+bool line_is_blank(struct slice line)
+{
+    size_t at = 0;
+    while (at < line.size && (line.data[at] == ' ' || line.data[at] == '\t')) {
+        at++;
+    }
+    return at == line.size || line.data[at] == '#';
+}
+
+static bool is_letter(uint8_t byte)
+{
+    return (byte | 0x20) >= 'a' && (byte | 0x20) <= 'z';
+}
+
+struct slice line_name(struct slice line)
+{
+    if (line_is_blank(line)) {
+        return slice_of(NULL, 0);
+    }
+    size_t start = 0;
+    while (start < line.size && !is_letter(line.data[start])) {
+        start++;
+    }
+    size_t end = start;
+    while (end < line.size &&
+           (is_letter(line.data[end]) || (end + 1 < line.size && is_letter(line.data[end + 1]) &&
+                                          (line.data[end] == '.' || line.data[end] == '-')))) {
+        end++;
+    }
+    return slice_of(line.data + start, end - start);
+}
+
+/* ---- words ---- */
+
+static bool is_redis_command(struct slice name)
+{
+    struct cli_row_command scratch;
+    const struct cli_command *command = cli_command_find(name, &scratch);
+    return command != NULL && (command->group != NULL || command->has_namesake);
+}
+
+/*
+ * Splits a Redis command by the rules of both the shell and redis-cli. If both accept the line,
+ * they can only disagree about a quote inside a word. The shell's rule is released, so it wins
+ * unless it would cut a quoted text into several arguments. Sets *ret_warning if they disagree.
+ */
+static int split(struct slice line, struct shell_words *words, char error[SENTENCE_SIZE],
+                 const char **ret_warning)
+{
+    int err = shell_words_split(words, line, error, SENTENCE_SIZE);
+    if (!is_redis_command(line_name(line))) {
+        return err;
+    }
+    struct shell_words redis = {0};
+    char redis_error[SENTENCE_SIZE];
+    const int redis_err = shell_words_split_redis(&redis, line, redis_error, sizeof redis_error);
+    if (err == 0 && redis_err == 0 && !shell_words_equal(words, &redis)) {
+        *ret_warning = words->count == redis.count
+                           ? "quotes inside a word are kept, whereas redis-cli removes them; quote "
+                             "the whole argument"
+                           : "a quoted text with spaces is read as one argument, as in redis-cli";
+    }
+    if (err != 0 || (redis_err == 0 && words->count != redis.count)) {
+        const struct shell_words own = *words;
+        *words = redis;
+        redis = own;
+        err = redis_err;
+    }
+    if (err != 0) {
+        memcpy(error, redis_error, SENTENCE_SIZE);
+    }
+    shell_words_done(&redis);
+    return err;
+}
+
+bool line_is_open(struct slice line)
+{
+    struct shell_words words = {0};
+    char error[SENTENCE_SIZE];
+    const char *warning = NULL;
+    const bool is_open =
+        !line_is_blank(line) && split(line, &words, error, &warning) == KV_ERR_INCOMPLETE;
+    shell_words_done(&words);
+    return is_open;
+}
+
+static bool is_bare(const struct shell_words *words, size_t index, const char *text)
+{
+    return slice_equal(words->at[index], slice_of_string(text)) &&
+           !shell_words_is_quoted(words, index);
+}
+
+/* Released versions needed `set KEY -- -v`. Removes an unquoted -- where they did, unless the
+ * command failed there or has no argument after it. */
+static void remove_separator(struct cli *cli, const struct cli_command *command,
+                             struct shell_words *words)
+{
+    size_t at = 1;
+    while (at < words->count && !options_looks_like_option(words->at[at])) {
+        at++;
+    }
+    if (at + 1 < words->count && is_bare(words, at, "--") &&
+        words->count - 2 >= command->arguments_min) {
+        words->count--;
+        memmove(&words->at[at], &words->at[at + 1], (words->count - at) * sizeof *words->at);
+        notes_warn(cli, "-- is skipped, whereas redis-cli passes it as an argument; remove it, or "
+                        "quote it: \"--\"");
+    }
+}
+
+static enum exit_status run_words(struct cli *cli, struct shell_words *words)
+{
+    struct cli_row_command scratch;
+    const struct cli_command *command =
+        words->count == 0 ? NULL : cli_command_find(words->at[0], &scratch);
+    if (command == NULL || command->is_local ||
+        (words->count == 2 && (is_bare(words, 1, "--help") || is_bare(words, 1, "-h")) &&
+         !cli->multi.is_open)) {
+        return cli_command_run(cli, words->at, words->count, NULL);
+    }
+    if (cli->multi.is_open) {
+        return multi_queue(cli, command, words->at, words->count);
+    }
+    if (command->group != NULL) {
+        remove_separator(cli, command, words);
+    }
+    const bool is_verbatim =
+        command->group != NULL || (command->has_namesake && command->options == OWNER_NOBODY &&
+                                   words->count - 1 == command->arguments_min);
+    return is_verbatim ? cli_command_run_verbatim(cli, words->at, words->count)
+                       : cli_command_run(cli, words->at, words->count, NULL);
+}
+
+/* ---- the consequences of a failure ---- */
+
+/* Returns the command that a name means, even if it is a typo or a synonym; or the name itself. */
+static struct slice intended_command(struct slice name)
+{
+    struct cli_row_command scratch;
+    const bool is_unknown = name.size > 0 && cli_command_find(name, &scratch) == NULL &&
+                            !slice_is_word(name, "connect");
+    const char *likely = is_unknown ? command_help_suggest(name) : NULL;
+    return likely == NULL ? name : slice_of(likely, strcspn(likely, " "));
+}
+
+static bool changes_login(struct slice name, struct slice line)
+{
+    bool has_auth = false;
+    for (size_t at = 0; slice_is_word(name, "hello") && at + 4 <= line.size; at++) {
+        has_auth = has_auth || slice_is_word(slice_of(line.data + at, 4), "auth");
+    }
+    /* redis-cli's `connect` switches to another server. */
+    return has_auth || slice_is_word(name, "auth") || slice_is_word(name, "reset") ||
+           slice_is_word(name, "connect");
+}
+
+static void note_failure(struct cli *cli, struct slice name, struct slice line)
+{
+    if (cli->multi.is_open || slice_is_word(name, "multi")) {
+        multi_abort(cli);
+    }
+    if (slice_is_word(name, "select") || slice_is_word(name, "reset")) {
+        cli->keyspace = KEYSPACE_NONE;
+    }
+    cli->multi.has_failed_watch |= slice_is_word(name, "watch") || slice_is_word(name, "kv.fence");
+    cli->has_failed_login |= changes_login(name, line);
+}
+
+enum exit_status line_run(struct cli *cli, struct slice line)
+{
+    if (line_is_blank(line)) {
+        return EXIT_DONE;
+    }
+    struct shell_words words = {0};
+    char error[SENTENCE_SIZE];
+    const char *warning = NULL;
+    const enum exit_status exit_status = split(line, &words, error, &warning) != 0
+                                             ? output_usage(&cli->output, "Error: %s", error)
+                                             : run_words(cli, &words);
+    shell_words_done(&words);
+    if (warning != NULL) {
+        notes_warn(cli, "%s", warning);
+    }
+    if (exit_status == EXIT_DONE) {
+        return EXIT_DONE;
+    }
+    const struct slice name = intended_command(line_name(line));
+    note_failure(cli, name, line);
+    char clause[LOOKALIKE_SENTENCE_SIZE];
+    /* The explanation quotes a part of the line, which must not be a password. */
+    if (exit_status == EXIT_USAGE && !cli->output.json && !changes_login(name, line) &&
+        lookalike_explain(line, clause)) {
+        (void)fprintf(cli->output.complaints, "In this command, %s\n", clause);
+    }
+    return exit_status;
+}

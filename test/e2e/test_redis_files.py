@@ -1,0 +1,288 @@
+"""A file that was written for redis-cli is safe in the shell."""
+
+import json
+import os
+import random
+import select
+import socket
+import subprocess
+import sys
+import threading
+from typing import Any
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "lib"))
+sys.path.insert(0, os.path.join(HERE, "..", "front", "etcd"))
+
+import etcd
+import resp
+from cluster import HOST, Cluster, Environment
+from migrating import Redis
+from tap import case, expect, expect_equal, run
+from terminal import PROMPT, Terminal
+
+SCRIPT = "EVAL 'return 7' 0"  # Makes a transaction use a Redis connection.
+
+
+class Shell:
+    """Runs files of commands against a single server."""
+
+    def __init__(self, env: Environment) -> None:
+        self.env = env
+        self.cluster: Cluster = etcd.cluster(env, size=1)
+        self.address = self.cluster.wait_leader().client_address
+        self.status = 0
+        self.warnings = ""
+
+    def run(self, text: str, *options: str, **environment: str) -> list[str]:
+        """Runs the lines of `text`, which " | " separates, and returns standard output."""
+        path = os.path.join(self.env.folder, "commands")
+        with open(path, "w", encoding="utf-8") as file:
+            file.write(text.replace(" | ", "\n") + "\n")
+        done = self.env.run("client", "--cluster", self.cluster.text, "--quiet", "--file", path,
+                            *options, environment=environment)
+        self.status = done.returncode
+        self.warnings = done.stderr.decode()
+        return done.stdout.decode().splitlines()
+
+    def ask(self, *words: Any) -> Any:
+        return resp.ask(self.address, *words)
+
+
+@case()
+def exec_applies_all_commands_and_discard_none(env: Environment) -> None:
+    shell = Shell(env)
+    for script, result in ("", []), (SCRIPT + " | ", ["7"]):
+        lines = shell.run(
+            "FLUSHALL | MULTI | " + script + "SET a 1 | INCR a | GET a | GET none | EXPIRE a 60 | "
+            "MSET b 1 c 2 | DEL b none | GETSET c 3 | RPUSH l x -- y | LRANGE l 0 -1 | SELECT 3 | "
+            "SET a three | expire a 5m | EXEC | GET a")
+        expect_equal([line for line in lines if line != "QUEUED"],
+                     ["OK", "OK", *result, "OK", "2", "2", "", "1", "OK", "1", "2", "3", "x", "--",
+                      "y", "OK", "OK", "1", "three"], "replies")
+        expect_equal(shell.status, 0, "exit status")
+        expect(10 < shell.ask("TTL", "a") <= 60, "EXPIRE counts seconds in a transaction")
+        lines = shell.run("MULTI | " + script + "DEL a | SELECT 3 | DISCARD | GET a")
+        expect_equal((shell.status, lines[-1]), (0, "2"), "after DISCARD")
+        lines = shell.run("MULTI | " + script + "LPUSH a x | INCR a | EXEC")
+        expect(shell.status == 1 and "wrong" in lines[-3].lower() and lines[-2] == "3",
+               "a command that fails in EXEC does not stop the others", lines)
+    expect_equal(shell.run("MULTI | MSETNX a 1 z 1 | EXEC")[-1], "0", "MSETNX")
+    reply = json.loads(shell.run("MULTI | GET a | HGET a f | EXEC", "--json")[-1])
+    expect_equal((reply["ok"], reply["result"][0], reply["errors"][0]["index"]), (False, "3", 1),
+                 "JSON")
+
+
+@case()
+def transactions_exceed_the_limits_of_a_native_batch(env: Environment) -> None:
+    shell = Shell(env)
+    lines = shell.run("MULTI | " + "INCR n | " * 17000 + "EXEC")
+    expect_equal((shell.status, lines[-1]), (0, "17000"), "many commands")
+    shell.ask("SET", "large", b"v" * (1024 * 1024))
+    lines = shell.run("MULTI | INCR n | APPEND large v | EXEC")
+    expect_equal(lines[-2:], ["17001", str(1024 * 1024 + 1)], "a string that becomes large")
+    shell.ask("SETRANGE", "large", 4_999_999, "v")
+    for command in "GET n", "INCR n":
+        lines = shell.run("MULTI | GET large | %s | EXEC" % command, "--raw")
+        expect_equal(len(lines[-2]), 5_000_000, "a large reply")
+    expect_equal(shell.ask("GET", "n"), b"17002", "each was applied once")
+
+
+@case()
+def a_transaction_with_a_mistake_applies_nothing(env: Environment) -> None:
+    shell = Shell(env)
+    texts = ["MULTI | SET a 1 | %s | SET b 1 | EXEC" % mistake for mistake in (
+        "FROB", "SET k", 'SET k "open', "put k v", "status", "SELECT 99", "SELECT etcd", "MULTI",
+        "WATCH k", "SUBSCRIBE c", "XGROUP FROB", "INCR k 5", "AUTH x", "EXEC now", "RESET")]
+    texts += ["%s | SET a 1 | EXEC" % start for start in (
+        "MULTI;", "MULTI # now", "MUTLI", '"MULTI', "PING | \ufeffMULTI", "1 MULTI")]
+    texts += ["MULTI | SET a 1", "MULTI | SET a 1 | quit", "MULTI | SET a 1 | EXEC;"]
+    for text in texts:
+        lines = shell.run(text)
+        expect(shell.status != 0 and "applied" in lines[-1], text, lines)
+    shell.ask("ACL", "SETUSER", "app", "on", ">secret", "~a", "+set", "+eval")
+    for text in "MULTI | SET a 1 | SET b 1 | EXEC", "MULTI | SET a 1 | " + SCRIPT + " | EXEC":
+        lines = shell.run(text, "--user", "app", KVAPP_PASSWORD="secret")
+        expect_equal(lines[-1], "The transaction was not applied", "without permission")
+    expect_equal(shell.ask("DBSIZE"), 0, "keys")
+
+
+@case()
+def watch_guards_a_transaction(env: Environment) -> None:
+    shell = Shell(env)
+    shell.run("config set changes-stream changes")
+    for body in "INCR n", "INCR n | " + SCRIPT, "GET n":
+        shell.ask("SET", "n", 0)
+        lines = shell.run("SELECT 2 | watch k | SET k 1 | SELECT 0 | MULTI | %s | EXEC" % body)
+        expect(shell.status == 1 and "watched key has changed" in lines[-1], "a conflict", lines)
+        expect_equal(shell.ask("GET", "n"), b"0", "after the conflict")
+        for before in "WATCH n k", "WATCH k | SET k 1 | UNWATCH":
+            lines = shell.run("%s | MULTI | %s | EXEC" % (before, body))
+            expect_equal(shell.status, 0, "exit status without a conflict: %s" % lines)
+    expect("EXECABORT" in shell.run('WATCH "k | MULTI | INCR n | EXEC')[-1], "a failed WATCH")
+    lines = shell.run("watch k --from 1 --limit 1 | MULTI | EXEC")
+    expect("\t" in lines[0], "with its options, watch prints changes", lines)
+
+
+def relay(listener: socket.socket, address: str, marker: bytes) -> None:
+    """Forwards connections, but closes one instead of the reply to the first request with `marker`."""
+    others: dict[socket.socket, socket.socket] = {}
+    doomed = None
+    while listener.fileno() >= 0:
+        ready = select.select([listener, *others], [], [], 0.1)[0]
+        for end in (end for end in ready if end in others):
+            data = end.recv(65536)
+            if data and end is not doomed:
+                if marker and marker in data:
+                    doomed, marker = others[end], b""
+                others[end].sendall(data)
+            else:
+                other = others.pop(end)
+                others.pop(other).close()
+                other.close()
+        if listener in ready:
+            client = listener.accept()[0]
+            host, port = address.rsplit(":", 1)
+            others[client] = socket.create_connection((host, int(port)))
+            others[others[client]] = client
+
+
+@case()
+def a_transaction_whose_reply_is_lost_is_applied_once(env: Environment) -> None:
+    shell = Shell(env)
+    for number, (body, marker, status, message) in enumerate((
+            ("INCR counter", b"counter", 0, b"the transaction was applied"),
+            ("INCR counter\n" + SCRIPT, b"EXEC", 3, b"completely or not at all")), 1):
+        port = env.ports.take()
+        listener = socket.create_server((HOST, port + 1000))
+        threading.Thread(target=relay, args=(listener, shell.address, marker), daemon=True).start()
+        done = env.run("client", "--cluster", "%s:%d" % (HOST, port), "--timeout", "15s",
+                       stdin="MULTI\n%s\nEXEC\n" % body)
+        expect(done.returncode == status and message in done.stdout + done.stderr, body, done)
+        expect_equal(shell.ask("GET", "counter"), b"%d" % number, "the counter")
+
+
+def random_argument(chance: random.Random) -> str:
+    plain = ["a", "-", "--", "-h", "--help", "#", "é", "✓", "{", ":", "\\n", "x4", "$"]
+    quote, parts = chance.choice((
+        ("", plain),
+        ('"', plain + [" ", "\t", "'", '\\"', "\\\\", "\\x00", "\\xfF", "\\xg", "\\a", "\\b", "\\q"]),
+        ("'", plain + [" ", '"', "\\'", "\\x41", "\\\\n"])))
+    text = "".join(chance.choices(parts, k=chance.randint(0 if quote else 1, 4)))
+    return quote + text + quote if quote or text != "--" else "'--'"
+
+
+@case()
+def arguments_are_stored_as_redis_cli_stores_them(env: Environment) -> None:
+    shell = Shell(env)
+    redis = Redis(env)
+    chance = random.Random(66)
+    lines = ["RPUSH l %s %s" % (random_argument(chance), random_argument(chance)) for _ in range(400)]
+    lines += ["""RPUSH l '{"a": [1, "b c"]}' "{\\"a\\": 1}" name="two words" --""",
+              'APPEND -k "--x"', "APPEND -k -y", 'SET s "-h"', "INCR --n", '"SET" "e" ""']
+    for end, encoding in ("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"):
+        text = "FLUSHALL\n" + "\n".join(lines) + "\n"
+        subprocess.run(["redis-cli", "-h", HOST, "-p", str(redis.port)], input=text.encode(),
+                       stdout=subprocess.DEVNULL, timeout=20, check=True)
+        done = env.client(shell.cluster, "-q", stdin=text.replace("\n", end).encode(encoding))
+        expect_equal(done.returncode, 0, "exit status: %r" % done.stdout[-300:])
+        for words in ("LRANGE", "l", 0, -1), ("MGET", "-k", "s", "--n", "e"):
+            expect_equal(shell.ask(*words), redis.ask(*words), encoding)
+        lines = lines[-30:]
+
+
+@case()
+def released_meanings_stay_and_warn_even_with_quiet(env: Environment) -> None:
+    shell = Shell(env)
+    lines = shell.run('set k -- -v | get k | set k a="b" | get k | set k {"a":1} | get k | '
+                      "set k 'C:\\' | get k | EXPIRE k 86400 | EXPIRE k 0", "--raw")
+    expect_equal(lines[1:8:2], ["-v", 'a="b"', '{"a":1}', "C:\\"], "values")
+    expect_equal([line.split(": ")[:2] for line in shell.warnings.splitlines()],
+                 [["line %d" % number, "Warning"] for number in (1, 3, 9, 10)], "warnings")
+    expect("86400 milliseconds" in shell.warnings, "the unit", shell.warnings)
+
+
+@case()
+def nothing_runs_in_the_wrong_keyspace_or_as_the_wrong_user(env: Environment) -> None:
+    shell = Shell(env)
+    shell.ask("SET", "precious", 1)
+    for mistake in ("SELECT 16", "SELECT", "SELECT -1", "SELECT 1;", "SELECT 1 2", 'SELECT "1',
+                    "SELECT\u00a01", "SELCT 1", "use 1", "RESET", "AUTH nobody secret",
+                    "HELLO 3 AUTH nobody secret", "connect elsewhere 6379",
+                    "MULTI | SELECT 1 | FROB | EXEC"):
+        lines = shell.run(mistake + " | FLUSHDB | delete precious | MULTI | FLUSHDB | EXEC")
+        expect(shell.status >= 2 and "secret" not in "".join(lines), mistake, lines)
+        expect_equal(shell.ask("DBSIZE"), 1, "keys after " + mistake)
+    expect_equal(shell.run("SELECT 16 | SELECT 0 | GET precious")[-1], "1", "after a good SELECT")
+
+
+@case()
+def auth_logs_in_a_user_with_few_permissions(env: Environment) -> None:
+    shell = Shell(env)
+    shell.ask("ACL", "SETUSER", "app", "on", ">secret", "~*", "+set", "+get")
+    shell.ask("ACL", "SETUSER", "default", "off")
+    expect_equal(shell.run("# log in | AUTH app secret | SET k v | acl whoami"),
+                 ["OK", "OK", "app"], "AUTH as the first command")
+    expect_equal(shell.run("AUTH app wrong | GET k | AUTH app secret | GET k")[-1], "v", "again")
+    expect_equal(shell.run("GET k", "--user", "app", KVAPP_PASSWORD="secret"), ["v"], "--user")
+    lines = shell.run("GET k | GET k")
+    expect(shell.status == 3 and len(lines) == 1 and "--user" in lines[0], "no login", lines)
+
+
+@case()
+def an_etcd_user_opens_the_shell(env: Environment) -> None:
+    shell = Shell(env)
+    shell.run("select etcd | put planet earth")
+    etcd.post(shell.cluster.servers[0], "auth/user/add", {"name": "root", "password": "secret"})
+    etcd.post(shell.cluster.servers[0], "auth/user/grant", {"user": "root", "role": "root"})
+    etcd.post(shell.cluster.servers[0], "auth/enable")
+    for text, options in ("get planet", ("--keyspace", "etcd")), ("select etcd | get planet", ()):
+        lines = shell.run(text, "--user", "root", *options, KVAPP_PASSWORD="secret")
+        expect_equal((shell.status, lines[-1]), (0, "earth"), text)
+        lines = shell.run(text, "--user", "root", *options, KVAPP_PASSWORD="wrong")
+        expect(shell.status == 3 and "password" in lines[-1], "a wrong password", lines)
+    expect_equal(shell.run("AUTH root secret | select etcd | get planet")[-1], "earth", "AUTH")
+    with Terminal(env, shell.cluster, env.folder, "--user", "root",
+                  KVAPP_PASSWORD="secret") as terminal:
+        terminal.wait_for("use 'select etcd'")
+        for prompt, line in (PROMPT, "select etcd\n"), ("kvapp[etcd]> ", "get pla\t\n"):
+            terminal.wait_for(prompt)
+            terminal.type(line)
+        terminal.wait_for("earth")
+
+
+@case()
+def stop_on_error_stops_at_errors_but_not_at_missing_keys(env: Environment) -> None:
+    shell = Shell(env)
+    shell.run("GET none | HGET none f | SET a 1 | SET a 2 NX | SET b 1", "--stop-on-error")
+    expect_equal(shell.ask("GET", "b"), b"1", "after missing keys")
+    for mistake in "FROB", "LPUSH a x", "MULTI | LPUSH a x | EXEC", "WATCH b | DEL b | MULTI | EXEC":
+        shell.run(mistake + " | DEL a", "--stop-on-error")
+        expect(shell.status != 0 and "Stopped at line" in shell.warnings, mistake, shell.warnings)
+        expect_equal(shell.ask("GET", "a"), b"1", "after " + mistake)
+
+
+@case()
+def config_has_the_parameters_of_redis(env: Environment) -> None:
+    shell = Shell(env)
+    lines = shell.run("CONFIG GET databases | CONFIG SET slowlog-max-len 77 | "
+                      "CONFIG SET hz 20 slowlog-log-slower-than 5 | "
+                      "CONFIG GET slowlog-log-slower-than databases | CONFIG GET APPENDONLY")
+    expect_equal(shell.status, 0, "exit status: %s" % lines)
+    expect(lines[0] == "databases\t16" and "slowlog-log-slower-than\t5" in lines and
+           lines[-1].startswith("appendonly\t"), "parameters", lines)
+    expect_equal(shell.ask("CONFIG", "GET", "slowlog-max-len")[1], b"77", "the new value")
+
+
+@case()
+def the_terminal_shows_a_transaction_and_clears_the_screen(env: Environment) -> None:
+    with Terminal(env, env.cluster(size=1), env.folder) as terminal:
+        for prompt, line in ((PROMPT, "clear\n"), ("\x1b[H\x1b[2J", ""), (PROMPT, "MULTI\n"),
+                             ("kvapp(TX)> ", "INCRBY n 42\n"), ("QUEUED", ""),
+                             ("kvapp(TX)> ", "EXEC\n"), ("42", ""), (PROMPT, "select 99\n")):
+            terminal.wait_for(prompt)
+            terminal.type(line)
+        terminal.wait_for("kvapp[none]> ")
+
+
+run()
