@@ -1,24 +1,24 @@
 /*
- * The client library. It keeps its connections open, finds the leader, follows it when it changes,
- * and retries safely.
+ * The client library. It keeps its connections open, finds the leader, follows leader
+ * changes, and retries safely.
  *
- * One thread uses a client: the thread that makes the first call after kvapp_client_new must make
- * all others, including kvapp_client_free. A process can have many clients in different threads.
- * After a fork, the child process must not use the clients of its parent.
+ * A client is not thread-safe: the thread that makes the first call after kvapp_client_new must
+ * make all others, including kvapp_client_free. A process can have many clients in different
+ * threads. After a fork, the child process must not use the clients of its parent.
  *
  * There are two ways to send a request. Calls such as kvapp_get and kvapp_put wait for the reply.
- * kvapp_submit returns at once, and kvapp_client_run calls the request's `done` later, so that any
- * number of requests can be in flight.
+ * kvapp_submit returns immediately, and kvapp_client_run calls the request's `done` later, so that
+ * any number of requests can be in flight.
  *
- * A `done`, and the functions of a kvapp_backup, may only call kvapp_submit, kvapp_client_error and
- * kvapp_client_leader, for all clients of the same loop. Any other call ends the process. So does,
- * with io_uring, freeing a client in another thread.
+ * Callbacks (`done`, and those of a kvapp_backup) may only call kvapp_submit, kvapp_client_error
+ * and kvapp_client_leader, on any client of the same loop. Any other call aborts the process. With
+ * io_uring, so does freeing a client in another thread.
  *
  * Writes are applied exactly once. The client opens a session with its first write and numbers its
- * writes, so a write that is sent again after a broken connection or a change of leader is applied
+ * writes, so a write that is sent again after a broken connection or a failover is applied
  * once. A write fails with KV_ERR_OUTCOME_UNKNOWN only if it may have been applied, and either no
- * reply came in time or the servers have forgotten the session (after an hour without use, or after
- * 10,000 newer sessions). kvapp_outcome can find out more. After any other error but
+ * reply arrived in time or the session has expired (after an hour without use, or after
+ * 10,000 newer sessions). Use kvapp_outcome to resolve it. After any other error but
  * KV_ERR_RESULT_GONE (see kvapp_call), the write was not applied and never will be.
  *
  *     struct kvapp_client *client;
@@ -29,11 +29,11 @@
  *         kvapp_client_free(client);
  *     }
  *
- * Effects on the process: the client ignores SIGPIPE from then on, unless the program handles it.
- * If a standard stream is closed, the client opens /dev/null in its place, so that no connection
- * gets its number. Host names are resolved when a connection is made, by a thread that blocks all
- * signals. While the system's resolver waits for a silent name server, that thread can outlive the
- * client.
+ * Effects on the process: the client ignores SIGPIPE from then on, unless the application handles
+ * it. If a standard stream is closed, the client opens /dev/null in its place, so that no
+ * connection reuses its descriptor. Host names are resolved when a connection is made, by a thread
+ * that blocks all signals. While the system's resolver waits for an unresponsive name server, that
+ * thread can outlive the client.
  */
 #ifndef KVAPP_CLIENT_H
 #define KVAPP_CLIENT_H
@@ -51,98 +51,98 @@ extern "C" {
 
 struct kvapp_client;
 
-/* Zero means the default in brackets. */
+/* A field that is zero or NULL has the default shown in brackets. */
 struct kvapp_client_options {
     /* The members' addresses: "host:port,..." or "1=host:port,...". Required. */
     const char *cluster;
-    /* The time for one request with all its retries [5000]. For a write that waits for a new
+    /* The timeout for one request, including its retries [5000]. For a write that waits for a new
      * session, it starts when the session is open. */
     uint32_t timeout_ms;
     /* Requests fail after this many rounds in which no server could be reached [3]. Redirects and
      * elections do not count; the timeout limits them. */
     uint32_t retries;
-    /* The pause before a retry [100]. It doubles each time, up to 1 s. */
+    /* The delay before a retry [100]. It doubles each time, up to 1 s. */
     uint32_t backoff_ms;
     /* The consistency of reads; see kvapp/reads.h [as each server is configured]. Linearizable and
      * stale reads go to any member that can be reached, all others to the leader. */
     enum kvapp_reads reads;
     /* The position in `cluster` of the member that gets linearizable and stale reads first [0]. If
-     * it fails, the members after it follow. Beyond the last member, it counts from the first. */
+     * it fails, the next members are tried in order. The position wraps around. */
     uint32_t nearest;
     /* The client port is the port in `cluster` plus this [1000]. */
     uint32_t client_port_offset;
     /* Use libuv even if io_uring works. */
     bool portable_io;
-    /* Saves the session, but a write that was sent is not retried. */
+    /* Do not open a session. A write that was sent is then never retried. */
     bool no_session;
-    /* Use the event loop of another client, which must be freed last. kvapp_client_run of one of
-     * them then runs both. Without options for TLS and the login, use those of that client, too. */
+    /* Use the event loop of another client, which must be freed last. kvapp_client_run on
+     * either then runs both. If no TLS or login options are set, those of that client are used. */
     struct kvapp_client *share_loop_with;
 
-    /* Connect by TLS. The certificate of each server must be valid for its host name or IP address
-     * in `cluster`. Also on with `tls_ca` or `tls_cert`. */
+    /* Connect with TLS. The certificate of each server must be valid for its host name or IP
+     * address in `cluster`. Implied by `tls_ca` or `tls_cert`. */
     bool tls;
-    const char *tls_ca;   /* PEM file with the authorities to trust [those of the system] */
+    const char *tls_ca;   /* PEM file with the CAs to trust [the system's] */
     const char *tls_cert; /* PEM file with the client's certificate [none] */
-    const char *tls_key;  /* PEM file with its key [it is in `tls_cert`] */
-    /* Log in on each connection. Without TLS, everybody on the way can read the password. */
+    const char *tls_key;  /* PEM file with its private key [`tls_cert`] */
+    /* Log in on each connection. Without TLS, the password is sent in clear text. */
     const char *user;     /* [with a password: default] */
     const char *password; /* [none] */
-    /* kvapp_client_new writes here why it failed, in a sentence [nowhere]. */
+    /* A buffer for the error message of kvapp_client_new [none]. */
     char *reason;
     size_t reason_size;
 };
 
 /*
- * Makes a client. It connects when it is used for the first time. Returns 0 or
+ * Creates a client, which connects on first use. Returns 0 or
  *
  *     KV_ERR_INVALID   invalid `cluster` or `reads`
- *     KV_ERR_ADDRESS   a port above 65535, or none of the host names exists
- *     KV_ERR_IO        a file for TLS cannot be used; or there is no event loop, mostly because the
- *                      process has too many open files
+ *     KV_ERR_ADDRESS   a port above 65535, or none of the host names resolves
+ *     KV_ERR_IO        a TLS file cannot be used, or the event loop cannot be created, usually
+ *                      because the process has too many open files
  *
- * Waits until the first host name is resolved, for at most `timeout_ms`. If the name server is
- * silent for longer, or with `share_loop_with`, the names are resolved by the first requests.
+ * Waits until the first host name is resolved, for at most `timeout_ms`. If the name server takes
+ * longer, or with `share_loop_with`, the names are resolved by the first requests.
  */
 KVAPP_PUBLIC int kvapp_client_new(const struct kvapp_client_options *options,
                                   struct kvapp_client **ret_client);
 
-/* Closes the session and all connections, without a long wait. Requests in flight fail with
+/* Closes the session and all connections, waiting only briefly. Pending requests fail with
  * KV_ERR_STOPPED, and writes that may have been applied with KV_ERR_OUTCOME_UNKNOWN. Requests that
  * their `done` submits fail, too; if every `done` submits another request, this call never returns.
  * `client` may be NULL. */
 KVAPP_PUBLIC void kvapp_client_free(struct kvapp_client *client);
 
-/* Returns details of the last error, such as the address and the error of the system. Never returns
+/* Returns details of the last error, such as the address and the system error. Never returns
  * NULL. */
 KVAPP_PUBLIC const char *kvapp_client_error(const struct kvapp_client *client);
 
 /*
- * Lets the program interrupt a waiting call, for example after Ctrl-C. While a call waits, it calls
- * `interrupted` ten times a second. If that returns true, all requests of the client fail as in
- * kvapp_client_free, and the call returns. The client can be used again. NULL: calls cannot be
+ * Lets the application interrupt a blocking call, for example after Ctrl-C. While a call waits, it
+ * calls `interrupted` ten times a second. If that returns true, all requests of the client fail as
+ * in kvapp_client_free, and the call returns. The client remains usable. NULL: calls cannot be
  * interrupted.
  */
 KVAPP_PUBLIC void kvapp_client_interrupt_when(struct kvapp_client *client,
                                               bool (*interrupted)(void *context), void *context);
 
 /* The result of a request. The data are borrowed until the next call with this client returns, or
- * until `done` returns. So they can be arguments of that call, for example to put a value under
+ * until `done` returns. They can therefore be passed to that call, for example to put a value under
  * another key. */
 struct kvapp_reply {
     int status; /* 0, KV_ERR_NOT_FOUND, KV_ERR_CONDITION or another error */
-    /* The modify revision of the key; of a write, its own. For a list or a missing key: the
-     * revision of the state that was read. */
+    /* The modify revision of the key; for a write, the write's revision. For a list or a missing
+     * key: the revision of the state that was read. */
     uint64_t revision;
-    uint64_t count;   /* of a list or a deletion: the number of keys; otherwise see the call */
-    bool more;        /* of a list: there are more keys after this page */
+    uint64_t count;   /* for a list or a deletion: the number of keys; otherwise see the call */
+    bool more;        /* for a list: there are more keys after this page */
     const void *data; /* the value, or the keys of a list: see kvapp_reply_next */
     size_t size;
     uint64_t session; /* with KV_ERR_OUTCOME_UNKNOWN: for kvapp_outcome; 0: the outcome cannot be
-                         found out */
+                         determined */
     uint64_t sequence;
 
-    /* Only of a stale read: how old the data can be at most (UINT64_MAX: unknown), and the log
+    /* Only for a stale read: the maximum age of the data (UINT64_MAX: unknown), and the log
      * index of the state that was read. */
     uint64_t age_ms;
     uint64_t applied_index;
@@ -160,17 +160,19 @@ struct kvapp_item {
 KVAPP_PUBLIC bool kvapp_reply_next(const struct kvapp_reply *reply, bool is_scan, size_t *cursor,
                                    struct kvapp_item *ret_item);
 
-/* ---- waiting calls; each returns reply->status ---- */
+/* ---- blocking calls; each returns reply->status ---- */
 
-/* Reads a string of any size: one that is too large for a reply in pieces of one revision. If that
- * changes during each of three attempts, the status is KV_ERR_REPLY_TOO_LARGE. */
+/* Reads a string of any size. A string that is too large for one reply is read in chunks of the
+ * same revision. If it changes during each of three attempts, the status is KV_ERR_REPLY_TOO_LARGE.
+ */
 KVAPP_PUBLIC int kvapp_get(struct kvapp_client *client, const void *key, size_t key_size,
                            struct kvapp_reply *ret_reply);
-/* The waiting calls that put or append take values of up to 512 MiB, and send those above 1 MiB in
- * parts. Batches and submitted commands take up to 1 MiB. */
+/* The blocking calls that put or append accept values of up to 512 MiB, and send those above 1 MiB
+ * in chunks. Batches and submitted requests accept up to 1 MiB. */
 KVAPP_PUBLIC int kvapp_put(struct kvapp_client *client, const void *key, size_t key_size,
                            const void *value, size_t value_size, struct kvapp_reply *ret_reply);
-/* Puts the value if the key's modify revision is `expected`. 0: if the key does not exist. */
+/* Puts the value if the key's modify revision is `expected`, or if that is 0 and the key does not
+ * exist. */
 KVAPP_PUBLIC int kvapp_put_if(struct kvapp_client *client, const void *key, size_t key_size,
                               const void *value, size_t value_size, uint64_t expected,
                               struct kvapp_reply *ret_reply);
@@ -195,9 +197,9 @@ struct kvapp_how {
     uint64_t revision; /* only with KVAPP_IF_REVISION */
 };
 /*
- * Puts a value as `how` says. KV_ERR_CONDITION: the condition did not hold; the reply has the key's
- * revision, 0 if it does not exist. The revision of a put that creates a key with a TTL can serve
- * as a fencing token: see docs/LOCKS.md.
+ * Puts a value with the options in `how`. KV_ERR_CONDITION: the condition did not hold; the reply
+ * has the key's revision, 0 if it does not exist. The revision of a put that creates a key with a
+ * TTL can serve as a fencing token: see docs/LOCKS.md.
  */
 KVAPP_PUBLIC int kvapp_put_with(struct kvapp_client *client, const void *key, size_t key_size,
                                 const void *value, size_t value_size, const struct kvapp_how *how,
@@ -205,13 +207,13 @@ KVAPP_PUBLIC int kvapp_put_with(struct kvapp_client *client, const void *key, si
 
 /*
  * Adds `delta` to the value, which must be a decimal 64-bit integer. A missing key counts as 0. The
- * expiry stays. The new number is (int64_t)reply.count. KV_ERR_NOT_INTEGER: the value is not such a
- * number. KV_ERR_OVERFLOW: the sum does not fit 64 bits.
+ * expiry is kept. The new number is (int64_t)reply.count. KV_ERR_NOT_INTEGER: the value is not such
+ * a number. KV_ERR_OVERFLOW: the sum does not fit in 64 bits.
  */
 KVAPP_PUBLIC int kvapp_add(struct kvapp_client *client, const void *key, size_t key_size,
                            int64_t delta, struct kvapp_reply *ret_reply);
 
-/* Appends to the value, or creates the key. The expiry stays. The reply's count is the new size.
+/* Appends to the value, or creates the key. The expiry is kept. The reply's count is the new size.
  * KV_ERR_VALUE_TOO_LARGE: the new value would be too large. */
 KVAPP_PUBLIC int kvapp_append(struct kvapp_client *client, const void *key, size_t key_size,
                               const void *value, size_t value_size, struct kvapp_reply *ret_reply);
@@ -225,7 +227,7 @@ KVAPP_PUBLIC int kvapp_expire(struct kvapp_client *client, const void *key, size
 struct kvapp_stat {
     uint64_t created;  /* the revision that created the key */
     uint64_t revision; /* the revision of its last write */
-    uint64_t version;  /* how often it was written */
+    uint64_t version;  /* the number of writes to it */
     uint64_t size;     /* of its value */
     uint64_t ttl_ms;   /* the time until it expires; UINT64_MAX: never */
 };
@@ -261,7 +263,7 @@ struct kvapp_batch {
 };
 
 /*
- * Checks all guards, wherever they stand in the batch, then executes the other commands. Returns 0
+ * Checks all guards, regardless of their position, then executes the other commands. Returns 0
  * if they were executed. Returns KV_ERR_CONDITION if a guard failed and nothing was executed; the
  * reply has the current revision of the guard's key, 0 if it does not exist.
  *
@@ -287,8 +289,8 @@ struct kvapp_range {
  * appended. */
 KVAPP_PUBLIC int kvapp_list(struct kvapp_client *client, const struct kvapp_range *range,
                             struct kvapp_reply *ret_reply);
-/* Deletes all keys of a range. A large range takes several writes, each with a timeout of its own,
- * and other writes can come between them. The reply's count is the total, also if one of them
+/* Deletes all keys of a range. A large range takes several writes, each with its own timeout, and
+ * is not atomic. The reply's count is the total, also if one of them
  * failed and left the rest. KV_ERR_INVALID: the range is not restricted. To delete all keys, start
  * at a zero byte. */
 KVAPP_PUBLIC int kvapp_delete_range(struct kvapp_client *client, const struct kvapp_range *range,
@@ -296,7 +298,7 @@ KVAPP_PUBLIC int kvapp_delete_range(struct kvapp_client *client, const struct kv
 
 /* ---- hashes, lists, sets, sorted sets and streams ---- */
 
-/* A word of a command. It may contain any bytes. */
+/* The name or an argument of a command. It may contain any bytes. */
 struct kvapp_word {
     const void *bytes;
     size_t size;
@@ -308,7 +310,7 @@ struct kvapp_word {
     }
 
 /*
- * Executes a command that is written as for Redis, such as HSET, LPOP or ZRANGE. The first word is
+ * Executes a Redis command, such as HSET, LPOP or ZRANGE. The first word is
  * its name, in upper or lower case. docs/PROTOCOL.md lists the commands and their results (Calls).
  *
  *     const struct kvapp_word words[] = {
@@ -317,17 +319,17 @@ struct kvapp_word {
  *     int err = kvapp_call(client, words, 4, &reply);
  *
  * kvapp_reply_value reads the result. A missing element is a null, and the status is 0. Writes are
- * applied once, as all others. Commands that wait for an element, such as BLPOP, do not wait here:
- * without an element, they return a null at once.
+ * applied exactly once. Blocking commands such as BLPOP do not block: without an element, they
+ * return a null immediately.
  *
- *     KV_ERR_COMMAND_UNKNOWN  there is no such command, another function has its purpose, or it is
- *                             an older write that could be applied twice, such as GETSET or RENAME:
+ *     KV_ERR_COMMAND_UNKNOWN  the command does not exist, has its own function in this API, or is
+ *                             a write that a retry could apply twice, such as GETSET or RENAME:
  *                             kvapp_client_error says which
- *     KV_ERR_INVALID          wrong arguments, or the store has rejected the command;
+ *     KV_ERR_INVALID          wrong arguments, or the server rejected the command;
  *                             kvapp_client_error has the reason
  *     KV_ERR_WRONG_TYPE       the key holds the wrong type of value
  *     KV_ERR_RESULT_GONE      The write was applied, but the connection broke before its result
- *                             arrived, and the servers do not have it any more. They keep results
+ *                             arrived, and the servers no longer have it. They keep results
  *                             of up to 1 KiB, and at most 256 KiB for each client.
  */
 KVAPP_PUBLIC int kvapp_call(struct kvapp_client *client, const struct kvapp_word *words,
@@ -338,12 +340,12 @@ enum kvapp_value_kind {
     KVAPP_VALUE_INTEGER = 1,
     KVAPP_VALUE_DOUBLE = 2,
     KVAPP_VALUE_BYTES = 3,
-    KVAPP_VALUE_STATUS = 4, /* a word that is no data, such as "OK" */
-    KVAPP_VALUE_ERROR = 5,  /* why the store has rejected the command */
+    KVAPP_VALUE_STATUS = 4, /* a status reply, such as "OK" */
+    KVAPP_VALUE_ERROR = 5,  /* why the server rejected the command */
     /* These consist of the values that follow. */
     KVAPP_VALUE_ARRAY = 6,
     KVAPP_VALUE_SET = 7,   /* in any order, each once */
-    KVAPP_VALUE_MAP = 8,   /* keys and their values in turn */
+    KVAPP_VALUE_MAP = 8,   /* alternating keys and values */
     KVAPP_VALUE_PAIRS = 9, /* the same, but a key may occur several times: members and scores */
 };
 struct kvapp_value {
@@ -352,7 +354,7 @@ struct kvapp_value {
     double number;     /* of a double */
     const void *bytes; /* of bytes, a status or an error; borrowed from the reply */
     size_t size;
-    size_t count; /* how many of the next values belong to this one: of a map with 3 keys, 6. Each
+    size_t count; /* how many of the next values belong to this one: 6 for a map with 3 keys. Each
                      of these can consist of further values, which follow it and do not count. */
 };
 /*
@@ -363,7 +365,7 @@ struct kvapp_value {
 KVAPP_PUBLIC bool kvapp_reply_value(const struct kvapp_reply *reply, size_t *cursor,
                                     struct kvapp_value *ret_value);
 
-/* ---- what happens to a request ---- */
+/* ---- tracing ---- */
 
 struct kvapp_step {
     const char *text;  /* such as "committed" or "acknowledged by server 2" */
@@ -371,11 +373,10 @@ struct kvapp_step {
 };
 typedef void (*kvapp_step_fn)(void *context, const struct kvapp_step *step);
 /*
- * From now on, lets servers tell what happens to each get, write and call: `on_step` is called for
- * each step, before the request is done. A server that does not lead then forwards writes to the
- * leader instead of naming it. NULL: no more. Such requests cost more, so this is for finding out
- * what takes long. Requests to a server before version 0.3 fail with KV_ERR_VERSION. `on_step` may
- * call nothing of this library.
+ * Traces every later get, write and call: `on_step` is called for each step, before the request
+ * completes. NULL disables tracing. A follower forwards traced writes to the leader instead of
+ * redirecting the client. Tracing has a cost, so use it only to diagnose latency. Servers older
+ * than version 0.3 fail traced requests with KV_ERR_VERSION. `on_step` must not call this library.
  */
 KVAPP_PUBLIC void kvapp_client_trace(struct kvapp_client *client, kvapp_step_fn on_step,
                                      void *context);
@@ -383,7 +384,7 @@ KVAPP_PUBLIC void kvapp_client_trace(struct kvapp_client *client, kvapp_step_fn 
 /* ---- writes with an unknown outcome ---- */
 
 /*
- * Finds out whether a write with unknown outcome was applied, of this client or another one. If it
+ * Determines whether a write with an unknown outcome, from any client, was applied. If it
  * was, the reply is that of the write: 0, or an error that says why it had no effect
  * (KV_ERR_NOT_FOUND, KV_ERR_CONDITION, KV_ERR_NOT_INTEGER, KV_ERR_OVERFLOW,
  * KV_ERR_VALUE_TOO_LARGE). The reply to a kvapp_call has its result, or the status
@@ -391,19 +392,19 @@ KVAPP_PUBLIC void kvapp_client_trace(struct kvapp_client *client, kvapp_step_fn 
  *
  *     KV_ERR_OUTCOME_UNKNOWN   not applied yet, but a late copy may still be
  *     KV_ERR_SESSION_UNKNOWN,
- *     KV_ERR_SEQUENCE_STALE    nobody knows any more; a late copy will not be applied
+ *     KV_ERR_SEQUENCE_STALE    no longer known; a late copy will not be applied
  *
- * or the error of this request. The outcome can be found out until the client that sent the write
- * sends its next one. From then on the servers forget it, and a late copy is not applied.
+ * or the error of this request. The outcome is available until the client that sent the write
+ * sends its next one. The servers then discard it, and a late copy is not applied.
  */
 KVAPP_PUBLIC int kvapp_outcome(struct kvapp_client *client, uint64_t session, uint64_t sequence,
                                struct kvapp_reply *ret_reply);
 
 /*
- * Does the same, and makes sure that a write that was not applied never will be. It takes the
- * sequence number of the write with a write that has no effect, and the status is then
- * KV_ERR_CONDITION. After this call the outcome is known, unless the servers had forgotten it. The
- * call can be repeated, also after an error.
+ * Does the same, and makes sure that a write that was not applied never will be. It uses up the
+ * write's sequence number with a no-op, and the status is then KV_ERR_CONDITION. After this call
+ * the outcome is known, unless the servers had forgotten it. The call may be repeated, even after
+ * an error.
  */
 KVAPP_PUBLIC int kvapp_cancel(struct kvapp_client *client, uint64_t session, uint64_t sequence,
                               struct kvapp_reply *ret_reply);
@@ -412,7 +413,7 @@ KVAPP_PUBLIC int kvapp_cancel(struct kvapp_client *client, uint64_t session, uin
 
 struct kvapp_member {
     uint64_t id;
-    char address[264]; /* for connections between servers */
+    char address[264]; /* its peer address */
     bool reachable;    /* false: only id and address are set */
     const char *role;  /* "follower", "pre-candidate", "candidate", "leader" or "unknown" */
     uint64_t cluster_id;
@@ -431,7 +432,7 @@ struct kvapp_member {
     char io_backend[16];
     char version[16];
 };
-/* Asks all members at once and waits for at most `wait_ms`. Fills `members`, which must have
+/* Queries all members in parallel and waits for at most `wait_ms`. Fills `members`, which must have
  * room for 9, in the order of options.cluster. If no member can be reached, kvapp_client_error
  * says why. */
 KVAPP_PUBLIC int kvapp_status(struct kvapp_client *client, uint32_t wait_ms,
@@ -442,7 +443,7 @@ KVAPP_PUBLIC int kvapp_status(struct kvapp_client *client, uint32_t wait_ms,
 /* A member, as seen by the server that replied. */
 struct kvapp_peer {
     uint64_t id;
-    char address[264];    /* for connections between servers */
+    char address[264];    /* its peer address */
     bool voter;           /* false: a learner, or a voter that is being removed */
     bool voter_old;       /* while the voters change: votes in the old voter set */
     bool keep_learner;    /* a permanent learner: is never promoted automatically */
@@ -465,7 +466,7 @@ struct kvapp_peers {
 struct kvapp_voters {
     uint32_t count;
     uint32_t quorum;
-    uint32_t ready; /* how many of them the leader reaches and considers caught up */
+    uint32_t ready; /* how many are connected to the leader and caught up */
 };
 
 struct kvapp_plan {
@@ -487,7 +488,7 @@ enum kvapp_edit_kind {
 struct kvapp_edit {
     enum kvapp_edit_kind kind;
     uint64_t id;
-    const char *address; /* for connections between servers; NULL to promote or remove */
+    const char *address; /* its peer address; NULL to promote or remove */
 };
 
 /* Edits of the membership, which are applied together. */
@@ -507,7 +508,7 @@ struct kvapp_change_result {
 
 /*
  * Returns the members, as the leader sees them. If no leader is known, another server replies. Like
- * the calls below, it waits, and kvapp_client_error explains an error. The client remembers the
+ * the calls below, it blocks, and kvapp_client_error explains an error. The client remembers the
  * addresses of all members.
  */
 KVAPP_PUBLIC int kvapp_members(struct kvapp_client *client, struct kvapp_peers *ret_peers);
@@ -521,7 +522,7 @@ KVAPP_PUBLIC int kvapp_change(struct kvapp_client *client, const struct kvapp_ch
 /*
  * Servers of different versions work together at a feature level that all of them support. After
  * all servers were upgraded, an operator raises the level once. The servers then use the new
- * features and reject older versions. Until then, a server can go back to the older version.
+ * features and reject older versions. Until then, a server can be downgraded.
  */
 struct kvapp_levels {
     uint32_t used;            /* of the cluster */
@@ -529,14 +530,14 @@ struct kvapp_levels {
     uint32_t understood[9];   /* the highest level that each of them supports; 0: not known yet */
 };
 
-/* Returns the feature levels, and raises the level of the cluster before if `raise` is set.
+/* Returns the feature levels, after raising the cluster's level if `raise` is set.
  * KV_ERR_REFUSED: kvapp_client_error names a member that must be upgraded first. KV_ERR_VERSION:
- * the leader must be. */
+ * the leader must be upgraded. */
 KVAPP_PUBLIC int kvapp_upgrade(struct kvapp_client *client, bool raise,
                                struct kvapp_levels *ret_levels);
 
-/* Transfers leadership to the voter `to`; 0: the leader chooses. Returns when another server leads.
- * KV_ERR_TIMEOUT: the leader still leads. */
+/* Transfers leadership to the voter `to`; 0: the leader chooses. Returns after the transfer.
+ * KV_ERR_TIMEOUT: the leader has not changed. */
 KVAPP_PUBLIC int kvapp_transfer(struct kvapp_client *client, uint64_t to, uint64_t *ret_leader);
 
 /* Makes the server with this address take a snapshot, and returns when it is durable. *ret_index is
@@ -554,7 +555,7 @@ struct kvapp_void_request {
 
 struct kvapp_void_result {
     uint64_t index;  /* the held entry; 0: there is none */
-    char text[2048]; /* for people: which entries are voided, and what could be lost */
+    char text[2048]; /* human-readable: which entries are voided, and what could be lost */
 };
 
 /*
@@ -571,8 +572,8 @@ KVAPP_PUBLIC int kvapp_void(struct kvapp_client *client, const struct kvapp_void
 /* A problem, as a server sees it. */
 struct kvapp_finding {
     uint64_t member;    /* the member that has the problem */
-    char problem[32];   /* a name for programs, such as "disk_full" */
-    char sentence[640]; /* the cause and the cure */
+    char problem[32];   /* a stable identifier, such as "disk_full" */
+    char sentence[640]; /* the cause and the remedy */
 };
 struct kvapp_health {
     uint64_t id;     /* of the server that replied */
@@ -584,12 +585,12 @@ struct kvapp_health {
     char backup_by[128];    /* who took the newest good backup; empty: the server knows of none */
     uint64_t backup_age_ms; /* how long ago that backup began */
 };
-/* Asks the server with this address what is wrong. The leader knows most about the others.
- * KV_ERR_VERSION: the server's version cannot tell. */
+/* Gets the health report of the server with this address. The leader's report is the most complete.
+ * KV_ERR_VERSION: the server is too old for health reports. */
 KVAPP_PUBLIC int kvapp_health(struct kvapp_client *client, const char *address,
                               struct kvapp_health *ret_health);
 
-/* ---- the options of servers ---- */
+/* ---- server options ---- */
 
 struct kvapp_option {
     const char *name; /* as on the command line of a server, such as "memory-max" */
@@ -612,14 +613,14 @@ KVAPP_PUBLIC int kvapp_config_change(struct kvapp_client *client, const char *ad
 /* Writes the changed options of one server into its configuration file. */
 KVAPP_PUBLIC int kvapp_config_save(struct kvapp_client *client, const char *address);
 
-/* ---- what clients do ---- */
+/* ---- client activity ---- */
 
 /* What an entry is about. The protocol uses the same numbers. */
 enum kvapp_activity_kind {
     KVAPP_ACTIVITY_KEY = 0,
     KVAPP_ACTIVITY_PREFIX = 1, /* all keys that begin with it; it ends with one of : / . */
     /* Connections from one address, of one user: "10.0.0.5 app". A name that the clients have set
-     * follows, with a blank before it. */
+     * follows, after a space. */
     KVAPP_ACTIVITY_CLIENT = 2,
     KVAPP_ACTIVITY_REDIS_COMMAND = 3,
     KVAPP_ACTIVITY_NATIVE_COMMAND = 4,
@@ -639,33 +640,33 @@ struct kvapp_activity_entry {
     size_t name_size;
 };
 
-/* What the clients of one server do. */
+/* The activity of one server's clients. */
 struct kvapp_activity {
     const char *address; /* of the server */
     int status;          /* 0, or an error, for which only `error` and `address` are set */
     const char *error;
     uint64_t id;
-    uint64_t time_us;   /* on the server's own clock, to compare two answers */
-    uint64_t window_us; /* how long reads and writes were counted; 0: the server begins now */
+    uint64_t time_us;   /* on the server's own clock, to compare two replies */
+    uint64_t window_us; /* how long reads and writes were counted; 0: counting starts now */
     uint64_t reads;     /* in the window */
     uint64_t writes;
-    uint64_t keys;    /* that the server has */
-    uint64_t visited; /* how many of them it has looked at so far to find the largest */
+    uint64_t keys;    /* on the server */
+    uint64_t visited; /* how many of them it has scanned so far to find the largest */
     size_t count;
-    const struct kvapp_activity_entry *entries; /* of each kind, the greatest first */
+    const struct kvapp_activity_entry *entries; /* in descending order within each kind */
 };
 /* The activity is borrowed. */
 typedef void (*kvapp_activity_fn)(void *context, const struct kvapp_activity *activity);
 
-/* Connections to all members, to look at what their clients do. A server counts only while somebody
- * looks at least every 15 seconds, and tells what happened since the last look. */
+/* Connections to all members, for sampling client activity. A server counts only while it is polled
+ * at least every 15 seconds, and reports the activity since the previous poll. */
 struct kvapp_activity_view;
-/* Free the view before the client. NULL is fine. */
+/* Free the view before the client. `view` may be NULL. */
 KVAPP_PUBLIC struct kvapp_activity_view *kvapp_activity_new(struct kvapp_client *client);
 KVAPP_PUBLIC void kvapp_activity_free(struct kvapp_activity_view *view);
 /*
  * Asks all members, and calls `each` for every one, when all have replied or after `wait_ms`. The
- * user needs the rights to read all keys and to run INFO; KV_ERR_FORBIDDEN: these are missing.
+ * user needs permission to read all keys and to run INFO, or the status is KV_ERR_FORBIDDEN.
  * Returns 0, or an error if the members are not known.
  */
 KVAPP_PUBLIC int kvapp_activity_look(struct kvapp_activity_view *view, uint32_t wait_ms,
@@ -673,7 +674,7 @@ KVAPP_PUBLIC int kvapp_activity_look(struct kvapp_activity_view *view, uint32_t 
 
 /* ---- backup ---- */
 
-/* The caller embeds this struct and sets the two functions. Both return false to cancel the
+/* The caller embeds this struct and sets the two functions. Either may return false to cancel the
  * backup. */
 struct kvapp_backup {
     /* A backup of `size` bytes starts. If its server fails, this is called again for another
@@ -692,7 +693,7 @@ struct kvapp_backup {
  */
 KVAPP_PUBLIC int kvapp_backup(struct kvapp_client *client, struct kvapp_backup *backup);
 
-/* ---- many requests in flight ---- */
+/* ---- asynchronous requests ---- */
 
 enum kvapp_request_kind {
     KVAPP_GET,
@@ -700,7 +701,7 @@ enum kvapp_request_kind {
     KVAPP_DELETE,
 };
 
-/* The caller embeds this struct. Key and value must stay in place until `done`. */
+/* The caller embeds this struct. Key and value must remain valid until `done`. */
 struct kvapp_request {
     enum kvapp_request_kind kind;
     enum kvapp_reads reads; /* of a get; 0: as the client's options say */
@@ -713,7 +714,7 @@ struct kvapp_request {
     void *state; /* internal */
 };
 /* Starts a request. `done` is called exactly once and never by this call, but by kvapp_client_run,
- * a waiting call or kvapp_client_free of any client that shares the loop. */
+ * a blocking call or kvapp_client_free of any client that shares the loop. */
 KVAPP_PUBLIC void kvapp_submit(struct kvapp_client *client, struct kvapp_request *request);
 
 /* Sends the submitted requests, waits for at most `wait_ms` until something happens, and calls
@@ -722,12 +723,12 @@ KVAPP_PUBLIC void kvapp_submit(struct kvapp_client *client, struct kvapp_request
 KVAPP_PUBLIC int kvapp_client_run(struct kvapp_client *client, uint32_t wait_ms);
 
 /* Returns the id of the leader that the client currently uses, or 0. If options.cluster has no ids,
- * it is the leader's position in that list, until a server has told its id (kvapp_members,
+ * it is the leader's position in that list, until a server has reported its id (kvapp_members,
  * kvapp_status). */
 KVAPP_PUBLIC uint64_t kvapp_client_leader(const struct kvapp_client *client);
 
-/* Returns the name of the user that the servers take this client for. It is known after the first
- * request; before, it is "default" or options.user. The text lives as long as the client. */
+/* Returns the name of the user that this client is authenticated as. Before the first request, it
+ * is "default" or options.user. The string lives as long as the client. */
 KVAPP_PUBLIC const char *kvapp_client_user(const struct kvapp_client *client);
 
 #ifdef __cplusplus

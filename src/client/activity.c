@@ -186,12 +186,12 @@ static void tell_error(const struct viewed *viewed, kvapp_activity_fn each, void
     struct kvapp_activity activity = {
         .address = viewed->address,
         .status = viewed->is_waiting ? KV_ERR_TIMEOUT : viewed->status,
-        .error = viewed->is_waiting ? "no answer yet" : kvapp_client_error(viewed->client),
+        .error = viewed->is_waiting ? "no reply yet" : kvapp_client_error(viewed->client),
     };
     if (activity.status == KV_ERR_OUTCOME_UNKNOWN) {
         activity.status = KV_ERR_VERSION;
-        activity.error = "closed the connection: it stops, or its version of kvapp cannot tell "
-                         "what clients do";
+        activity.error = "closed the connection: it is shutting down, or its version is too old to "
+                         "report client activity";
     }
     each(context, &activity);
 }

@@ -18,7 +18,8 @@ static bool retry_later(struct endpoint *endpoint, struct pending_request *pendi
     }
     endpoint_note_problem(endpoint, "answered", response->text);
     if (response->status == KV_ERR_STOPPED) {
-        client_explain(client, "%s got the request, then: it stops", endpoint->connection.address);
+        client_explain(client, "%s received the request, then began to shut down",
+                       endpoint->connection.address);
         client_retry_or_fail(client, pending);
     } else {
         requests_requeue(&client->requests, pending);
@@ -48,7 +49,7 @@ int admin_received(struct endpoint *endpoint, struct slice payload)
         return 0;
     }
     if (response.status != 0) {
-        client_explain(client, "%s answered: %.*s", endpoint->connection.address,
+        client_explain(client, "%s replied: %.*s", endpoint->connection.address,
                        (int)(response.text.size < 400 ? response.text.size : 400),
                        response.text.size > 0 ? (const char *)response.text.data : "");
     }
@@ -205,7 +206,7 @@ static int make_request(struct kvapp_client *client, const struct kvapp_change *
         .edit_count = change->edit_count,
     };
     if (change->edit_count == 0 || change->edit_count > ADMIN_EDITS_MAX) {
-        client_explain(client, "a change has 1 to %d edits", ADMIN_EDITS_MAX);
+        client_explain(client, "a change must have 1 to %d edits", ADMIN_EDITS_MAX);
         return KV_ERR_INVALID;
     }
     for (size_t i = 0; i < change->edit_count; i++) {
@@ -216,17 +217,18 @@ static int make_request(struct kvapp_client *client, const struct kvapp_change *
         bool needs_address = edit->kind != KVAPP_PROMOTE && edit->kind != KVAPP_REMOVE;
         if ((size_t)edit->kind > KVAPP_MOVE) {
             /* A server would close the connection, and all other requests on it would fail. */
-            client_explain(client, "there is no edit of kind %d", (int)edit->kind);
+            client_explain(client, "unknown kind of edit: %d", (int)edit->kind);
             return KV_ERR_INVALID;
         }
         if (edit->id == 0 || needs_address != (edit->address != NULL)) {
-            client_explain(client,
-                           "an edit has an id, and an address unless it promotes or removes");
+            client_explain(
+                client,
+                "an edit needs an id, and an address unless it promotes or removes a member");
             return KV_ERR_INVALID;
         }
         if (edit->address != NULL && (strlen(edit->address) >= ADDRESS_SIZE_MAX ||
                                       address_add_port(edit->address, 0, address) != 0)) {
-            client_explain(client, "the address is no host:port");
+            client_explain(client, "the address must have the form host:port");
             return KV_ERR_INVALID;
         }
     }
@@ -270,8 +272,8 @@ int kvapp_upgrade(struct kvapp_client *client, bool raise, struct kvapp_levels *
     }
     status = call_admin(client, &request, &response);
     if (status == KV_ERR_OUTCOME_UNKNOWN && response.id == 0) {
-        client_explain(client, "the leader closed the connection: perhaps it runs a version of "
-                               "kvapp that knows of no feature levels; upgrade it first");
+        client_explain(client, "the leader closed the connection: its version may be too old to "
+                               "support feature levels; upgrade it first");
         return KV_ERR_VERSION;
     }
     if (status == 0) {
@@ -296,7 +298,7 @@ int kvapp_void(struct kvapp_client *client, const struct kvapp_void_request *req
                                         .target = request->index};
     *ret_result = (struct kvapp_void_result){0};
     if (request->index == 0 && !request->dry_run) {
-        client_explain(client, "name the entry to void; a dry run returns it");
+        client_explain(client, "specify the entry to void; a dry run shows its index");
         return KV_ERR_INVALID;
     }
     struct admin_response response;
@@ -399,7 +401,8 @@ int kvapp_health(struct kvapp_client *client, const char *address, struct kvapp_
     if (status == 0) {
         fill_health(&response, ret_health);
     } else if (status == KV_ERR_OUTCOME_UNKNOWN && response.id == 0) {
-        client_explain(client, "%s closed the connection: its version of kvapp cannot tell",
+        client_explain(client,
+                       "%s closed the connection: its version is too old to report its health",
                        address);
         status = KV_ERR_VERSION;
     }

@@ -64,7 +64,7 @@ static void set_error(struct backup_call *call, int err)
 
 static void set_malformed(struct backup_call *call)
 {
-    client_explain(call->client, "the server sent data of another backup");
+    client_explain(call->client, "the server sent data from a different backup");
     set_error(call, KV_ERR_MALFORMED);
 }
 

@@ -115,7 +115,8 @@ int kvapp_get(struct kvapp_client *client, const void *key, size_t key_size,
     struct buf last = client_take_last_reply(client);
     for (int i = 1; call(client, &command, ret_reply) == KV_ERR_REPLY_TOO_LARGE; i++) {
         if (i > ATTEMPTS_MAX) {
-            client_explain(client, "the value is read in pieces, and has changed each time");
+            client_explain(client,
+                           "the value must be read in chunks, and it changed during every attempt");
             break;
         }
         struct buf value = {0};
@@ -254,10 +255,10 @@ int kvapp_outcome(struct kvapp_client *client, uint64_t session, uint64_t sequen
     }
     struct reply write = {.status = KV_ERR_OUTCOME_UNKNOWN};
     if (asked.count == 0) {
-        client_explain(client, "the write was not applied so far");
+        client_explain(client, "the write has not been applied yet");
     } else if (reply_decode(slice_of(asked.data, asked.size), &write) != 0) {
         write.status = KV_ERR_MALFORMED;
-        client_explain(client, "the write's answer cannot be read");
+        client_explain(client, "the write's stored reply is malformed");
     } else if (write.status != 0 && write.status != KV_ERR_RESULT_GONE) {
         client_explain(client, "the write had no effect: %s", kvapp_err_sentence(write.status));
     }
@@ -279,7 +280,7 @@ int kvapp_cancel(struct kvapp_client *client, uint64_t session, uint64_t sequenc
         .key = slice_of("cancelled", 9),
     };
     if (session == 0) {
-        client_explain(client, "a write without a session has no place that could be taken");
+        client_explain(client, "a write without a session cannot be cancelled");
         *ret_reply = (struct kvapp_reply){.status = KV_ERR_INVALID};
         return KV_ERR_INVALID;
     }
@@ -391,7 +392,7 @@ static int encode_batch(struct kvapp_client *client, const struct kvapp_batch *b
                         struct buf *commands)
 {
     if (batch->count == 0 || batch->count > BATCH_COUNT_MAX) {
-        client_explain(client, "a batch has 1 to %d commands", BATCH_COUNT_MAX);
+        client_explain(client, "a batch must have 1 to %d commands", BATCH_COUNT_MAX);
         return KV_ERR_INVALID;
     }
     size_t left = batch->count;
@@ -455,7 +456,7 @@ int kvapp_batch(struct kvapp_client *client, const struct kvapp_batch *batch,
         if (reply.status == 0 && client->no_session) {
             sum_up(batch, &reply);
             if (reply.status != 0) {
-                client_explain(client, "the batch was not done: %s",
+                client_explain(client, "the batch was not applied: %s",
                                kvapp_err_sentence(reply.status));
             }
         }

@@ -116,7 +116,7 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
                   struct kvapp_client **ret_client)
 {
     struct address_list members;
-    char error[256] = "there is no list of servers, or no such way to read";
+    char error[256] = "`cluster` is missing, or `reads` is not valid";
     if (options->cluster == NULL || (size_t)options->reads >= KVAPP_READS_COUNT ||
         address_list_parse(options->cluster, &members, error, sizeof error) != 0) {
         return EXPLAINED(KV_ERR_INVALID, options->reason, options->reason_size, "%s", error);
@@ -126,7 +126,7 @@ int client_new_on(struct io *io, const struct kvapp_client_options *options,
     int err = make_loop(io, options, &loop);
     if (err != 0) {
         return EXPLAINED(err, options->reason, options->reason_size,
-                         "the limit of open files is too low; see ulimit -n");
+                         "the limit on open files is too low; raise it with ulimit -n");
     }
     err = make_access(loop->io, options, &access);
     if (err != 0) {

@@ -124,7 +124,7 @@ int kvapp_config_change(struct kvapp_client *client, const char *address,
     struct config_request request = {.verb = CONFIG_CHANGE, .setting_count = count};
     struct config_call call = {0};
     if (count == 0 || count > CONFIG_SETTINGS_MAX) {
-        client_explain(client, "a change has 1 to %d options", CONFIG_SETTINGS_MAX);
+        client_explain(client, "a change must have 1 to %d options", CONFIG_SETTINGS_MAX);
         return KV_ERR_INVALID;
     }
     for (size_t i = 0; i < count; i++) {

@@ -100,7 +100,7 @@ static void close_invalid(struct connection *connection, int err)
         (void)snprintf(guess, sizeof guess, ", probably %ld", own_port);
     }
     (void)snprintf(reason, sizeof reason, "sent an invalid reply: %s%s",
-                   is_http ? "this port speaks HTTP; --cluster takes the servers' own port"
+                   is_http ? "this port speaks HTTP; --cluster takes the servers' --bind port"
                            : kvapp_err_sentence(err),
                    is_http ? guess : "");
     connection_close(connection, reason);
@@ -213,7 +213,7 @@ void connection_open(struct connection *connection, const struct io_tls *tls)
 const char *connection_wait_reason(const struct connection *connection)
 {
     return io_dial_is_resolving(&connection->dial) ? io_error_sentence(IO_ERR_NAME_SILENT)
-                                                   : "it does not accept the connection";
+                                                   : "it has not accepted the connection";
 }
 
 /* ---- setup ---- */

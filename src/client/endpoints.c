@@ -57,7 +57,7 @@ static struct endpoint *learned_place(struct kvapp_client *client)
             return endpoint;
         }
     }
-    connection_close(&learned[client->learned_next].connection, "another server was named");
+    connection_close(&learned[client->learned_next].connection, "replaced by another server");
     client->learned_next = (client->learned_next + 1) % LEARNED_MAX;
     return NULL;
 }
@@ -102,7 +102,7 @@ void endpoint_note_problem(struct endpoint *endpoint, const char *what, struct s
 {
     size_t size = text.size < 120 ? text.size : 120;
     (void)snprintf(endpoint->client->last_problem, sizeof endpoint->client->last_problem,
-                   "%s %s%s%.*s", endpoint->connection.address, what, size > 0 ? ": " : "",
+                   "%s %s%s%.*s", endpoint->connection.address, what, size > 0 ? " " : "",
                    (int)size, size > 0 ? (const char *)text.data : "");
     endpoint->client->named_leader = NULL;
 }
@@ -118,7 +118,7 @@ static const char *reason_of(const struct endpoint *endpoint)
     const char *reason = endpoint->status_refusal != 0
                              ? kvapp_err_sentence(endpoint->status_refusal)
                              : endpoint->connection.close_reason;
-    return reason[0] != '\0' ? reason : "silent";
+    return reason[0] != '\0' ? reason : "no reply";
 }
 
 void endpoint_explain_unreachable(struct kvapp_client *client)
@@ -161,25 +161,25 @@ void endpoint_explain_timeout(struct kvapp_client *client)
     unsigned long long timeout_ms = client->timeout_us / 1000;
     const char *out_of_reach = why_leader_is_out_of_reach(client);
     if (connection->state == CONNECTION_OPEN && !list_empty(&target->sent)) {
-        client_explain(client, "no answer within %llu ms: %s is connected, but silent", timeout_ms,
-                       connection->address);
+        client_explain(client, "timed out after %llu ms: %s is connected but does not reply",
+                       timeout_ms, connection->address);
     } else if (connection->state == CONNECTION_OPEN && target->is_logging_in) {
-        client_explain(client, "no answer within %llu ms: %s does not answer the login", timeout_ms,
-                       connection->address);
+        client_explain(client, "timed out after %llu ms: %s does not reply to the login",
+                       timeout_ms, connection->address);
     } else if (out_of_reach != NULL) {
-        client_explain(client, "no answer within %llu ms: %s, which this client cannot reach: %s",
+        client_explain(client, "timed out after %llu ms: %s, which this client cannot reach: %s",
                        timeout_ms, client->last_problem, out_of_reach);
     } else if (connection->state == CONNECTION_CONNECTING) {
-        client_explain(client, "no answer within %llu ms from %s: %s", timeout_ms,
+        client_explain(client, "timed out after %llu ms while connecting to %s: %s", timeout_ms,
                        connection->address, connection_wait_reason(connection));
     } else if (client->last_problem[0] != '\0') {
-        client_explain(client, "no answer within %llu ms: %s", timeout_ms, client->last_problem);
+        client_explain(client, "timed out after %llu ms: %s", timeout_ms, client->last_problem);
     } else if (connection->state == CONNECTION_OPEN) {
-        client_explain(client, "no answer within %llu ms: %s had not answered earlier requests",
+        client_explain(client, "timed out after %llu ms: %s was busy with earlier requests",
                        timeout_ms, connection->address);
     } else {
-        client_explain(client, "no answer within %llu ms; tried last: %s (%s)", timeout_ms,
-                       connection->address,
+        client_explain(client, "timed out after %llu ms: the last server tried was %s (%s)",
+                       timeout_ms, connection->address,
                        connection->close_reason[0] != '\0' ? connection->close_reason
                                                            : "not yet connected");
     }

@@ -60,7 +60,7 @@ int login_received(struct endpoint *endpoint, const struct client_response *resp
     } else {
         /* The request was not understood. */
         refused(endpoint, KV_ERR_VERSION,
-                slice_of_string("the server's version is too old to know users"));
+                slice_of_string("the server's version is too old to support users"));
     }
     loop_mark(endpoint->client->loop, &endpoint->client->user);
     return 0;

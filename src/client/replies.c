@@ -106,7 +106,7 @@ static void explain_reply(struct endpoint *endpoint, int status, struct slice te
     } else if (text.size == 0) {
         text = slice_of_string(kvapp_err_sentence(status));
     }
-    client_explain(endpoint->client, "%s answered: %.*s", endpoint->connection.address,
+    client_explain(endpoint->client, "%s replied: %.*s", endpoint->connection.address,
                    (int)(text.size < 400 ? text.size : 400), (const char *)text.data);
 }
 
@@ -144,8 +144,8 @@ static void session_unknown(struct endpoint *endpoint, struct pending_request *p
     session_lost(&client->session, pending->write.session);
     if (pending->maybe_applied) {
         client_explain(client,
-                       "%s has forgotten session %llu, which was closed, has expired or was "
-                       "evicted, and with it whether an earlier sending of the write was applied",
+                       "%s no longer has session %llu, so it cannot tell whether an earlier "
+                       "attempt was applied",
                        endpoint->connection.address, (unsigned long long)pending->write.session);
         session_release(&pending->write);
         client_fail(client, pending, KV_ERR_OUTCOME_UNKNOWN);
@@ -212,7 +212,7 @@ static bool retry_later(struct endpoint *endpoint, struct pending_request *pendi
     }
     struct slice text = response->error;
     endpoint_note_problem(
-        endpoint, "answered",
+        endpoint, "replied:",
         text.size > 0 ? text : slice_of_string(kvapp_err_sentence(response->reply.status)));
     return true;
 }
@@ -331,9 +331,11 @@ static int on_redirect(struct endpoint *endpoint, struct slice payload)
         return 0;
     }
     if (redirect.has_leader) {
-        endpoint_note_problem(endpoint, "names as leader", redirect.address);
+        endpoint_note_problem(endpoint, "redirects to the leader at", redirect.address);
+    } else if (redirect.text.size > 0) {
+        endpoint_note_problem(endpoint, "replied:", redirect.text);
     } else {
-        endpoint_note_problem(endpoint, "knows of no leader", redirect.text);
+        endpoint_note_problem(endpoint, "reports that there is no leader", slice_of(NULL, 0));
     }
     if (redirect.has_leader && route == ROUTE_LEADER) {
         client_apply_decision(client, route, follow_redirect(endpoint, &redirect));
@@ -419,8 +421,8 @@ static void on_closed(struct connection *connection)
         struct pending_request *pending =
             CONTAINER_OF(endpoint->sent.next, struct pending_request, queue_link);
         if (client->no_session || pending->admin != NULL) {
-            client_explain(client, "%s got the request, then: %s", connection->address,
-                           connection->close_reason);
+            client_explain(client, "%s received the request but did not reply: %s",
+                           connection->address, connection->close_reason);
         }
         client_retry_or_fail(client, pending);
     }

@@ -261,7 +261,7 @@ void client_send(struct loop_user *user)
         }
         if (endpoint->connection.state == CONNECTION_OPEN && is_idle_for_long(endpoint)) {
             endpoint->reconnects = true;
-            connection_close(&endpoint->connection, "it was idle for long");
+            connection_close(&endpoint->connection, "the connection was idle");
         } else if (endpoint->connection.state == CONNECTION_OPEN) {
             send_requests(endpoint);
         } else {

@@ -46,7 +46,7 @@ static void leave_silent_leader(struct endpoint *endpoint)
         return;
     }
     target->closed_by_client = true;
-    connection_close(&target->connection, "stopped answering, and another server leads");
+    connection_close(&target->connection, "stopped replying, and another server is the leader");
     size_t index = (size_t)(endpoint - client->endpoints);
     client_apply_decision(client, ROUTE_LEADER,
                           route_redirected(&client->routes[ROUTE_LEADER], index, endpoint->id));

@@ -89,7 +89,7 @@ static void fail_expired(struct kvapp_client *client, uint64_t now_us)
         client_fail(client, oldest, KV_ERR_TIMEOUT);
         if (endpoint != NULL) {
             /* The server may work, but the connection does not. */
-            close_silent(endpoint, "stopped answering");
+            close_silent(endpoint, "stopped replying");
         }
     }
 }
@@ -128,10 +128,10 @@ static void close_unreachable(struct endpoint *endpoint)
         struct endpoint *other = &client->endpoints[i];
         if (other != endpoint && other->connection.state == CONNECTION_OPEN &&
             list_empty(&other->sent) && other->connection.received_us < since_us) {
-            close_silent(other, "silent since another connection broke");
+            close_silent(other, "idle since another connection was lost");
         }
     }
-    close_silent(endpoint, "the network does not reach it any more");
+    close_silent(endpoint, "is no longer reachable");
 }
 
 /* Asks the other servers for their status, to find the leader. */
@@ -191,8 +191,8 @@ static uint64_t check_endpoint(struct endpoint *endpoint, uint64_t now_us)
         return client->next_probe_us;
     }
     close_silent(endpoint, id == AWAITS_CONNECTION ? connection_wait_reason(&endpoint->connection)
-                           : id == AWAITS_LOGIN    ? "does not answer the login"
-                                                   : "stopped answering");
+                           : id == AWAITS_LOGIN    ? "does not reply to the login"
+                                                   : "stopped replying");
     return UINT64_MAX;
 }
 

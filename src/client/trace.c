@@ -59,12 +59,12 @@ void trace_take_version(struct endpoint *endpoint, struct slice version, int ref
     text_copy(text, sizeof text, version);
     endpoint->can_trace = is_new_enough(text);
     if (refusal != 0) {
-        (void)snprintf(reason, sizeof reason, "does not tell its version: %s",
+        (void)snprintf(reason, sizeof reason, "did not report its version: %s",
                        kvapp_err_sentence(refusal));
         refuse(endpoint, refusal, reason);
     } else if (!endpoint->can_trace) {
-        (void)snprintf(reason, sizeof reason,
-                       "has version %s of kvapp; requests can be traced since version 0.3", text);
+        (void)snprintf(reason, sizeof reason, "runs kvapp %s; tracing needs version 0.3 or later",
+                       text);
         refuse(endpoint, KV_ERR_VERSION, reason);
     }
     loop_mark(endpoint->client->loop, &endpoint->client->user);

@@ -64,14 +64,14 @@ static bool put_rules(struct kvapp_client *client, const struct kvapp_word *word
     const bool is_closed = user_prepare_rules(rules, count, arguments, &open);
     free(rules);
     if (!is_closed) {
-        client_explain(client, "a parenthesis is missing in the rules");
+        client_explain(client, "the rules have an unclosed parenthesis");
         return false;
     }
     struct reader prepared = reader_of(slice_of(arguments->data + begin, arguments->size - begin));
     while (prepared.left > 0) {
         if (user_rule_has_password(reader_sized(&prepared))) {
-            client_explain(client, "a password stands inside another rule: give each rule as an "
-                                   "argument of its own");
+            client_explain(
+                client, "a password is inside another rule: pass each rule as a separate argument");
             return false;
         }
     }
@@ -101,7 +101,7 @@ static int execute_row(struct kvapp_client *client, const struct command_row *ro
     struct kvapp_value value;
     if (reply.status == 0 && !kvapp_reply_value(&reply, &cursor, &value)) {
         reply.status = KV_ERR_MALFORMED;
-        client_explain(client, "the result cannot be read");
+        client_explain(client, "the result is malformed");
     } else if (reply.status == 0 && value.kind == KVAPP_VALUE_ERROR) {
         reject(client, slice_of(value.bytes, value.size), &reply);
     }
@@ -196,7 +196,8 @@ static int execute_commands(struct kvapp_client *client, const struct translatio
     bool writes = false;
     while (command_next(&reader, &command)) {
         if (!can_be_retried(&command)) {
-            client_explain(client, "kvapp_call does not have %s, which could be applied twice",
+            client_explain(client,
+                           "kvapp_call does not support %s, because a retry could apply it twice",
                            translation->row->name);
             return fail(ret_reply, KV_ERR_COMMAND_UNKNOWN);
         }
@@ -289,7 +290,7 @@ int kvapp_call(struct kvapp_client *client, const struct kvapp_word *words, size
     const char *instead = find_instead(&words[0]);
     const struct command_row *row = find_row(words, count);
     if (instead != NULL || row == NULL || (row->flags & ROW_HAS_CURSOR) != 0) {
-        client_explain(client, "kvapp_call does not have %.*s%s%s",
+        client_explain(client, "kvapp_call does not support %.*s%s%s",
                        (int)(words[0].size < 100 ? words[0].size : 100),
                        (const char *)words[0].bytes, instead != NULL ? ": use " : "",
                        instead != NULL ? instead : "");
@@ -297,7 +298,7 @@ int kvapp_call(struct kvapp_client *client, const struct kvapp_word *words, size
     }
     if (!command_row_fits_arity(row, count)) {
         const size_t size = strcspn(row->name, "|"); /* the container of a subcommand */
-        client_explain(client, "wrong number of arguments; the command is: %.*s%s%s %s", (int)size,
+        client_explain(client, "wrong number of arguments; usage: %.*s%s%s %s", (int)size,
                        row->name, row->name[size] == '|' ? " " : "",
                        row->name + size + (row->name[size] == '|'), row->syntax);
         return fail(ret_reply, KV_ERR_INVALID);

@@ -86,7 +86,7 @@ static void a_change_whose_reply_was_lost_is_not_repeated(void **state)
     start_client(world, &(struct kvapp_client_options){0});
     struct kvapp_change_result result;
     assert_int_equal(remove_3(world, false, &result), KV_ERR_OUTCOME_UNKNOWN);
-    assert_mentions(kvapp_client_error(world->client), "got the request, then");
+    assert_mentions(kvapp_client_error(world->client), "received the request but did not reply");
     uint64_t leader = 0;
     world->servers[0].admin_requests = 0;
     assert_int_equal(kvapp_transfer(world->client, 0, &leader), KV_ERR_OUTCOME_UNKNOWN);
@@ -150,7 +150,7 @@ static void the_error_contains_the_text_of_the_server(void **state)
     struct kvapp_change_result result;
     assert_int_equal(remove_3(world, false, &result), KV_ERR_OUTCOME_UNKNOWN);
     assert_int_equal(world->servers[0].admin_requests, 2);
-    assert_mentions(kvapp_client_error(world->client), "answered: leadership was lost");
+    assert_mentions(kvapp_client_error(world->client), "replied: leadership was lost");
     assert_int_equal(result.peers.count, 1);
 }
 

@@ -159,7 +159,7 @@ static void requests_time_out_without_an_elected_leader(void **state)
     uint64_t before = now_ms(world);
     assert_int_equal(get(world, "k", &reply), KV_ERR_TIMEOUT);
     assert_in_range(now_ms(world) - before, 280, 600);
-    assert_mentions(kvapp_client_error(world->client), "knows of no leader: ask somebody else");
+    assert_mentions(kvapp_client_error(world->client), "replied: ask somebody else");
     assert_int_equal(put(world, "k", "v", &reply), KV_ERR_TIMEOUT); /* no server executed it */
     assert_in_range(world->sighting_count, 2, 30);
 }
@@ -180,7 +180,7 @@ static void circular_redirects_are_followed_with_pauses(void **state)
     start_client(world, &(struct kvapp_client_options){.timeout_ms = 400, .backoff_ms = 20});
     struct kvapp_reply reply;
     assert_int_equal(get(world, "k", &reply), KV_ERR_TIMEOUT);
-    assert_mentions(kvapp_client_error(world->client), "names as leader: 127.0.0.1");
+    assert_mentions(kvapp_client_error(world->client), "redirects to the leader at 127.0.0.1");
     assert_in_range(world->sighting_count, 4, 60);
 }
 
@@ -352,7 +352,7 @@ static void a_timeout_explains_that_earlier_requests_had_no_reply(void **state)
     }
     assert_int_equal(requests[4999].status, KV_ERR_TIMEOUT);
     assert_mentions(kvapp_client_error(world->client), world->servers[1].address);
-    assert_mentions(kvapp_client_error(world->client), "had not answered earlier requests");
+    assert_mentions(kvapp_client_error(world->client), "was busy with earlier requests");
 }
 
 static void
@@ -366,7 +366,7 @@ a_silent_server_causes_a_timeout_for_reads_and_an_unknown_outcome_for_writes(voi
     uint64_t before = now_ms(world);
     assert_int_equal(get(world, "k", &reply), KV_ERR_TIMEOUT);
     assert_in_range(now_ms(world) - before, 190, 400);
-    assert_mentions(kvapp_client_error(world->client), "is connected, but silent");
+    assert_mentions(kvapp_client_error(world->client), "is connected but does not reply");
     assert_mentions(kvapp_client_error(world->client), world->servers[0].address);
     world->fate = ignore_puts;
     before = now_ms(world);

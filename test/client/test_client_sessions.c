@@ -110,7 +110,7 @@ static void a_repeated_write_of_a_forgotten_session_has_an_unknown_outcome(void 
     assert_int_equal(put(world, "k", "v", &reply), 0);
     assert_int_equal(put(world, "k", "w", &reply), KV_ERR_OUTCOME_UNKNOWN);
     assert_int_equal(reply.session, 0); /* the outcome cannot be found out */
-    assert_non_null(strstr(kvapp_client_error(world->client), "has forgotten session"));
+    assert_non_null(strstr(kvapp_client_error(world->client), "no longer has session"));
     assert_int_equal(world->puts_applied, 2);
     assert_int_equal(put(world, "k", "x", &reply), 0); /* in another session */
     assert_int_equal(world->puts_applied, 3);

@@ -67,7 +67,7 @@ static void a_server_that_is_too_old_gets_no_request(void **state)
     world->version = "0.2.0";
     start_traced_client(world, &told);
     assert_int_equal(put(world, "k", "v", &reply), KV_ERR_VERSION);
-    assert_mentions(kvapp_client_error(world->client), "has version 0.2.0");
+    assert_mentions(kvapp_client_error(world->client), "runs kvapp 0.2.0");
     assert_int_equal(world->servers[0].requests, 0);
     assert_int_equal(get(world, "k", &reply), KV_ERR_VERSION); /* not a timeout */
 }

@@ -218,7 +218,7 @@ static void a_batch_without_a_session_has_the_same_reply(void **state)
     assert_int_equal(kvapp_add(world->client, long_key, sizeof long_key, 1, &reply),
                      KV_ERR_KEY_TOO_LARGE);
     assert_int_equal(batch_of(world, commands, 2, &reply), KV_ERR_CONDITION);
-    assert_mentions(kvapp_client_error(world->client), "the batch was not done");
+    assert_mentions(kvapp_client_error(world->client), "the batch was not applied");
 }
 
 static void invalid_commands_are_not_sent(void **state)

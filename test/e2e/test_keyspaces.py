@@ -61,7 +61,7 @@ def differences_from_redis_are_noted_on_standard_error(env: Environment) -> None
     lines, notes = shell(env, cluster, "put a 1 EX 60", "hset h f v", "put z 1", "scan",
                          "EXPIRE a 86400", "put b 1 --ttl 60")
     expect_equal(lines, ["OK", "1", "OK", "a\t1 EX 60", "z\t1", "OK", "OK"], "replies")
-    expect_in(notes, "stored all words", "omits h", "86400 milliseconds", "write 60s")
+    expect_in(notes, "stored all words", "so h and possibly", "86400 milliseconds", "write 60s")
     _, notes = shell(env, cluster, "put c 1 --ttl 60s", "expire c 60000", "scan z", "ttl c")
     expect_equal(notes, "", "where nothing differs")
     _, notes = shell(env, cluster, "expire c 2592000", "expire c 9 NX", "SCAN 0 MATCH *",

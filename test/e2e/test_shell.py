@@ -382,10 +382,10 @@ def another_client_can_query_an_unknown_outcome(env):
     expect_equal((told["outcome"], told["revision"]),
                  ("applied", env.json(cluster, "get", "k")["revision"]), "too late to cancel")
     expect_equal(env.client(cluster, "cancel", session, str(int(sequence) + 1)).stdout,
-                 b"Had no effect, and will have none\n", "one that was never sent")
+                 b"Not applied, and never will be\n", "one that was never sent")
     expect_equal(env.client(cluster, "outcome", "999999", "1").stdout,
-                 b"Not known any more; if it was not applied, it will not be from now on: "
-                 b"read the key\n", "of another session")
+                 b"No longer known, but it cannot be applied later; "
+                 b"read the key to find out\n", "of another session")
 
 
 run()

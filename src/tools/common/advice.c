@@ -102,10 +102,12 @@ const char *advice_for(int status, const char *detail, bool in_shell)
                    ? "etcd's keys need `acl setuser NAME +kv.etcd`, or a role if etcd's own "
                      "authentication is enabled"
                    : "an administrator can grant the permission with `acl setuser`";
-    case KV_ERR_FULL: /* The reply of a server that lacks memory already contains advice. */
-        return strstr(detail, "of memory left") != NULL
-                   ? NULL
-                   : "free space on the servers, or delete keys";
+    case KV_ERR_FULL: /* Some replies of servers already contain advice. */
+        if (strstr(detail, "of memory left") != NULL || strstr(detail, "free some") != NULL) {
+            return NULL;
+        }
+        return strstr(detail, "memory") != NULL ? "delete keys; `health` shows what is full"
+                                                : "free disk space on the servers, or delete keys";
     default:
         return NULL;
     }

@@ -190,8 +190,8 @@ static enum exit_status finish(struct cli *cli, enum exit_status exit_status)
 static enum exit_status run_exactly(struct cli *cli, const struct options *options)
 {
     if (options_typed(options, OPTION_JSON)) {
-        return output_usage(&cli->output, "Error: -x writes the bytes of the value, and --json an "
-                                          "object; use one of them");
+        return output_usage(&cli->output,
+                            "Error: -x (raw bytes) and --json cannot be combined; use one of them");
     }
     cli->output.json = false;
     cli->output.exact = true;
@@ -213,7 +213,7 @@ static size_t split_lines(struct buf *text, struct buf *words)
         if (line.size > 0) {
             const size_t end = (size_t)((const char *)line.data - at) + line.size;
             if (end < size && (line.data[0] == '>' || line.data[0] == '<')) {
-                (void)fputs("Note: the space at the end of a line is not a part of the password\n",
+                (void)fputs("Note: trailing spaces on a line are not part of the password\n",
                             stderr);
             }
             at[end] = '\0';
@@ -256,8 +256,8 @@ static enum exit_status run_with_input(struct cli *cli, const struct options *op
     if (ferror(stdin)) {
         (void)output_usage(&cli->output, "Error: standard input cannot be read");
     } else if (has_lines && split_lines(&input, &words) == 0) {
-        exit_status = output_usage(&cli->output, "Error: -x needs a rule in each line of standard "
-                                                 "input, and that is empty");
+        exit_status = output_usage(
+            &cli->output, "Error: -x reads one rule per line from standard input, which is empty");
     } else {
         exit_status = cli_command_run(cli, (const struct slice *)(const void *)words.data,
                                       words.size / sizeof all, options);
@@ -305,7 +305,7 @@ static bool use_file(const struct options *options, char *error, size_t error_si
     }
     if (options->argument_count > 0) {
         return EXPLAINED(false, error, error_size,
-                         "--file has the commands, so there can be no other one");
+                         "--file cannot be combined with a command on the command line");
     }
     const int file = open(path, O_RDONLY | O_CLOEXEC);
     if (file < 0 || dup2(file, STDIN_FILENO) < 0) {
@@ -393,7 +393,7 @@ void cli_read_login_again(struct cli *cli)
                                             connection->reason, sizeof connection->reason);
     connection->options.password = connection->password[0] == '\0' ? NULL : connection->password;
     if (!has_password || kvapp_client_new(&connection->options, &client) != 0) {
-        (void)fprintf(cli->remarks, "Note: the login from before stays in use: %s\n",
+        (void)fprintf(cli->remarks, "Note: still using the previous credentials: %s\n",
                       connection->reason);
         return;
     }

@@ -67,7 +67,7 @@ void command_help_print_list(FILE *out, const char *program)
         }
     }
     print_groups(out);
-    (void)fprintf(out, "'%shelp put' describes put and its options, and so on.\n", program);
+    (void)fprintf(out, "'%shelp COMMAND' describes a command and its options.\n", program);
 }
 
 void command_help_print(FILE *out, const struct cli_command *command, const char *program)
@@ -206,7 +206,7 @@ enum exit_status command_help_reject(struct cli *cli, struct slice name)
         buf_print(&sentence, " It needs a dedicated connection, so use a Redis client: %s.",
                   notes_redis_cli(cli->client, text));
     } else if (is_address(name)) {
-        buf_print(&sentence, " --cluster goes before the address of a server.");
+        buf_print(&sentence, " Put --cluster before a server's address.");
     }
     (void)output_usage(&cli->output, "%.*s", (int)sentence.size, (const char *)sentence.data);
     buf_done(&sentence);

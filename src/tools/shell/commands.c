@@ -181,7 +181,7 @@ static const struct cli_command own_commands[] = {
         .name = "scan",
         .has_namesake = true,
         .arguments = "[prefix] [--limit N] [--start KEY] [--end KEY]",
-        .help = "Print the keys of strings with their values, separated by a tab",
+        .help = "Print string keys and their values, separated by a tab",
         .arguments_max = 1,
         .options = OWNER_RANGE | OWNER_LIST,
         .keys = KEYS_OF_ALL,
@@ -220,7 +220,7 @@ static const struct cli_command own_commands[] = {
         .name = "incr",
         .has_namesake = true,
         .arguments = "<key> [number]",
-        .help = "Add 1, or this number, to the number in a key, and print the result",
+        .help = "Increment a key by 1 or by the given number, and print the result",
         .arguments_min = 1,
         .arguments_max = 2,
         .keys = KEYS_OF_REDIS,
@@ -298,7 +298,7 @@ static const struct cli_command own_commands[] = {
     {
         .name = "cancel",
         .arguments = "<session> <sequence>",
-        .help = "Make sure that a write with an unknown outcome is not applied later",
+        .help = "Prevent a write with an unknown outcome from being applied later",
         .arguments_min = 2,
         .arguments_max = 2,
         .run = commands_keys_cancel,
@@ -368,12 +368,12 @@ static const struct cli_command own_commands[] = {
         .details = "    acl list                     all users with their rules\n"
                    "    acl getuser NAME             one user\n"
                    "    acl whoami                   the current user\n"
-                   "    acl setuser NAME [RULE...]   changes a user, or creates one\n"
+                   "    acl setuser NAME [RULE...]   creates or changes a user\n"
                    "    acl deluser NAME...          deletes users, and closes their connections\n"
                    "Rules use the Redis ACL syntax:\n"
                    "    setuser app on '>its password' '~orders:*' +@all -@dangerous\n"
-                   "Outside the shell, -x reads the last rule from a file, which keeps a password "
-                   "out of the history.",
+                   "Outside the shell, -x reads further rules from standard input, which keeps "
+                   "passwords out of the shell history.",
         .arguments_min = 1,
         .arguments_max = SIZE_MAX,
         .target = REDIS_TO_FIRST,

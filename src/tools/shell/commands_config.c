@@ -284,7 +284,8 @@ static enum exit_status run_get(struct cli *cli, const struct cli_call *call,
         return of_redis;
     }
     if (status != 0 && !cli->output.json) {
-        (void)fprintf(cli->output.complaints, "Note: the cluster-wide settings are missing: %s\n",
+        (void)fprintf(cli->output.complaints,
+                      "Note: the cluster-wide settings could not be read: %s\n",
                       kvapp_client_error(cli->client));
     }
     if (cli->output.json) {
@@ -301,7 +302,7 @@ static enum exit_status run_get(struct cli *cli, const struct cli_call *call,
         cli->output.has_missed = true;
         if (!cli->output.json) {
             (void)fprintf(cli->output.complaints,
-                          "No option has such a name; '%sconfig get' lists all\n",
+                          "No option matches; '%sconfig get' lists all options\n",
                           output_program(&cli->output));
         }
     }
@@ -389,8 +390,8 @@ static enum exit_status run_change_setting(struct cli *cli, const struct cli_cal
                                            const struct option *option, size_t server_count)
 {
     if (options_typed(call->options, OPTION_NODE_ID)) {
-        return output_usage(
-            &cli->output, "Error: %s is a cluster-wide setting; leave out --node-id", option->name);
+        return output_usage(&cli->output, "Error: %s is a cluster-wide setting; omit --node-id",
+                            option->name);
     }
     struct slice value = call->arguments[2];
     /* With -x, the line break of echo or of a file does not belong to the value. */
@@ -399,7 +400,8 @@ static enum exit_status run_change_setting(struct cli *cli, const struct cli_cal
         value.size--;
     }
     if (value.size == 0 && options_typed(call->options, OPTION_STDIN)) {
-        return output_usage(&cli->output, "Error: -x needs a value, and standard input is empty");
+        return output_usage(&cli->output,
+                            "Error: -x reads the value from standard input, which is empty");
     }
     const size_t id = cluster_setting_find(slice_of_string(option->name));
     char text[SETTING_SIZE_MAX];

@@ -53,7 +53,8 @@ static enum exit_status show_users(struct cli *cli, const struct slice *only)
         return output_result(&cli->output, &reply, NULL);
     }
     if (!print_users(cli, &reply, only)) {
-        (void)fprintf(cli->output.complaints, "There is no such user; '%sacl list' shows all\n",
+        (void)fprintf(cli->output.complaints,
+                      "There is no such user; '%sacl list' shows all users\n",
                       output_program(&cli->output));
         return EXIT_NOT;
     }

@@ -70,11 +70,27 @@ static void print_line_number(const struct output *output)
     }
 }
 
+/* Whether the detail states the cause by itself, so that the status's sentence would repeat it or,
+ * as with FULL for both memory and disk, blur it. */
+static bool states_cause(int status, const char *detail)
+{
+    switch (status) {
+    case KV_ERR_IO:
+    case KV_ERR_INVALID:
+    case KV_ERR_TIMEOUT:
+    case KV_ERR_CONNECTION:
+    case KV_ERR_FULL:
+    case KV_ERR_FORBIDDEN:
+        return true;
+    default:
+        return strstr(detail, kvapp_err_sentence(status)) != NULL;
+    }
+}
+
 static void print_error(struct output *output, struct slice key, int status, const char *detail)
 {
     if (status == KV_ERR_STOPPED) { /* In this program, only Ctrl-C stops a client. */
-        (void)fputs("Interrupted: there was no reply, and the request changes nothing\n",
-                    output->complaints);
+        (void)fputs("Interrupted: the request had no effect\n", output->complaints);
         return;
     }
     const char *hint = advice_for(status, detail, output->program == NULL);
@@ -86,11 +102,11 @@ static void print_error(struct output *output, struct slice key, int status, con
                         command. */
     }
     const bool is_known = has_detail(status) && detail[0] != '\0';
-    const bool names_file = is_known && status == KV_ERR_IO; /* and says what failed */
-    const bool detailed = is_known && !names_file;
+    const bool is_alone = is_known && states_cause(status, detail);
+    const bool detailed = is_known && !is_alone;
     print_line_number(output);
     (void)fprintf(output->complaints, "Error: %s%s%s%s%s%s\n",
-                  names_file ? detail : kvapp_err_sentence(status), detailed ? " (" : "",
+                  is_alone ? detail : kvapp_err_sentence(status), detailed ? " (" : "",
                   detailed ? detail : "", detailed ? ")" : "", hint == NULL ? "" : "; ",
                   hint == NULL ? "" : hint);
 }
@@ -356,7 +372,7 @@ static void print_failure(struct output *output, struct slice key, const struct 
     if (reply->status == KV_ERR_NOT_FOUND) {
         (void)fputs("Key not found\n", output->complaints);
     } else if (reply->status == KV_ERR_CONDITION && reply->revision == 0) {
-        (void)fputs("Condition not met: the key is not there\n", output->complaints);
+        (void)fputs("Condition not met: the key does not exist\n", output->complaints);
     } else if (reply->status == KV_ERR_CONDITION) {
         (void)fprintf(output->complaints, "Condition not met: the key is at revision %llu\n",
                       (unsigned long long)reply->revision);
@@ -365,7 +381,7 @@ static void print_failure(struct output *output, struct slice key, const struct 
         print_outcome_commands(output, reply);
     }
     if (reply->count > 0) {
-        (void)fprintf(output->complaints, "Before that %llu %s deleted\n",
+        (void)fprintf(output->complaints, "%llu %s deleted before the error\n",
                       (unsigned long long)reply->count,
                       reply->count == 1 ? "key was" : "keys were");
     }
@@ -420,12 +436,11 @@ struct outcome {
 static const struct outcome *outcome_of(int status)
 {
     static const struct outcome applied = {"applied", "Applied"};
-    static const struct outcome refused = {"no_effect", "Had no effect, and will have none"};
+    static const struct outcome refused = {"no_effect", "Not applied, and never will be"};
     static const struct outcome possible = {
-        "possible", "Not applied so far; a copy that is on its way may be ('cancel' prevents it)"};
+        "possible", "Not applied yet, but a delayed copy may still be; 'cancel' prevents that"};
     static const struct outcome forgotten = {
-        "forgotten",
-        "Not known any more; if it was not applied, it will not be from now on: read the key"};
+        "forgotten", "No longer known, but it cannot be applied later; read the key to find out"};
     switch (status) {
     case 0:
     case KV_ERR_RESULT_GONE:

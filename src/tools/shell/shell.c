@@ -249,7 +249,7 @@ static void say_bytes(const struct shell *shell, size_t line)
 {
     if (!shell->cli->output.quiet) {
         (void)fprintf(shell->cli->remarks,
-                      "Note: line %zu is not in UTF-8, and its bytes are used as they are\n", line);
+                      "Note: line %zu is not in UTF-8; its bytes are used unchanged\n", line);
     }
 }
 

@@ -166,7 +166,7 @@ def a_user_for_backups_alone_goes_on_with_a_new_password_and_authority(env):
         regular.wait_for_more()
         expect_equal(env.json(cluster, "health")["backup"]["by"], "saver@" + HOST_NAME, "by whom")
         os.remove(password)
-        regular.wait_for_text("the login from before stays in use")
+        regular.wait_for_text("still using the previous credentials")
         regular.wait_for_more()
         use("two", new)
         cluster.stop()

@@ -158,12 +158,12 @@ static void wrong_usage_is_explained(void **state)
         {"cas a 1", "Usage: put-if <key> <revision> <value> [--ttl MS]\n"},
         {"status now", "Usage: status\n"},
         {"list a b", "Usage: list [prefix] [--limit N] [--start KEY] [--end KEY] [--values]\n"},
-        {"delete-range", "Error: delete-range does not delete all keys at once; give a prefix, "
+        {"delete-range", "Error: delete-range refuses to delete all keys; specify a prefix, "
                          "--start or --end\n"},
         {"delete-range a --limit 3", "Error: --limit is not an option of this command\n"},
         {"frob a", "Unknown command: frob. Type 'help' for available commands.\n"},
         {"GET", "Usage: get <key>\n"},
-        {"select 16", "Error: a keyspace is a Redis database from 0 to 15, or etcd\n"},
+        {"select 16", "Error: the keyspace must be a Redis database from 0 to 15, or etcd\n"},
         {"help frob", "Unknown command: frob. Type 'help' for available commands.\n"},
         {"\"\\x1b[2J\"", "Unknown command: \\x1b[2J. Type 'help' for available commands.\n"},
         {"list --limit 0", "Error: --limit: \"0\" is not a number in 1..9223372036854775807\n"},
@@ -188,7 +188,7 @@ static void errors_say_what_went_wrong_and_what_to_do(void **state)
         enum exit_status exit_status;
     } cases[] = {
         {KV_ERR_TIMEOUT, "get k",
-         "Error: the request timed out (a:1: refused); check with 'status' that a majority of the "
+         "Error: a:1: refused; check with 'status' that a majority of the "
          "servers is running\n",
          EXIT_NO_ANSWER},
         {KV_ERR_OUTCOME_UNKNOWN, "put k v",
@@ -200,7 +200,7 @@ static void errors_say_what_went_wrong_and_what_to_do(void **state)
         {KV_ERR_BUSY, "delete k", "Error: the server is busy; try again (a:1: refused)\n",
          EXIT_NO_ANSWER},
         {KV_ERR_CONNECTION, "list",
-         "Error: the connection was refused or lost (a:1: refused); check that the servers are "
+         "Error: a:1: refused; check that the servers are "
          "running, and that --cluster lists their --bind addresses: the client itself adds 1000, "
          "or --client-port-offset, to the ports\n",
          EXIT_NO_ANSWER},
@@ -239,20 +239,20 @@ static void each_outcome_of_a_write_has_its_own_text(void **state)
         enum exit_status exit_status;
     } cases[] = {
         {0, "Applied, at revision 19\n", "applied", EXIT_DONE},
-        {KV_ERR_CONDITION, "Had no effect, and will have none\n", "no_effect", EXIT_NOT},
-        {KV_ERR_NOT_FOUND, "Had no effect, and will have none\n", "no_effect", EXIT_NOT},
-        {KV_ERR_NOT_INTEGER, "Had no effect, and will have none\n", "no_effect", EXIT_NOT},
-        {KV_ERR_OVERFLOW, "Had no effect, and will have none\n", "no_effect", EXIT_NOT},
-        {KV_ERR_VALUE_TOO_LARGE, "Had no effect, and will have none\n", "no_effect", EXIT_NOT},
+        {KV_ERR_CONDITION, "Not applied, and never will be\n", "no_effect", EXIT_NOT},
+        {KV_ERR_NOT_FOUND, "Not applied, and never will be\n", "no_effect", EXIT_NOT},
+        {KV_ERR_NOT_INTEGER, "Not applied, and never will be\n", "no_effect", EXIT_NOT},
+        {KV_ERR_OVERFLOW, "Not applied, and never will be\n", "no_effect", EXIT_NOT},
+        {KV_ERR_VALUE_TOO_LARGE, "Not applied, and never will be\n", "no_effect", EXIT_NOT},
         {KV_ERR_OUTCOME_UNKNOWN,
-         "Not applied so far; a copy that is on its way may be ('cancel' prevents it)\n",
-         "possible", EXIT_NOT},
+         "Not applied yet, but a delayed copy may still be; 'cancel' prevents that\n", "possible",
+         EXIT_NOT},
         {KV_ERR_SEQUENCE_STALE,
-         "Not known any more; if it was not applied, it will not be from now on: read the key\n",
-         "forgotten", EXIT_NOT},
+         "No longer known, but it cannot be applied later; read the key to find out\n", "forgotten",
+         EXIT_NOT},
         {KV_ERR_SESSION_UNKNOWN,
-         "Not known any more; if it was not applied, it will not be from now on: read the key\n",
-         "forgotten", EXIT_NOT},
+         "No longer known, but it cannot be applied later; read the key to find out\n", "forgotten",
+         EXIT_NOT},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         fake_client_fail(fixture->cli.client, cases[i].status, "");
@@ -287,7 +287,8 @@ static void a_failed_condition_shows_the_present_revision(void **state)
                         "Condition not met: the key is at revision 1\n");
     assert_int_equal(fixture->exit_status, EXIT_NOT);
     assert_string_equal(run(fixture, "cas k 1 c"), "OK\n");
-    assert_string_equal(run(fixture, "cas other 5 c"), "Condition not met: the key is not there\n");
+    assert_string_equal(run(fixture, "cas other 5 c"),
+                        "Condition not met: the key does not exist\n");
     assert_string_equal(run(fixture, "delete-if k 1"),
                         "Condition not met: the key is at revision 2\n");
     assert_string_equal(run(fixture, "delete-if k 2"), "OK\n");
@@ -389,7 +390,8 @@ static void list_start_and_end_limit_the_range(void **state)
     (void)run(fixture, "put z1 v");
     (void)run(fixture, "put z2 v");
     fake_client_fail(fixture->cli.client, KV_ERR_TIMEOUT, "silence");
-    assert_non_null(strstr(run(fixture, "delete-range z"), "\nBefore that 1 key was deleted\n"));
+    assert_non_null(
+        strstr(run(fixture, "delete-range z"), "\n1 key was deleted before the error\n"));
     fake_client_fail(fixture->cli.client, KV_ERR_TIMEOUT, "silence");
     json_t *object = run_json(fixture, "delete-range z");
     assert_false(json_is_true(json_object_get(object, "ok")));
@@ -716,7 +718,7 @@ static void words_of_other_tools_and_typing_mistakes_get_a_suggestion(void **sta
         {"decrement", "Did you mean 'incr <key> -1'?\n"},
         {"kv", "Omit kv: the commands are get, put and so on.\n"},
         {"login", "--user NAME logs in and prompts for the password.\n"},
-        {"127.0.0.1:8080", "--cluster goes before the address of a server.\n"},
+        {"127.0.0.1:8080", "Put --cluster before a server's address.\n"},
         {"x", "Type 'help' for available commands.\n"},
         {"hest", "Did you mean 'hset'?\n"},
     };
@@ -773,7 +775,7 @@ static void a_pattern_in_place_of_a_prefix_is_explained(void **state)
     assert_string_equal(run(fixture, "put user:1 a"), "OK\n");
     assert_string_equal(run(fixture, "list user:*"),
                         "No keys found\n"
-                        "The argument is a prefix and no pattern, so leave out the *\n");
+                        "The argument is a prefix, not a pattern: omit the *\n");
     assert_string_equal(run(fixture, "list user:"), "user:1\n");
 }
 

@@ -20,7 +20,7 @@ bool keyspace_select(struct cli *cli, struct slice name)
     if (!slice_is_word(name, "etcd") &&
         (!number_parse_digits(name, &number) || number >= DATABASES)) {
         (void)output_usage(&cli->output,
-                           "Error: a keyspace is a Redis database from 0 to %d, or etcd",
+                           "Error: the keyspace must be a Redis database from 0 to %d, or etcd",
                            DATABASES - 1);
         return false;
     }
@@ -33,7 +33,7 @@ enum exit_status keyspace_run_select(struct cli *cli, const struct cli_call *cal
     char name[KEYSPACE_NAME_SIZE];
     if (cli->output.program != NULL) {
         return output_usage(&cli->output,
-                            "Error: select is for the shell; a single command takes "
+                            "Error: select works only in the shell; for a single command, use "
                             "--keyspace, as in '%s--keyspace 3 list'",
                             cli->output.program);
     }

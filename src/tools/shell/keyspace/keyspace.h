@@ -14,7 +14,8 @@ enum {
 };
 
 #define KEYSPACE_ETCD_COMMANDS                                                                     \
-    "etcd's keyspace has get, put, put-if, delete, delete-if, delete-range, list, scan and ttl"
+    "the etcd keyspace supports only get, put, put-if, delete, delete-if, delete-range, list, "    \
+    "scan and ttl"
 
 /* Selects a keyspace by its name, or prints why it cannot. */
 bool keyspace_select(struct cli *cli, struct slice name);

@@ -48,7 +48,7 @@ static uint64_t show_page(struct output_list *list, const struct kvapp_reply *re
 static void explain_pattern(struct cli *cli, const char *prefix, size_t size)
 {
     if (size > 0 && memchr(prefix, '*', size) != NULL && !cli->output.json && !cli->output.quiet) {
-        (void)fputs("The argument is a prefix and no pattern, so leave out the *\n",
+        (void)fputs("The argument is a prefix, not a pattern: omit the *\n",
                     cli->output.complaints);
     }
 }
@@ -130,10 +130,11 @@ static enum exit_status list_range(struct cli *cli, const struct cli_call *call,
         (void)fputs("Interrupted\n", cli->output.complaints);
     }
     if (omitted.size > 0) {
-        notes_print(cli,
-                    "only strings of up to 1 MiB are shown, which omits %.*s and maybe more; "
-                    "'list' shows all keys, and 'type KEY' their type",
-                    (int)omitted.size, (const char *)omitted.data);
+        notes_print(
+            cli,
+            "only strings of up to 1 MiB are shown, so %.*s and possibly other keys are omitted; "
+            "'list' shows all keys, and 'type KEY' their type",
+            (int)omitted.size, (const char *)omitted.data);
     } else if (status == 0 && list.count == 0) {
         explain_pattern(cli, range.prefix, range.prefix_size);
         elsewhere_note(cli, NULL);
@@ -159,8 +160,8 @@ enum exit_status commands_range_delete(struct cli *cli, const struct cli_call *c
     struct kvapp_range range = range_of(call);
     bool unlimited = range.prefix_size + range.start_size + range.end_size == 0;
     if (unlimited) {
-        return output_usage(&cli->output, "Error: delete-range does not delete all keys at once; "
-                                          "give a prefix, --start or --end");
+        return output_usage(&cli->output, "Error: delete-range refuses to delete all keys; "
+                                          "specify a prefix, --start or --end");
     }
     struct kvapp_reply reply = {0};
     reply.status = keyspace_delete_range(cli, &range, &reply);

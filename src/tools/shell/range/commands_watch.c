@@ -30,7 +30,7 @@ enum {
     BACKLOG_SIZE_MAX = 256 * 1024 * 1024, /* bytes: a few million changes */
 };
 
-static const char remedy[] = "turn it on: kvapp client config set changes-stream changes";
+static const char remedy[] = "enable it with: kvapp client config set changes-stream changes";
 
 struct change_id {
     uint64_t revision;
@@ -238,7 +238,7 @@ static enum exit_status show_error(struct watch *watch, int status)
 {
     if (status == KV_ERR_WRONG_TYPE) {
         return give_up(&watch->cli->output, "wrong_type",
-                       "the key of the stream of changes has another type of value, so changes "
+                       "the change stream's key holds another type of value, so changes "
                        "are not recorded; delete it ('kv.changes' prints its name)");
     }
     return cli_show_error(watch->cli, status);
@@ -257,9 +257,9 @@ static enum exit_status take_page(struct watch *watch, const struct kvapp_reply 
             !slice_is_word(change.event, "reset")) {
             print_backlog(watch, SIZE_MAX);
             return give_up(output, "trimmed",
-                           "the stream of changes has been trimmed past revision %" PRIu64
+                           "the change stream has been trimmed past revision %" PRIu64
                            ", and is complete from revision %" PRIu64
-                           " on; read the keys again, or keep more changes: kvapp client "
+                           " onward; read the keys again, or keep more changes: kvapp client "
                            "config set changes-stream-length N",
                            watch->next.revision, change.id.revision + (change.id.number > 0));
         }
@@ -310,7 +310,7 @@ static enum exit_status step(struct watch *watch, uint64_t *pause_ms)
     }
     if (status != 0 && is_outage(status)) {
         if (*pause_ms != RETRY_MS) {
-            remark(&cli->output, "The cluster does not answer; trying again until it does");
+            remark(&cli->output, "The cluster is unavailable; retrying");
         }
         cli_read_login_again(cli);
         *pause_ms = RETRY_MS;
@@ -323,8 +323,8 @@ static enum exit_status step(struct watch *watch, uint64_t *pause_ms)
     const bool has_moved = is_before(before, watch->place);
     if (exit_status == EXIT_DONE && !has_moved && watch->is_stopped) {
         print_backlog(watch, SIZE_MAX);
-        return give_up(&cli->output, "off",
-                       "the stream of changes was turned off, or has got another name; %s", remedy);
+        return give_up(&cli->output, "off", "the change stream was disabled or renamed; %s",
+                       remedy);
     }
     const uint64_t longer_ms = *pause_ms == 0 ? PAUSE_MS_MIN : 2 * *pause_ms;
     const bool is_busy = has_moved || watch->backlog.size > 0;
@@ -371,17 +371,17 @@ static enum exit_status run(struct watch *watch, uint64_t from)
     struct output *output = &watch->cli->output;
     int status = ask_name(watch->cli, &watch->stream);
     if (status == 0 && watch->stream.size == 0) {
-        return give_up(output, "off", "the cluster keeps no stream of changes; %s", remedy);
+        return give_up(output, "off", "the change stream is disabled; %s", remedy);
     }
     status = status != 0 ? status : find_place(watch, from);
     if (status != 0) {
         return show_error(watch, status);
     }
     if (watch->prefix.size > 0 && watch->prefix.data[watch->prefix.size - 1] == '*') {
-        remark(output, "The argument is a prefix and no pattern, so leave out the *");
+        remark(output, "The argument is a prefix, not a pattern: omit the *");
     }
     if (from == 0) {
-        remark(output, "Waiting for changes; Ctrl-C ends it");
+        remark(output, "Waiting for changes; press Ctrl-C to stop");
     }
     return follow(watch);
 }
