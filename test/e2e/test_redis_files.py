@@ -125,7 +125,7 @@ def watch_guards_a_transaction(env: Environment) -> None:
 
 
 def relay(listener: socket.socket, address: str, marker: bytes) -> None:
-    """Forwards connections, but closes one instead of the reply to the first request with `marker`."""
+    """Forwards connections, but loses the reply to the first request that has `marker`."""
     others: dict[socket.socket, socket.socket] = {}
     doomed = None
     while listener.fileno() >= 0:
@@ -166,7 +166,8 @@ def random_argument(chance: random.Random) -> str:
     plain = ["a", "-", "--", "-h", "--help", "#", "é", "✓", "{", ":", "\\n", "x4", "$"]
     quote, parts = chance.choice((
         ("", plain),
-        ('"', plain + [" ", "\t", "'", '\\"', "\\\\", "\\x00", "\\xfF", "\\xg", "\\a", "\\b", "\\q"]),
+        ('"', plain + [" ", "\t", "'", '\\"', "\\\\", "\\x00", "\\xfF",
+                       "\\xg", "\\a", "\\b", "\\q"]),
         ("'", plain + [" ", '"', "\\'", "\\x41", "\\\\n"])))
     text = "".join(chance.choices(parts, k=chance.randint(0 if quote else 1, 4)))
     return quote + text + quote if quote or text != "--" else "'--'"
@@ -177,7 +178,8 @@ def arguments_are_stored_as_redis_cli_stores_them(env: Environment) -> None:
     shell = Shell(env)
     redis = Redis(env)
     chance = random.Random(66)
-    lines = ["RPUSH l %s %s" % (random_argument(chance), random_argument(chance)) for _ in range(400)]
+    lines = ["RPUSH l %s %s" % (random_argument(chance), random_argument(chance))
+             for _ in range(400)]
     lines += ["""RPUSH l '{"a": [1, "b c"]}' "{\\"a\\": 1}" name="two words" --""",
               'APPEND -k "--x"', "APPEND -k -y", 'SET s "-h"', "INCR --n", '"SET" "e" ""']
     for end, encoding in ("\n", "utf-8"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"):
@@ -256,7 +258,8 @@ def stop_on_error_stops_at_errors_but_not_at_missing_keys(env: Environment) -> N
     shell = Shell(env)
     shell.run("GET none | HGET none f | SET a 1 | SET a 2 NX | SET b 1", "--stop-on-error")
     expect_equal(shell.ask("GET", "b"), b"1", "after missing keys")
-    for mistake in "FROB", "LPUSH a x", "MULTI | LPUSH a x | EXEC", "WATCH b | DEL b | MULTI | EXEC":
+    for mistake in ("FROB", "LPUSH a x", "MULTI | LPUSH a x | EXEC",
+                    "WATCH b | DEL b | MULTI | EXEC"):
         shell.run(mistake + " | DEL a", "--stop-on-error")
         expect(shell.status != 0 and "Stopped at line" in shell.warnings, mistake, shell.warnings)
         expect_equal(shell.ask("GET", "a"), b"1", "after " + mistake)

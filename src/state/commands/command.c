@@ -344,16 +344,15 @@ static int check_sizes(const struct command_row *row, const struct command *comm
 }
 
 /* Whether two options contradict each other, or one of them the session. */
-static bool is_contradictory(const struct command *command)
+static bool is_contradictory(const struct command *command, uint32_t options)
 {
-    const uint32_t options = command->options;
-    const uint32_t without_session = OPTION_PARTLY | OPTIONS_OF_SERIES |
-                                     (command->operation == OPERATION_BATCH ? 0 : OPTION_RETURN);
+    const bool has_session = command->session != 0;
+    const uint32_t returns = command->operation == OPERATION_BATCH ? 0 : OPTION_RETURN;
     return ((options & OPTION_ABSENT) != 0 && (options & OPTION_PRESENT) != 0) ||
            ((options & OPTION_LATER) != 0 && (options & OPTION_EARLIER) != 0) ||
            ((options & OPTION_UNLIMITED) != 0 &&
             (options & (OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER)) != 0) ||
-           ((options & without_session) != 0 && command->session != 0) ||
+           ((options & (returns | OPTION_PARTLY | OPTIONS_OF_SERIES)) != 0 && has_session) ||
            ((options & OPTION_PARTLY) != 0 && (options & OPTIONS_OF_SERIES) != 0);
 }
 
@@ -374,7 +373,7 @@ static int check_options(const struct command_row *row, const struct command *co
         return (row->native.options & OPTION_LARGE) != 0 ? 0 : KV_ERR_INVALID;
     }
     if ((parts & COMMAND_OPTIONS) != 0 &&
-        ((options & ~row->native.options) != 0 || is_contradictory(command))) {
+        ((options & ~row->native.options) != 0 || is_contradictory(command, options))) {
         return KV_ERR_INVALID;
     }
     if ((options & OPTION_UPLOADED) != 0 && command->operation != OPERATION_BATCH &&

@@ -109,15 +109,19 @@ static int greet(struct channel *channel)
     return finish(grpc, outcome, false);
 }
 
-bool grpc_link_connects(struct grpc_link *link, bool needs_user)
+int grpc_link_open(struct grpc_link *link)
+{
+    return link_open(&link->grpc.channel, "", greet);
+}
+
+bool grpc_link_accepts_login(struct grpc_link *link)
 {
     struct kvapp_client *client = link_client(&link->grpc.channel);
     char error[sizeof client->error];
     memcpy(error, client->error, sizeof error);
-    const bool connects = link_open(&link->grpc.channel, "", greet) == 0 &&
-                          (!needs_user || link->grpc.token.size > 0);
+    const bool accepts = grpc_link_open(link) == 0 && link->grpc.token.size > 0;
     memcpy(client->error, error, sizeof error);
-    return connects;
+    return accepts;
 }
 
 static int call_once(struct grpc_channel *grpc, const char *method, bool is_write,

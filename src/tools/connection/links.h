@@ -56,9 +56,10 @@ int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_
 struct grpc_link *grpc_link_new(struct kvapp_client *client);
 void grpc_link_free(struct grpc_link *link); /* Takes NULL. */
 
-/* Whether the link can connect and log in. With `needs_user`, etcd's authentication must also be
- * enabled. Leaves kvapp_client_error unchanged. */
-bool grpc_link_connects(struct grpc_link *link, bool needs_user);
+/* Connects and logs in, without a request for keys. */
+int grpc_link_open(struct grpc_link *link);
+/* Whether the etcd API authenticates the user. Leaves kvapp_client_error unchanged. */
+bool grpc_link_accepts_login(struct grpc_link *link);
 
 int etcd_keys_get(struct grpc_link *link, struct slice key, struct kvapp_reply *ret_reply);
 /* A time to live becomes a new lease, rounded up to seconds. */

@@ -371,7 +371,7 @@ enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call)
     replace_client(cli, client);
     struct kvapp_peers peers;
     err = kvapp_members(client, &peers);
-    if (err != 0 && !(err == KV_ERR_LOGIN && grpc_link_connects(keyspace_etcd_link(cli), true))) {
+    if (err != 0 && !(err == KV_ERR_LOGIN && grpc_link_accepts_login(keyspace_etcd_link(cli)))) {
         return cli_show_error(cli, err);
     }
     cli->has_failed_login = false;

@@ -130,6 +130,67 @@ enum exit_status commands_keys_ttl(struct cli *cli, const struct cli_call *call)
 
 /* ---- writes with an unknown outcome ---- */
 
+struct outcome {
+    const char *name;
+    const char *sentence;
+};
+
+/* Returns NULL if the status does not say what happened to the write. */
+static const struct outcome *outcome_of(int status)
+{
+    static const struct outcome applied = {"applied", "Applied"};
+    static const struct outcome refused = {"no_effect", "Not applied, and never will be"};
+    static const struct outcome possible = {
+        "possible", "Not applied yet, but a delayed copy may still be; 'cancel' prevents that"};
+    static const struct outcome forgotten = {
+        "forgotten", "No longer known, but it cannot be applied later; read the key to find out"};
+    switch (status) {
+    case 0:
+    case KV_ERR_RESULT_GONE:
+        return &applied;
+    case KV_ERR_NOT_FOUND:
+    case KV_ERR_CONDITION:
+    case KV_ERR_NOT_INTEGER:
+    case KV_ERR_OVERFLOW:
+    case KV_ERR_VALUE_TOO_LARGE:
+        return &refused;
+    case KV_ERR_OUTCOME_UNKNOWN:
+        return &possible;
+    case KV_ERR_SESSION_UNKNOWN:
+    case KV_ERR_SEQUENCE_STALE:
+        return &forgotten;
+    default:
+        return NULL;
+    }
+}
+
+/* Prints the result of kvapp_outcome or kvapp_cancel. Returns EXIT_DONE if the write was applied.
+ */
+static enum exit_status print_outcome(struct output *output, const struct kvapp_reply *reply,
+                                      const char *detail)
+{
+    const struct outcome *outcome = outcome_of(reply->status);
+    if (outcome == NULL) {
+        output_failure(output, slice_of(NULL, 0), reply, detail);
+        return output_exit_status(reply->status);
+    }
+    const bool is_applied = reply->status == 0 || reply->status == KV_ERR_RESULT_GONE;
+    if (output->json) {
+        json_t *object = json_pack("{s:b}", "ok", 1);
+        output_set(object, "outcome", json_string(outcome->name));
+        if (is_applied) {
+            output_set_number(object, "revision", reply->revision);
+        }
+        output_json(output, object);
+    } else if (is_applied) {
+        (void)fprintf(output->out, "%s, at revision %llu\n", outcome->sentence,
+                      (unsigned long long)reply->revision);
+    } else {
+        (void)fprintf(output->out, "%s\n", outcome->sentence);
+    }
+    return is_applied ? EXIT_DONE : EXIT_NOT;
+}
+
 static enum exit_status query_outcome(struct cli *cli, const struct cli_call *call,
                                       int (*query)(struct kvapp_client *client, uint64_t session,
                                                    uint64_t sequence,
@@ -143,7 +204,7 @@ static enum exit_status query_outcome(struct cli *cli, const struct cli_call *ca
     }
     struct kvapp_reply reply = {0};
     reply.status = query(cli->client, session, sequence, &reply);
-    return output_outcome(&cli->output, &reply, kvapp_client_error(cli->client));
+    return print_outcome(&cli->output, &reply, kvapp_client_error(cli->client));
 }
 
 enum exit_status commands_keys_outcome(struct cli *cli, const struct cli_call *call)

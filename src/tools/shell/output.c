@@ -425,67 +425,6 @@ enum exit_status output_error(struct output *output, int status, const char *det
     return output_exit_status(status);
 }
 
-/* ---- the outcome of a write ---- */
-
-struct outcome {
-    const char *name;
-    const char *sentence;
-};
-
-/* Returns NULL if the status does not say what happened to the write. */
-static const struct outcome *outcome_of(int status)
-{
-    static const struct outcome applied = {"applied", "Applied"};
-    static const struct outcome refused = {"no_effect", "Not applied, and never will be"};
-    static const struct outcome possible = {
-        "possible", "Not applied yet, but a delayed copy may still be; 'cancel' prevents that"};
-    static const struct outcome forgotten = {
-        "forgotten", "No longer known, but it cannot be applied later; read the key to find out"};
-    switch (status) {
-    case 0:
-    case KV_ERR_RESULT_GONE:
-        return &applied;
-    case KV_ERR_NOT_FOUND:
-    case KV_ERR_CONDITION:
-    case KV_ERR_NOT_INTEGER:
-    case KV_ERR_OVERFLOW:
-    case KV_ERR_VALUE_TOO_LARGE:
-        return &refused;
-    case KV_ERR_OUTCOME_UNKNOWN:
-        return &possible;
-    case KV_ERR_SESSION_UNKNOWN:
-    case KV_ERR_SEQUENCE_STALE:
-        return &forgotten;
-    default:
-        return NULL;
-    }
-}
-
-enum exit_status output_outcome(struct output *output, const struct kvapp_reply *reply,
-                                const char *detail)
-{
-    const struct outcome *outcome = outcome_of(reply->status);
-    if (outcome == NULL) {
-        output_failure(output, slice_of(NULL, 0), reply, detail);
-        return output_exit_status(reply->status);
-    }
-    const bool is_applied = reply->status == 0 || reply->status == KV_ERR_RESULT_GONE;
-    if (output->json) {
-        json_t *object = new_object(true);
-        output_set(object, "outcome", json_string(outcome->name));
-        if (is_applied) {
-            output_set_number(object, "revision", reply->revision);
-        }
-        output_json(output, object);
-    } else if (is_applied) {
-        (void)fprintf(output->out, "%s, at revision %llu\n", outcome->sentence,
-                      (unsigned long long)reply->revision);
-    } else {
-        (void)fprintf(output->out, "%s\n", outcome->sentence);
-    }
-    return is_applied ? EXIT_DONE : EXIT_NOT;
-}
-
 /* ---- other errors ---- */
 
 static void print_message(struct output *output, const char *name, const char *prefix,

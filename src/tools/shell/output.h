@@ -57,10 +57,6 @@ void output_size(struct output *output, struct slice key, const struct kvapp_rep
 void output_ttl(struct output *output, struct slice key, const struct kvapp_reply *reply,
                 const struct kvapp_stat *stat);
 void output_deleted(struct output *output, uint64_t count);
-/* Prints the result of kvapp_outcome or kvapp_cancel. Returns EXIT_DONE if the write was applied,
- * and EXIT_NOT if it was not applied (so far), or if the cluster does not know any more. */
-enum exit_status output_outcome(struct output *output, const struct kvapp_reply *reply,
-                                const char *detail);
 /* Reports a finished backup of `size` bytes, which contains all entries up to `index`. */
 void output_backup(struct output *output, const char *file, uint64_t size, uint64_t index);
 

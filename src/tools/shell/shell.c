@@ -34,8 +34,8 @@ enum {
 
 struct shell {
     struct cli *cli;
-    bool connected;  /* the shell has printed that it is connected */
-    bool needs_auth; /* The servers require a login, which the first command may supply. */
+    bool connected;   /* the shell has printed that it is connected */
+    bool needs_login; /* The login was refused, but the first command may supply one. */
 };
 
 /* Prints a line for people. With --json and --quiet, standard output contains only replies. */
@@ -59,21 +59,12 @@ static bool is_refused(const struct shell *shell)
     return advice_unreachable_status(kvapp_client_error(shell->cli->client)) == KV_ERR_LOGIN;
 }
 
-/* After cli_get_status has failed: whether the shell can work in the etcd keyspace nevertheless. */
-static bool is_etcd_user(const struct shell *shell)
+/* After a refused login: whether the user is one of etcd, which the native protocol does not know.
+ */
+static bool is_etcd_user(struct cli *cli)
 {
-    struct cli *cli = shell->cli;
-    const struct kvapp_client_options *options = &cli->connection->options;
-    if (cli->keyspace == KEYSPACE_ETCD) { /* The certificate may name an etcd user. */
-        return options->password == NULL && options->tls_cert != NULL &&
-               grpc_link_connects(keyspace_etcd_link(cli), false);
-    }
-    if (options->password == NULL || !is_refused(shell) ||
-        !grpc_link_connects(keyspace_etcd_link(cli), true)) {
-        return false;
-    }
-    notes_print(cli, "this user exists only for etcd: use 'select etcd'");
-    return true;
+    return cli->connection->options.user != NULL &&
+           grpc_link_accepts_login(keyspace_etcd_link(cli));
 }
 
 /*
@@ -85,23 +76,12 @@ static bool connect_cluster(struct shell *shell, bool on_terminal)
 {
     struct cli *cli = shell->cli;
     uint64_t deadline_ns = clock_now_ns() + (uint64_t)cli->timeout_ms * 1000000U;
-    /* An etcd user cannot log in with the native protocol, which `status` needs. */
-    const bool has_password = cli->connection->options.password != NULL;
-    if (cli->keyspace == KEYSPACE_ETCD && has_password &&
-        grpc_link_connects(keyspace_etcd_link(cli), true)) {
-        say_connected(shell);
-        return true;
-    }
     bool any = false;
     for (bool first = true;; first = false) {
         struct kvapp_member members[MEMBERS_MAX] = {0};
         size_t count = 0;
         any = cli_get_status(cli, members, &count);
         if (any && status_leader(members, count) != 0) {
-            say_connected(shell);
-            return true;
-        }
-        if (!any && is_etcd_user(shell)) {
             say_connected(shell);
             return true;
         }
@@ -271,6 +251,16 @@ static bool is_multi_ahead(struct line_input *input)
     return false;
 }
 
+/* Whether the line is AUTH, or the `select etcd` of an etcd user. */
+static bool supplies_login(struct cli *cli, struct slice line)
+{
+    const struct slice name = line_name(line);
+    const size_t end = (size_t)(name.data - line.data) + name.size;
+    const struct slice argument = line_name(slice_of(line.data + end, line.size - end));
+    return slice_is_word(name, "auth") ||
+           (slice_is_word(name, "select") && slice_is_word(argument, "etcd") && is_etcd_user(cli));
+}
+
 static enum exit_status run_input_line(struct shell *shell, struct line_input *input,
                                        struct slice line)
 {
@@ -302,11 +292,11 @@ static enum exit_status run_pipe(struct shell *shell)
         if (!has_line) {
             break;
         }
-        if (shell->needs_auth && !line_is_blank(line)) {
-            if (!slice_is_word(line_name(line), "auth")) {
+        if (shell->needs_login && !line_is_blank(line)) {
+            if (!supplies_login(shell->cli, line)) {
                 break;
             }
-            shell->needs_auth = false;
+            shell->needs_login = false;
         }
         output->line = has_numbers ? input.number : 0;
         if (has_numbers && is_utf8 && !utf8_is_valid(line)) {
@@ -323,7 +313,7 @@ static enum exit_status run_pipe(struct shell *shell)
         }
     }
     output->line = 0;
-    if (shell->needs_auth) {
+    if (shell->needs_login) {
         report_unconnected(shell, false);
         worst = EXIT_NO_ANSWER;
     }
@@ -335,6 +325,38 @@ static enum exit_status run_pipe(struct shell *shell)
     return worst;
 }
 
+/* Returns whether the shell may read commands. Prints why it is not connected. */
+static bool start(struct shell *shell, bool on_terminal)
+{
+    struct cli *cli = shell->cli;
+    const struct kvapp_client_options *options = &cli->connection->options;
+    if (cli->keyspace == KEYSPACE_ETCD &&
+        (options->password != NULL || options->tls_cert != NULL)) {
+        /* Log in as a single command does, since this may be an etcd user. */
+        const int status = grpc_link_open(keyspace_etcd_link(cli));
+        if (status == 0) {
+            say_connected(shell);
+            return true;
+        }
+        if (status == KV_ERR_LOGIN) {
+            (void)cli_show_error(cli, status);
+            return false;
+        }
+    }
+    const bool any = connect_cluster(shell, on_terminal);
+    const bool is_login_refused = !any && is_refused(shell);
+    if (is_login_refused && on_terminal && is_etcd_user(cli)) {
+        say_connected(shell);
+        notes_print(cli, "this user exists only for etcd: use 'select etcd'");
+        return true;
+    }
+    shell->needs_login = is_login_refused && !on_terminal;
+    if (!shell->connected && !shell->needs_login) {
+        report_unconnected(shell, any);
+    }
+    return any || shell->needs_login || (on_terminal && !is_login_refused);
+}
+
 enum exit_status shell_run(struct cli *cli)
 {
     struct shell shell = {.cli = cli};
@@ -344,24 +366,15 @@ enum exit_status shell_run(struct cli *cli)
         editor = editor_new(path, offer_keys, cli);
         free(path);
     }
-    enum exit_status exit_status = EXIT_DONE;
-    bool any = connect_cluster(&shell, editor != NULL);
-    shell.needs_auth =
-        !any && editor == NULL && is_refused(&shell) && cli->connection->options.password == NULL;
-    if (!shell.connected && !shell.needs_auth) {
-        report_unconnected(&shell, any);
-    }
-    if (shell.needs_auth) {
-        exit_status = run_pipe(&shell);
-    } else if (!any && (editor == NULL || is_refused(&shell))) {
-        exit_status = EXIT_NO_ANSWER;
-    } else {
+    const bool is_started = start(&shell, editor != NULL);
+    enum exit_status exit_status = is_started ? EXIT_DONE : EXIT_NO_ANSWER;
+    if (is_started && !shell.needs_login) {
         say(&shell, "Type 'help' for available commands, 'quit' to exit");
-        if (editor != NULL) {
-            run_terminal(&shell, editor);
-        } else {
-            exit_status = run_pipe(&shell);
-        }
+    }
+    if (is_started && editor != NULL) {
+        run_terminal(&shell, editor);
+    } else if (is_started) {
+        exit_status = run_pipe(&shell);
     }
     const enum exit_status last = multi_done(cli);
     exit_status = editor == NULL && last > exit_status ? last : exit_status;

@@ -10,6 +10,7 @@
  * On a terminal, it has a prompt, a history and completion, and returns EXIT_DONE. Otherwise, it
  * flushes each reply before it reads the next line, so a printed "OK" is an acknowledged write. It
  * returns the highest exit status of all commands, and reads nothing if no server replies at first.
+ * If the login is refused, it continues only if the first command supplies another one.
  */
 enum exit_status shell_run(struct cli *cli);
 

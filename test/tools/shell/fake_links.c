@@ -58,7 +58,12 @@ void grpc_link_free(struct grpc_link *link)
 {
 }
 
-bool grpc_link_connects(struct grpc_link *link, bool needs_user)
+int grpc_link_open(struct grpc_link *link)
+{
+    return KV_ERR_CONNECTION;
+}
+
+bool grpc_link_accepts_login(struct grpc_link *link)
 {
     return false;
 }
