@@ -152,7 +152,7 @@ static void a_rejected_command_has_its_reason(void **state)
     assert_failure(world, "nonsense", KV_ERR_COMMAND_UNKNOWN, "nonsense");
     assert_failure(world, "set k v ex", KV_ERR_INVALID, "syntax error");
     assert_failure(world, "", KV_ERR_INVALID, "needs the name");
-    assert_failure(world, "acl setuser", KV_ERR_INVALID, "command is: acl setuser username");
+    assert_failure(world, "acl setuser", KV_ERR_INVALID, "usage: acl setuser username");
     assert_failure(world, "acl setuser a (~k", KV_ERR_INVALID, "an unclosed parenthesis");
     assert_failure(world, "acl setuser a (>p)", KV_ERR_INVALID, "as a separate argument");
     assert_call(world, "get k", "$v ");

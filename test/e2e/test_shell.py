@@ -115,7 +115,7 @@ def errors_in_a_file_of_commands_name_the_line(env):
     lines = done.stdout.decode().splitlines()[2:]
     expect(lines[1].startswith("line 3: Unknown command: frob"), "the line", lines)
     expect(lines[2].startswith("line 4: Unknown command"), "the next one", lines)
-    expect("a no-break space behind \"put\"" in lines[3], "what nobody sees", lines)
+    expect("a no-break space after \"put\"" in lines[3], "what nobody sees", lines)
     expect_equal(lines[4], "Key not found", "that is no error")
     expect(lines[5].startswith("line 6: "), "an error of the server", lines)
     done = run_file(env, cluster, text, "--json")

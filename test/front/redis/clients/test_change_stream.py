@@ -130,7 +130,7 @@ def watch_begins_with_the_next_change_and_ends_with_the_stream(env):
             process.kill()
     expect_equal([line.split(b"\t")[1:] for line in out.splitlines()],
                  [[b"0", b"set", b"a\\x1b"], [b"*", b"stop"]], "lines")
-    expect(b"turned off" in err and process.returncode == 1, "the end", err)
+    expect(b"was disabled" in err and process.returncode == 1, "the end", err)
 
 
 @case(timeout=60)
