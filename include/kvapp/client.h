@@ -613,60 +613,70 @@ KVAPP_PUBLIC int kvapp_config_change(struct kvapp_client *client, const char *ad
 /* Writes the changed options of one server into its configuration file. */
 KVAPP_PUBLIC int kvapp_config_save(struct kvapp_client *client, const char *address);
 
-/* ---- client activity ---- */
+/* ---- client activity and memory usage ---- */
 
-/* What an entry is about. The protocol uses the same numbers. */
+/* What an entry describes. The protocol uses the same numbers. */
 enum kvapp_activity_kind {
     KVAPP_ACTIVITY_KEY = 0,
     KVAPP_ACTIVITY_PREFIX = 1, /* all keys that begin with it; it ends with one of : / . */
-    /* Connections from one address, of one user: "10.0.0.5 app". A name that the clients have set
-     * follows, after a space. */
+    /* The connections of one user from one address: "10.0.0.5 app". If the clients have set a name,
+     * it follows after a space. */
     KVAPP_ACTIVITY_CLIENT = 2,
     KVAPP_ACTIVITY_REDIS_COMMAND = 3,
     KVAPP_ACTIVITY_NATIVE_COMMAND = 4,
     KVAPP_ACTIVITY_LARGE_KEY = 5,
+    /* Older servers do not send the following kinds. */
+    KVAPP_ACTIVITY_LARGE_ETCD_KEY = 6,
+    KVAPP_ACTIVITY_PREFIX_MEMORY = 7, /* The prefix usually ends with : or /. Prefixes may nest. */
+    KVAPP_ACTIVITY_TYPE_MEMORY = 8,   /* The name is a Redis type, "etcd" or "etcd history". */
+    KVAPP_ACTIVITY_MEMORY_SCAN = 9,   /* the progress of the scan that produces kinds 5 to 8 */
 };
 
+/* The database number of etcd's keyspace in kinds 6 to 8. */
+enum { KVAPP_ACTIVITY_ETCD_DATABASE = 255 };
+
 struct kvapp_activity_entry {
-    enum kvapp_activity_kind kind; /* Newer servers may know others. */
-    unsigned database;             /* of a key or prefix */
+    enum kvapp_activity_kind kind; /* Newer servers may send other kinds. */
+    unsigned database;             /* of a key, prefix or type */
     /*
      * Keys, prefixes and clients: reads and writes in the window.
      * Commands: requests since the server started, and the sum of their durations in microseconds.
      * Large keys: bytes of the value; 0 string, 1 hash, 2 set, 3 sorted set, 4 list, 5 stream.
+     * Memory of a prefix or type: bytes, and the number of keys.
+     * Memory scan: scanned and total records (keys and old etcd versions); equal when complete.
      */
     uint64_t numbers[2];
     const void *name;
     size_t name_size;
 };
 
-/* The activity of one server's clients. */
+/* The report of one server. It omits the keyspaces that the user may not access. */
 struct kvapp_activity {
     const char *address; /* of the server */
-    int status;          /* 0, or an error, for which only `error` and `address` are set */
+    int status;          /* 0, or an error, in which case only `error` and `address` are set */
     const char *error;
     uint64_t id;
-    uint64_t time_us;   /* on the server's own clock, to compare two replies */
+    uint64_t time_us;   /* on the server's own clock, for comparing two reports */
     uint64_t window_us; /* how long reads and writes were counted; 0: counting starts now */
     uint64_t reads;     /* in the window */
     uint64_t writes;
-    uint64_t keys;    /* on the server */
-    uint64_t visited; /* how many of them it has scanned so far to find the largest */
+    uint64_t keys;    /* in the Redis databases */
+    uint64_t visited; /* how many of them the server has scanned so far */
     size_t count;
-    const struct kvapp_activity_entry *entries; /* in descending order within each kind */
+    const struct kvapp_activity_entry *entries; /* within each kind, in descending order */
 };
-/* The activity is borrowed. */
+/* `activity` is valid only during the call. */
 typedef void (*kvapp_activity_fn)(void *context, const struct kvapp_activity *activity);
 
-/* Connections to all members, for sampling client activity. A server counts only while it is polled
- * at least every 15 seconds, and reports the activity since the previous poll. */
+/* Connections to all members, for polling their activity. A server counts only while it is polled
+ * at least every 15 seconds, and reports the interval since the previous poll. */
 struct kvapp_activity_view;
-/* Free the view before the client. `view` may be NULL. */
+/* Free the view before the client. kvapp_activity_free accepts NULL. */
 KVAPP_PUBLIC struct kvapp_activity_view *kvapp_activity_new(struct kvapp_client *client);
 KVAPP_PUBLIC void kvapp_activity_free(struct kvapp_activity_view *view);
 /*
- * Asks all members, and calls `each` for every one, when all have replied or after `wait_ms`. The
- * user needs permission to read all keys and to run INFO, or the status is KV_ERR_FORBIDDEN.
+ * Polls all members, and calls `each` for every one when all have replied or after `wait_ms`. The
+ * user needs permission to read all keys and to run INFO; otherwise the status is KV_ERR_FORBIDDEN.
  * Returns 0, or an error if the members are not known.
  */
 KVAPP_PUBLIC int kvapp_activity_look(struct kvapp_activity_view *view, uint32_t wait_ms,

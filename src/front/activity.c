@@ -1,10 +1,12 @@
 #include "front/activity.h"
 
+#include "base/amounts.h"
 #include "base/heavy_hitters.h"
 #include "base/memory.h"
 #include "base/prng.h"
 #include "front/front.h"
-#include "state/commands/admin/largest_keys.h"
+#include "front/size_report.h"
+#include "front/users/keyspaces.h"
 #include "state/commands/call.h"
 
 #include <stdlib.h>
@@ -15,15 +17,10 @@ enum {
     COUNTED_ALL = 1024,
     RARITY = 16,
 
-    WINDOW_MS_MIN = 800, /* Somebody else who looks sooner gets the last window again. */
-    IDLE_MS_MAX = 15000, /* without a look for so long, nobody looks any more */
-    TOP_MAX = 50,        /* names of each kind that a look tells */
+    WINDOW_MS_MIN = 800, /* A request that comes sooner gets the last window again. */
+    IDLE_MS_MAX = 15000, /* without a request, after which counting stops */
+    TOP_MAX = 50,        /* names of each kind in a response */
     PREFIXES_MAX = 4,    /* of one key */
-
-    /* The walk through the keys: about 50 us of work, and a pause. */
-    STEP_KEYS = 512,
-    STEP_PAUSE_MS = 2,
-    WALK_PAUSE_MS = 5000,
 };
 
 enum { READS, WRITES, NAMED_KINDS = ACTIVITY_CLIENT + 1 };
@@ -32,7 +29,7 @@ struct window {
     uint64_t started_us;
     uint64_t duration_us; /* 0: it has not ended */
     uint64_t counts[2];   /* READS, WRITES */
-    /* Names of keys and prefixes begin with a byte for the database. */
+    /* Names of keys and prefixes begin with a byte for the keyspace. */
     struct heavy_hitters names[NAMED_KINDS];
 };
 
@@ -46,8 +43,7 @@ struct activity {
     uint64_t weight;   /* how many requests that one stands for */
     struct prng chance;
     struct buf name;
-    struct largest_keys largest;
-    uint64_t step_us; /* when to look at more keys */
+    struct size_report sizes;
 };
 
 /* ---- counting ---- */
@@ -152,14 +148,14 @@ void activity_note(const struct client_connection *connection, struct slice name
     }
 }
 
-void activity_note_key(const struct client_connection *connection, struct slice name,
-                       struct slice key, bool is_write)
+void activity_note_etcd_key(const struct client_connection *connection, struct slice name,
+                            struct slice key, bool is_write)
 {
     struct activity *activity = connection->front->activity;
     const uint64_t weight = take_weight(activity);
     if (weight > 0) {
         note_client(activity, connection, name, is_write ? WRITES : READS, weight);
-        note_key(activity, 0, key, is_write ? WRITES : READS, weight);
+        note_key(activity, KEYSPACE_ETCD, key, is_write ? WRITES : READS, weight);
     }
 }
 
@@ -211,47 +207,35 @@ static void end_window(struct activity *activity, uint64_t now_us)
     begin_window(activity, now_us);
 }
 
-static void put_entry(struct activity_response *response, struct buf *entries,
-                      const struct activity_entry *entry)
-{
-    activity_entry_encode(entry, entries);
-    response->count++;
-}
-
+/* Leaves out the keys and prefixes of other keyspaces than these (bits). */
 static void put_names(struct activity_response *response, struct buf *entries,
-                      const struct window *window, enum activity_kind kind)
+                      const struct window *window, enum activity_kind kind, uint32_t keyspaces)
 {
-    const struct heavy_hitter *top[TOP_MAX];
-    const size_t count = heavy_hitters_top(&window->names[kind], TOP_MAX, top);
-    const size_t skipped = kind == ACTIVITY_CLIENT ? 0 : 1; /* the byte for the database */
-    for (size_t i = 0; i < count; i++) {
+    const struct heavy_hitter *top[HEAVY_HITTERS_MAX];
+    const size_t count = heavy_hitters_top(&window->names[kind], HEAVY_HITTERS_MAX, top);
+    const size_t skipped = kind == ACTIVITY_CLIENT ? 0 : 1; /* the byte for the keyspace */
+    const uint32_t count_max = response->count + TOP_MAX;
+    for (size_t i = 0; i < count && response->count < count_max; i++) {
         const struct buf *name = &top[i]->name;
+        const unsigned keyspace = skipped == 0 ? 0 : name->data[0];
         const struct activity_entry entry = {
             .kind = kind,
-            .database = skipped == 0 ? 0 : name->data[0],
+            .database = keyspace == KEYSPACE_ETCD ? 0 : keyspace,
             .numbers = {top[i]->counts[READS], top[i]->counts[WRITES]},
             .name = slice_of(name->data + skipped, name->size - skipped),
         };
-        put_entry(response, entries, &entry);
+        if (keyspace < KEYSPACES && (keyspaces >> keyspace & 1) != 0) {
+            activity_entry_encode(&entry, entries);
+            response->count++;
+        }
     }
 }
 
-static void put_largest(struct activity_response *response, struct buf *entries,
-                        const struct large_keys *keys)
+struct activity_response activity_look(const struct client_connection *connection,
+                                       struct buf *entries)
 {
-    for (size_t i = 0; i < keys->count; i++) {
-        const struct activity_entry entry = {
-            .kind = ACTIVITY_LARGE_KEY,
-            .database = keys->at[i].database,
-            .numbers = {keys->at[i].size, keys->at[i].type},
-            .name = buf_slice(&keys->at[i].key),
-        };
-        put_entry(response, entries, &entry);
-    }
-}
-
-struct activity_response activity_look(struct front *front, struct buf *entries)
-{
+    struct front *front = connection->front;
+    const uint32_t keyspaces = keyspaces_of(connection);
     const uint64_t now_us = io_now_us(front->io);
     if (front->activity == NULL) {
         front->activity = begin(now_us);
@@ -267,45 +251,43 @@ struct activity_response activity_look(struct front *front, struct buf *entries)
         .window_us = activity->last->duration_us,
         .reads = activity->last->counts[READS],
         .writes = activity->last->counts[WRITES],
-        .keys = kv_key_count(view_keys(front->node)),
-        .visited = activity->largest.visited,
     };
     for (size_t i = 0; i < NAMED_KINDS; i++) {
-        put_names(&response, entries, activity->last, (enum activity_kind)i);
+        put_names(&response, entries, activity->last, (enum activity_kind)i, keyspaces);
     }
     for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
         response.count += front->clients->protocols[i]->put_commands(front, entries);
     }
-    put_largest(&response, entries, largest_keys_found(&activity->largest));
+    size_report_put(&activity->sizes, front, keyspaces, &response, entries);
     return response;
 }
 
 /* ---- turns ---- */
 
+static uint64_t idle_us(const struct activity *activity)
+{
+    return activity->looked_us + (uint64_t)IDLE_MS_MAX * 1000;
+}
+
 void activity_step(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
-    struct activity *activity = front->activity;
-    const uint64_t now_us = io_now_us(front->io);
-    if (activity == NULL || now_us < activity->step_us) {
+    if (front->activity == NULL) {
         return;
     }
-    if (now_us - activity->looked_us > IDLE_MS_MAX * 1000) {
-        activity_free(activity);
+    if (io_now_us(front->io) >= idle_us(front->activity)) {
+        activity_free(front->activity);
         front->activity = NULL;
-        return;
+    } else {
+        size_report_step(&front->activity->sizes, front);
     }
-    const struct map *map =
-        kv_map(view_keys(front->node)); /* NULL: a command is changing the keys */
-    const bool is_over = map != NULL && largest_keys_step(&activity->largest, map, STEP_KEYS);
-    const uint64_t pause_ms = is_over ? WALK_PAUSE_MS : STEP_PAUSE_MS;
-    activity->step_us = now_us + 1000 * pause_ms;
 }
 
 uint64_t activity_next_us(struct kvapp_node *node)
 {
-    const struct front *front = front_of(node);
-    return front->activity == NULL ? UINT64_MAX : front->activity->step_us;
+    const struct activity *activity = front_of(node)->activity;
+    return activity == NULL ? UINT64_MAX
+                            : least(idle_us(activity), size_report_next_us(&activity->sizes));
 }
 
 void activity_free(struct activity *activity)
@@ -317,7 +299,7 @@ void activity_free(struct activity *activity)
         heavy_hitters_done(&activity->windows[0].names[i]);
         heavy_hitters_done(&activity->windows[1].names[i]);
     }
-    largest_keys_done(&activity->largest);
+    size_report_done(&activity->sizes);
     buf_done(&activity->name);
     free(activity);
 }

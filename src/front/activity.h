@@ -1,6 +1,6 @@
 /*
- * What the clients of this server do, for somebody who looks at it: the keys and prefixes that they
- * use most, who they are, and the largest keys.
+ * The activity report of this server: the busiest keys, prefixes and clients, and what fills the
+ * memory (size_report.h).
  *
  * A server counts only while somebody looks: each look keeps it counting for some seconds. It
  * counts a sample of the requests, and multiplies. A look tells what was counted since the last
@@ -23,18 +23,20 @@ struct activity; /* front->activity; NULL: nobody looks */
 void activity_note(const struct client_connection *connection, struct slice name,
                    struct slice command);
 
-/* The same for one key of the first database. */
-void activity_note_key(const struct client_connection *connection, struct slice name,
-                       struct slice key, bool is_write);
+/* The same for one key of etcd's keyspace. */
+void activity_note_etcd_key(const struct client_connection *connection, struct slice name,
+                            struct slice key, bool is_write);
 
 /* Counts the keys that a script may change. `keys` has the size and the bytes of each. */
 void activity_note_script(const struct client_connection *connection, struct slice name,
                           uint8_t database, struct slice keys);
 
-/* Returns what happened, without the request's id. The entries are written to `entries`. */
-struct activity_response activity_look(struct front *front, struct buf *entries);
+/* Returns the report for the connection's user, without the request's id. The entries are written
+ * to `entries`. */
+struct activity_response activity_look(const struct client_connection *connection,
+                                       struct buf *entries);
 
-/* Looks at some more keys to find the largest ones, and ends the counting if nobody looks. Call it
+/* Scans some more keys, and ends the counting if nobody looks. Call it
  * in each turn. */
 void activity_step(struct kvapp_node *node);
 /* Returns when the next step is due, or UINT64_MAX. */

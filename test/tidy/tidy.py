@@ -56,8 +56,10 @@ ARROWS = {
     "front/web/pages": [],
     "front": FOR_FRONTS + ["front/web/pages", "state/redis", "state/access", "state/commands",
                            "protocol", "io", "front/web/browse/browse.h", "config/option_table.h",
-                           "front/statistics/statistics.h"],
+                           "front/statistics/statistics.h", "state/etcd/auth.h",
+                           "state/machine/memory_scan.h"],
     "front/web/browse": FOR_FRONTS + [
+        "state/machine/memory_scan.h",
         "front", "front/web/pages", "state/redis", "state/access", "state/etcd/auth.h", "protocol",
         "state/etcd/keyspace.h", "state/etcd/versions.h", "state/tree", "state/values", "io"],
     "front/redis": FOR_FRONTS + ["front", "state/scripts", "state/redis", "state/values/events.h",

@@ -19,7 +19,7 @@ struct etcd_audited {
 static bool note_use(void *connection, const struct etcd_use *use)
 {
     if (use->key.size <= KEY_SIZE_MAX) {
-        activity_note_key(connection, slice_of_string("etcd"), use->key, use->writes);
+        activity_note_etcd_key(connection, slice_of_string("etcd"), use->key, use->writes);
     }
     return true;
 }

@@ -160,7 +160,7 @@ static bool write_allowed_page(struct client_connection *connection,
         if (http->awaited != NULL) {
             return false;
         }
-        http_page_write(connection->front, request, ret_page);
+        http_page_write(connection->front, connection, request, ret_page);
     }
     if (slice_equal(request->path, slice_of_string("/"))) {
         suggest_key_browser(connection->front, ret_page);

@@ -13,6 +13,10 @@ static const char *const kinds[] = {
     [ACTIVITY_REDIS_COMMAND] = "command",
     [ACTIVITY_NATIVE_COMMAND] = "native command",
     [ACTIVITY_LARGE_KEY] = "large key",
+    [ACTIVITY_LARGE_ETCD_KEY] = "large etcd key",
+    [ACTIVITY_PREFIX_MEMORY] = "prefix memory",
+    [ACTIVITY_TYPE_MEMORY] = "type memory",
+    [ACTIVITY_MEMORY_SCAN] = "memory scan",
 };
 
 STATIC_CHECK(sizeof kinds / sizeof kinds[0] == ACTIVITY_KINDS, "each kind has a name");
@@ -28,10 +32,10 @@ static void put_entry(const struct activity_entry *entry, struct buf *out)
     buf_print(out, "[%" PRIu64 ",%" PRIu64 "]}", entry->numbers[0], entry->numbers[1]);
 }
 
-void http_activity_write(struct front *front, struct buf *out)
+void http_activity_write(const struct client_connection *connection, struct buf *out)
 {
     struct buf entries = {0};
-    const struct activity_response activity = activity_look(front, &entries);
+    const struct activity_response activity = activity_look(connection, &entries);
     struct reader reader = reader_of(buf_slice(&entries));
     struct activity_entry entry;
     buf_put_u8(out, '{');

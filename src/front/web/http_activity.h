@@ -5,8 +5,8 @@
 
 #include "base/bytes.h"
 
-struct front;
+struct client_connection;
 
-void http_activity_write(struct front *front, struct buf *out);
+void http_activity_write(const struct client_connection *connection, struct buf *out);
 
 #endif

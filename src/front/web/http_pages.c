@@ -108,7 +108,7 @@ static void write_activity(struct front *front, struct http_page *page)
         buf_print(&page->body, "this server is still loading its data\n");
         return;
     }
-    http_activity_write(front, &page->body);
+    http_activity_write(page->connection, &page->body);
 }
 
 static void write_index(struct front *front, struct http_page *page);
@@ -252,8 +252,8 @@ static bool is_for_routing(const struct http_request *request)
            slice_equal(request->query, slice_of_string("routing"));
 }
 
-void http_page_write(struct front *front, const struct http_request *request,
-                     struct http_page *ret_page)
+void http_page_write(struct front *front, const struct client_connection *connection,
+                     const struct http_request *request, struct http_page *ret_page)
 {
     const struct slice path = request->path;
     *ret_page = (struct http_page){.status = 200,
@@ -261,6 +261,7 @@ void http_page_write(struct front *front, const struct http_request *request,
                                    .is_public = !http_page_needs_login(request)};
     const struct page *page = find_page(path);
     if (page != NULL) {
+        ret_page->connection = connection;
         ret_page->type = page->type;
         page->write(front, ret_page);
         return;

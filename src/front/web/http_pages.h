@@ -7,10 +7,12 @@
 
 #include <stdbool.h>
 
+struct client_connection;
 struct front;
 struct reports;
 
 struct http_page {
+    const struct client_connection *connection; /* whose user the page is for */
     int status;
     const char *type;    /* for Content-Type */
     bool is_web;         /* Send PAGE_HEADERS (src/front/web/pages/pages.h). */
@@ -36,8 +38,9 @@ struct slice http_page_path(const struct front *front, struct slice path);
  * their state is no longer REPORTS_ASKING. Returns NULL if the page can be written now. */
 const struct reports *http_page_awaits(struct front *front, struct slice path);
 
-/* Writes the page. If there is none at this path, it is a list of the paths, with status 404. */
-void http_page_write(struct front *front, const struct http_request *request,
-                     struct http_page *ret_page);
+/* Writes the page. If there is none at this path, it is a list of the paths, with status 404.
+ * `connection` may be NULL unless the page has keys. */
+void http_page_write(struct front *front, const struct client_connection *connection,
+                     const struct http_request *request, struct http_page *ret_page);
 
 #endif

@@ -12,12 +12,19 @@ enum activity_kind {
     ACTIVITY_KEY,           /* reads and writes */
     ACTIVITY_PREFIX,        /* the same for all keys with this prefix */
     ACTIVITY_CLIENT,        /* the same; the name is the address, the user and perhaps the name that
-                               the client has set, with blanks between them */
+                               the client has set, separated by spaces */
     ACTIVITY_REDIS_COMMAND, /* requests since the server started, and their sum of microseconds */
     ACTIVITY_NATIVE_COMMAND, /* the same for clients of the native protocol */
     ACTIVITY_LARGE_KEY,      /* bytes of the value, and its type: enum value_type */
+    ACTIVITY_LARGE_ETCD_KEY, /* the same */
+    ACTIVITY_PREFIX_MEMORY,  /* bytes and number of the keys with this prefix */
+    ACTIVITY_TYPE_MEMORY,    /* the same for the keys of the type with this name */
+    ACTIVITY_MEMORY_SCAN,    /* records that the last four kinds cover, and all records */
     ACTIVITY_KINDS,
 };
+
+/* etcd's keyspace, in the kinds after ACTIVITY_LARGE_KEY. The released kinds report it as 0. */
+enum { ACTIVITY_ETCD_DATABASE = 255 };
 
 struct activity_entry {
     enum activity_kind kind;
@@ -33,8 +40,8 @@ struct activity_response {
     uint64_t window_us; /* how long the reads and writes were counted; 0: the server begins now */
     uint64_t reads;     /* of keys */
     uint64_t writes;
-    uint64_t keys;    /* that the server has */
-    uint64_t visited; /* how many of them it has looked at to find the largest */
+    uint64_t keys;    /* in the Redis databases that the user may select */
+    uint64_t visited; /* how many of them the server has scanned */
     uint32_t count;
     struct slice entries; /* encoded; activity_entry_next reads them */
 };

@@ -24,7 +24,6 @@ commands_sources = files(
     'admin/archives.c',
     'admin/backups.c',
     'admin/follow.c',
-    'admin/largest_keys.c',
     'admin/settings.c',
     'admin/source.c',
     'admin/users.c',

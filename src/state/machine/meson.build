@@ -1,9 +1,11 @@
 kv_sources = files(
+    'breakdown.c',
     'figures.c',
     'fork.c',
     'fork_result.c',
     'join.c',
     'kv.c',
+    'memory_scan.c',
     'series.c',
     'session.c',
     'session_snapshot.c',

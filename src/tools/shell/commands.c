@@ -342,8 +342,9 @@ static const struct cli_command own_commands[] = {
     {
         .name = "top",
         .arguments = "[--once]",
-        .help = "Show the hottest keys, the largest keys, and the busiest clients",
+        .help = "Show the hottest keys, the busiest clients, and what fills the memory",
         .details = "On a terminal, the report refreshes every second, until Ctrl-C.\n"
+                   "A single report waits up to --timeout for the memory scan to finish.\n"
                    "The user needs permission to read all keys and to run INFO.",
         .options = OWNER_TOP,
         .run = top_run,

@@ -140,6 +140,40 @@ static void tables_share_the_lines_of_the_terminal(void **state)
     top_report_done(&report);
 }
 
+static void memory_comes_from_the_server_that_has_scanned_most(void **state)
+{
+    (void)state;
+    enum { ETCD = KVAPP_ACTIVITY_ETCD_DATABASE };
+    struct top_report report = {0};
+    const struct kvapp_activity_entry behind[] = {
+        {.kind = KVAPP_ACTIVITY_PREFIX_MEMORY, .numbers = {50, 1}, NAME("a:")},
+        {.kind = KVAPP_ACTIVITY_MEMORY_SCAN, .numbers = {1, 10}},
+    };
+    const struct kvapp_activity_entry ahead[] = {
+        {KVAPP_ACTIVITY_LARGE_ETCD_KEY, ETCD, {250, 0}, NAME("/b/c")},
+        {KVAPP_ACTIVITY_PREFIX_MEMORY, 3, {100, 2}, NAME("a:")},
+        {KVAPP_ACTIVITY_PREFIX_MEMORY, ETCD, {300, 1}, NAME("/b/")},
+        {KVAPP_ACTIVITY_TYPE_MEMORY, 3, {100, 2}, NAME("hash")},
+        {KVAPP_ACTIVITY_TYPE_MEMORY, ETCD, {300, 1}, NAME("etcd")},
+        {.kind = KVAPP_ACTIVITY_MEMORY_SCAN, .numbers = {5, 10}},
+    };
+    add(&report, 1, 100, 1, behind, 2);
+    add(&report, 2, 100, 1, ahead, 6);
+    add(&report, 3, 100, 1, behind, 2);
+    expect_text(&report, SIZE_MAX,
+                "3 of 3 servers, 90 reads/s, 30 writes/s, 5 keys "
+                "(sizes are incomplete: 50% scanned)\n"
+                "Memory by type: etcd 300 bytes, hash (database 3) 100 bytes\n"
+                "\n"
+                "BYTES  TYPE    LARGEST KEYS\n"
+                "  250  string  /b/c  (etcd)\n"
+                "\n"
+                "   MEMORY  SHARE  KEYS  LARGEST PREFIXES\n"
+                "300 bytes    75%     1  /b/  (etcd)\n"
+                "100 bytes    25%     2  a:  (database 3)\n");
+    top_report_done(&report);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -147,6 +181,7 @@ int main(void)
         cmocka_unit_test(names_cannot_control_the_terminal),
         cmocka_unit_test(commands_show_what_has_changed_since_the_last_answer),
         cmocka_unit_test(tables_share_the_lines_of_the_terminal),
+        cmocka_unit_test(memory_comes_from_the_server_that_has_scanned_most),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -120,7 +120,7 @@ static void write_metrics(struct front *front, const struct http_request *reques
                           struct http_page *page)
 {
     if (etcd_rights_allow_metrics(front)) {
-        http_page_write(front, request, page);
+        http_page_write(front, NULL, request, page);
     } else {
         page->status = 403;
         page->type = "text/plain; charset=utf-8";

@@ -25,6 +25,7 @@
 #include "front/web/http_pages.h"
 #include "front/web/pages/pages.h"
 #include "protocol/http/http_request.h"
+#include "state/machine/memory_scan.h"
 
 #include <stdlib.h>
 
@@ -54,6 +55,7 @@ static const struct route {
 } routes[] = {
     {"keyspaces", route_keyspaces, route_keyspaces, false},
     {"keys", route_keys, route_keys, true},
+    {"memory", route_memory, route_memory, true},
     {"value", route_value, route_etcd_value, true},
     {"groups", route_groups, NULL, true},
     {"pending", route_pending, NULL, true},
@@ -299,6 +301,7 @@ static void forget_query(struct query *query)
     }
     buf_done(&query->scan.position);
     glob_free(query->scan.glob);
+    memory_scan_free(query->memory_scan);
     buf_done(&query->out);
     *query = (struct query){0};
 }

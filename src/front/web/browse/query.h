@@ -50,6 +50,7 @@ struct query {
     const struct map *map; /* only during a step */
     uint64_t now_ms;       /* cluster time */
     struct key_scan scan;
+    struct memory_scan *memory_scan; /* NULL before the first step of route_memory */
     int status;
     struct buf out; /* a JSON object that is still open; with an error status, a sentence */
 };
@@ -67,6 +68,9 @@ typedef enum route_step route_function(struct query *query);
 /* key_list.c */
 enum route_step route_keyspaces(struct query *query);
 enum route_step route_keys(struct query *query);
+
+/* memory.c */
+enum route_step route_memory(struct query *query);
 
 /* values.c */
 enum route_step route_value(struct query *query);

@@ -1,12 +1,11 @@
 #include "front/web/browse/viewer.h"
 
 #include "front/front.h"
+#include "front/users/keyspaces.h"
 #include "front/users/login.h"
 #include "front/users/login_etcd.h"
 #include "state/access/check.h"
 #include "state/redis/command_table.h"
-
-#include <stdio.h>
 
 const char *const viewer_read_commands[VALUE_TYPES] = {
     [TYPE_STRING] = "get",        [TYPE_HASH] = "hgetall", [TYPE_SET] = "smembers",
@@ -83,9 +82,7 @@ bool viewer_may_use_etcd(const struct viewer *viewer)
 
 bool viewer_may_select(const struct viewer *viewer, unsigned database)
 {
-    char number[12];
-    (void)snprintf(number, sizeof number, "%u", database);
-    return database == 0 || acl_allows(viewer, "select", slice_of_string(number), false);
+    return keyspaces_may_select(viewer->connection, database);
 }
 
 bool viewer_may_read(const struct viewer *viewer, struct slice key)

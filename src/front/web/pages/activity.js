@@ -29,10 +29,16 @@ function makeRates(title, kind, { entries, window_us: window }) {
 }
 
 function makeSizes({ entries }) {
-    const large = entries.filter((entry) => entry.kind === 'large key')
+    const large = entries.filter(({ kind }) => kind === 'large key' || kind === 'large etcd key')
         .sort((one, other) => other.numbers[0] - one.numbers[0]);
-    return makeTable('Largest keys', ['', 'size', 'type'], large.map((entry) =>
-        [nameOf(entry), formatBytes(entry.numbers[0]), TYPES[entry.numbers[1]] || '']));
+    const [scanned, all] = entries.find(({ kind }) => kind === 'memory scan')?.numbers ?? [0, 0];
+    const progress = scanned < all ? ` (${Math.floor(100 * scanned / all)} % scanned)` : '';
+    const section = makeTable(`Largest keys${progress}`, ['', 'size', 'type'], large.map((entry) =>
+        (entry.kind === 'large key'
+            ? [nameOf(entry), formatBytes(entry.numbers[0]), TYPES[entry.numbers[1]] || '']
+            : [entry.name, formatBytes(entry.numbers[0]), 'etcd'])));
+    section.append(element('a', { href: 'memory.html' }, 'Memory by prefix and type ›'));
+    return section;
 }
 
 // Returns whole percentages that add up to 100: the largest remainders are rounded up.

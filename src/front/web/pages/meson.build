@@ -9,6 +9,8 @@ page_files = custom_target(
         'keys_load.js', 'keys_msgpack.js', 'keys_panes.js', 'keys_range.js', 'keys_rows.js',
         'keys_value.js',
         'login.js',
+        'memory.css', 'memory.html', 'memory.js', 'memory_scan.js', 'memory_treemap.js',
+        'memory_views.js',
         'watch.css', 'watch.html', 'watch.js', 'watch_cluster.js', 'watch_labels.js', 'watch_list.js',
         'watch_logs.js', 'watch_menu.js', 'watch_run.js', 'watch_stage.js',
     ],

@@ -139,6 +139,38 @@ static void show(struct cli *cli, struct kvapp_activity_view *view, struct top_r
     interrupt_forget(); /* Ctrl-C is how one leaves. */
 }
 
+static bool wait_a_period(struct cli *cli)
+{
+    return cli_wait_until(cli, clock_now_ns() + (uint64_t)PERIOD_MS * NS_PER_MS);
+}
+
+/* Prints one report when the memory scan is complete, or after --timeout with its progress. Older
+ * servers do not say when their scan is complete, so there is no waiting for them. */
+static enum exit_status report_once(struct cli *cli, struct kvapp_activity_view *view,
+                                    struct top_report *report)
+{
+    const uint64_t end_ns = clock_now_ns() + (uint64_t)cli->timeout_ms * NS_PER_MS;
+    bool is_scanning;
+    do {
+        if (!wait_a_period(cli)) {
+            return EXIT_DONE;
+        }
+        const enum exit_status exit_status = try_look(cli, view, report);
+        if (exit_status != EXIT_DONE) {
+            return exit_status;
+        }
+        is_scanning = report->scan.is_known && top_report_is_scanning(report);
+    } while (is_scanning && clock_now_ns() < end_ns);
+    update_overview(cli, report);
+    print_once(cli, report);
+    if (is_scanning && !cli->output.json && !cli->output.quiet) {
+        (void)fputs("The memory scan is incomplete. Run top again within 15 seconds to continue "
+                    "it, or raise --timeout.\n",
+                    cli->remarks);
+    }
+    return EXIT_DONE;
+}
+
 enum exit_status top_run(struct cli *cli, const struct cli_call *call)
 {
     const bool is_once = options_number(call->options, OPTION_ONCE) != 0 || cli->output.json ||
@@ -149,13 +181,8 @@ enum exit_status top_run(struct cli *cli, const struct cli_call *call)
     enum exit_status exit_status = try_look(cli, view, &report);
     if (exit_status == EXIT_DONE && !is_once) {
         show(cli, view, &report);
-    } else if (exit_status == EXIT_DONE &&
-               cli_wait_until(cli, clock_now_ns() + (uint64_t)PERIOD_MS * NS_PER_MS)) {
-        exit_status = try_look(cli, view, &report);
-        if (exit_status == EXIT_DONE) {
-            update_overview(cli, &report);
-            print_once(cli, &report);
-        }
+    } else if (exit_status == EXIT_DONE) {
+        exit_status = report_once(cli, view, &report);
     }
     top_report_done(&report);
     kvapp_activity_free(view);

@@ -1,20 +1,22 @@
 #include "tools/shell/top/top_output.h"
 
 #include "base/escape.h"
+#include "base/number.h"
 #include "tools/common/text_table.h"
 
 enum {
     COLUMNS_MAX = 4,
-    ROWS_MAX = 10,     /* of each table */
-    TABLE_LINES = 2,   /* an empty line and the titles */
-    SUMMARY_LINES = 1, /* at the top */
+    ROWS_MAX = 10,   /* of each table */
+    TABLE_LINES = 2, /* an empty line and the titles */
+    TABLES = TOP_TYPE_MEMORY,
 };
 
-static const char *const titles[TOP_KINDS][COLUMNS_MAX] = {
+static const char *const titles[TABLES][COLUMNS_MAX] = {
     [TOP_KEYS] = {"READS/S", "WRITES/S", "KEY"},
     [TOP_PREFIXES] = {"READS/S", "WRITES/S", "KEYS WITH PREFIX"},
     [TOP_CLIENTS] = {"READS/S", "WRITES/S", "CLIENT"},
     [TOP_LARGE_KEYS] = {"BYTES", "TYPE", "LARGEST KEYS"},
+    [TOP_PREFIX_MEMORY] = {"MEMORY", "SHARE", "KEYS", "LARGEST PREFIXES"},
     [TOP_COMMANDS] = {"CALLS/S", "MS EACH", "TIME", "COMMAND"},
 };
 
@@ -23,6 +25,11 @@ static const char *type_name(const struct top_row *row)
     static const char *const names[] = {"string", "hash", "set", "zset", "list", "stream"};
     const size_t type = (size_t)row->numbers[1];
     return type < sizeof names / sizeof names[0] ? names[type] : "unknown";
+}
+
+static bool is_etcd(const struct top_row *row)
+{
+    return row->database == KVAPP_ACTIVITY_ETCD_DATABASE;
 }
 
 static double ms_each(const struct top_row *row)
@@ -40,11 +47,11 @@ static void add_number(struct text_table *text, double number, const char *unit)
     text_table_add(text, digits);
 }
 
-static double sum_of_times(const struct top_table *table)
+static double sum_of(const struct top_table *table, size_t number)
 {
     double sum = 0;
     for (size_t i = 0; i < table->count; i++) {
-        sum += table->rows[i].numbers[1];
+        sum += table->rows[i].numbers[number];
     }
     return sum;
 }
@@ -53,7 +60,9 @@ static void add_name(struct text_table *text, const struct top_row *row)
 {
     struct buf name = {0};
     escape_text(buf_slice(&row->name), &name);
-    if (row->database != 0) {
+    if (is_etcd(row)) {
+        buf_print(&name, "  (etcd)");
+    } else if (row->database != 0) {
         buf_print(&name, "  (database %u)", row->database);
     }
     if (row->is_native) {
@@ -64,18 +73,24 @@ static void add_name(struct text_table *text, const struct top_row *row)
     buf_done(&name);
 }
 
+/* `whole` is the sum that a share refers to. */
 static void add_row(struct text_table *text, enum top_kind kind, const struct top_row *row,
-                    double time_sum)
+                    double whole)
 {
     if (kind == TOP_LARGE_KEYS) {
         text_table_add_number(text, (uint64_t)row->numbers[0]);
         text_table_add(text, type_name(row));
+    } else if (kind == TOP_PREFIX_MEMORY) {
+        char size[SIZE_TEXT];
+        text_table_add(text, number_describe_size((uint64_t)row->numbers[0], size));
+        add_number(text, whole > 0 ? 100 * row->numbers[0] / whole : 0, "%");
+        text_table_add_number(text, (uint64_t)row->numbers[1]);
     } else if (kind == TOP_COMMANDS) {
         char ms[40];
         (void)snprintf(ms, sizeof ms, "%.3f", ms_each(row));
         add_number(text, row->numbers[0], "");
         text_table_add(text, ms);
-        add_number(text, time_sum > 0 ? 100 * row->numbers[1] / time_sum : 0, "%");
+        add_number(text, whole > 0 ? 100 * row->numbers[1] / whole : 0, "%");
     } else {
         add_number(text, row->numbers[0], "");
         add_number(text, row->numbers[1], "");
@@ -83,34 +98,36 @@ static void add_row(struct text_table *text, enum top_kind kind, const struct to
     add_name(text, row);
 }
 
-static void print_table(FILE *out, enum top_kind kind, const struct top_table *table, size_t rows)
+static void print_table(FILE *out, enum top_kind kind, const struct top_report *report, size_t rows)
 {
+    const struct top_table *table = &report->tables[kind];
     static const bool is_number[COLUMNS_MAX] = {true, true, true, false};
     const size_t columns = titles[kind][COLUMNS_MAX - 1] == NULL ? COLUMNS_MAX - 1 : COLUMNS_MAX;
     /* The last column has the names. */
     const bool *aligned = is_number + COLUMNS_MAX - columns;
-    const double time_sum = kind == TOP_COMMANDS ? sum_of_times(table) : 0;
+    const double whole =
+        kind == TOP_COMMANDS ? sum_of(table, 1) : sum_of(&report->tables[TOP_TYPE_MEMORY], 0);
     struct text_table text;
     text_table_init(&text, titles[kind], aligned, columns);
     for (size_t i = 0; i < rows; i++) {
-        add_row(&text, kind, &table->rows[i], time_sum);
+        add_row(&text, kind, &table->rows[i], whole);
     }
     (void)fputc('\n', out);
     text_table_print(&text, out);
 }
 
 /* Gives each table a row in turn, until all have what they need or the lines are used up. */
-static void share_lines(const struct top_report *report, size_t lines, size_t ret_rows[TOP_KINDS])
+static void share_lines(const struct top_report *report, size_t used, size_t lines,
+                        size_t ret_rows[TABLES])
 {
-    size_t used = SUMMARY_LINES;
-    for (size_t i = 0; i < TOP_KINDS; i++) {
+    for (size_t i = 0; i < TABLES; i++) {
         const size_t count = report->tables[i].count;
         ret_rows[i] = count > 0 ? 1 : 0;
         used += count > 0 ? TABLE_LINES + 1 : 0;
     }
     for (bool has_grown = true; has_grown && used < lines;) {
         has_grown = false;
-        for (size_t i = 0; i < TOP_KINDS && used < lines; i++) {
+        for (size_t i = 0; i < TABLES && used < lines; i++) {
             if (ret_rows[i] < report->tables[i].count && ret_rows[i] < ROWS_MAX) {
                 ret_rows[i]++;
                 used++;
@@ -125,28 +142,51 @@ static void print_summary(FILE *out, const struct top_report *report)
     (void)fprintf(out, "%zu of %zu servers, %.0f reads/s, %.0f writes/s, %llu keys",
                   report->counted, report->server_count, report->reads, report->writes,
                   (unsigned long long)report->keys + report->overview.numbers[OVERVIEW_ETCD_KEYS]);
-    if (report->visited < report->keys) {
-        (void)fprintf(out, " (%llu looked at for the largest)",
-                      (unsigned long long)report->visited);
+    if (top_report_is_scanning(report)) {
+        const struct top_scan *scan = &report->scan;
+        const double share = scan->is_known ? (double)scan->scanned / (double)scan->total
+                                            : (double)report->visited / (double)report->keys;
+        (void)fprintf(out, " (sizes are incomplete: %d%% scanned)", (int)(100 * share));
     }
     (void)fputc('\n', out);
 }
 
+static void print_types(FILE *out, const struct top_table *types)
+{
+    struct buf line = {0};
+    for (size_t i = 0; i < types->count; i++) {
+        const struct top_row *row = &types->rows[i];
+        char size[SIZE_TEXT];
+        buf_print(&line, "%s", i == 0 ? "Memory by type: " : ", ");
+        escape_text(buf_slice(&row->name), &line);
+        if (row->database != 0 && !is_etcd(row)) {
+            buf_print(&line, " (database %u)", row->database);
+        }
+        buf_print(&line, " %s", number_describe_size((uint64_t)row->numbers[0], size));
+    }
+    (void)fprintf(out, "%.*s\n", (int)line.size, (const char *)line.data);
+    buf_done(&line);
+}
+
 void top_output_text(FILE *out, const struct top_report *report, size_t lines)
 {
-    size_t rows[TOP_KINDS];
-    share_lines(report, lines, rows);
+    const struct top_table *types = &report->tables[TOP_TYPE_MEMORY];
+    size_t rows[TABLES];
+    share_lines(report, types->count > 0 ? 2 : 1, lines, rows);
     print_summary(out, report);
-    for (size_t i = 0; i < TOP_KINDS; i++) {
+    if (types->count > 0) {
+        print_types(out, types);
+    }
+    for (size_t i = 0; i < TABLES; i++) {
         if (rows[i] > 0) {
-            print_table(out, (enum top_kind)i, &report->tables[i], rows[i]);
+            print_table(out, (enum top_kind)i, report, rows[i]);
         }
     }
 }
 
 /* ---- JSON ---- */
 
-/* The words of a client's name, which contain no blanks. */
+/* The words of a client's name, which contain no spaces. */
 static void set_client(json_t *object, struct slice name)
 {
     static const char *const names[] = {"address", "user", "name"};
@@ -187,14 +227,28 @@ static json_t *row_json(struct output *output, enum top_kind kind, const struct 
         output_set(object, "calls_per_second", json_real(row->numbers[0]));
         output_set(object, "ms_each", json_real(ms_each(row)));
         return object;
-    default:
-        output_set_bytes(output, object, kind == TOP_PREFIXES ? "prefix" : "key", name);
-        output_set_number(object, "database", row->database);
+    case TOP_TYPE_MEMORY:
+        output_set_bytes(output, object, "type", name);
         break;
+    case TOP_PREFIXES:
+    case TOP_PREFIX_MEMORY:
+        output_set_bytes(output, object, "prefix", name);
+        break;
+    default:
+        output_set_bytes(output, object, "key", name);
+        break;
+    }
+    if (kind != TOP_CLIENTS) {
+        output_set_number(object, "database", is_etcd(row) ? 0 : row->database);
+    }
+    if (top_kind_is_size(kind)) {
+        output_set(object, "keyspace", json_string(is_etcd(row) ? "etcd" : "redis"));
+        output_set_number(object, "bytes", (uint64_t)row->numbers[0]);
     }
     if (kind == TOP_LARGE_KEYS) {
         output_set(object, "type", json_string(type_name(row)));
-        output_set_number(object, "bytes", (uint64_t)row->numbers[0]);
+    } else if (top_kind_is_size(kind)) {
+        output_set_number(object, "keys", (uint64_t)row->numbers[1]);
     } else {
         output_set(object, "reads_per_second", json_real(row->numbers[0]));
         output_set(object, "writes_per_second", json_real(row->numbers[1]));
@@ -202,12 +256,27 @@ static json_t *row_json(struct output *output, enum top_kind kind, const struct 
     return object;
 }
 
+static json_t *scan_json(const struct top_report *report)
+{
+    if (!report->scan.is_known) {
+        return json_null();
+    }
+    json_t *object = json_pack("{s:b}", "complete", !top_report_is_scanning(report));
+    output_set_number(object, "scanned", report->scan.scanned);
+    output_set_number(object, "total", report->scan.total);
+    return object;
+}
+
 json_t *top_output_json(struct output *output, const struct top_report *report)
 {
     static const char *const names[TOP_KINDS] = {
-        [TOP_KEYS] = "keys",         [TOP_PREFIXES] = "prefixes",
-        [TOP_CLIENTS] = "clients",   [TOP_LARGE_KEYS] = "largest_keys",
+        [TOP_KEYS] = "keys",
+        [TOP_PREFIXES] = "prefixes",
+        [TOP_CLIENTS] = "clients",
+        [TOP_LARGE_KEYS] = "largest_keys",
         [TOP_COMMANDS] = "commands",
+        [TOP_PREFIX_MEMORY] = "memory_by_prefix",
+        [TOP_TYPE_MEMORY] = "memory_by_type",
     };
     json_t *object = json_pack("{s:b}", "ok", 1);
     json_t *servers = json_array();
@@ -222,6 +291,7 @@ json_t *top_output_json(struct output *output, const struct top_report *report)
     output_set(object, "writes_per_second", json_real(report->writes));
     output_set_number(object, "key_count", report->keys);
     output_set_number(object, "keys_looked_at", report->visited);
+    output_set(object, "memory_scan", scan_json(report));
     for (size_t i = 0; i < TOP_KINDS; i++) {
         json_t *rows = json_array();
         for (size_t j = 0; j < report->tables[i].count; j++) {

@@ -5,15 +5,20 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static void clear_table(struct top_table *table)
+{
+    for (size_t i = 0; i < table->count; i++) {
+        buf_done(&table->rows[i].name);
+    }
+    table->count = 0;
+}
+
 void top_report_clear(struct top_report *report)
 {
     for (size_t i = 0; i < TOP_KINDS; i++) {
-        struct top_table *table = &report->tables[i];
-        for (size_t j = 0; j < table->count; j++) {
-            buf_done(&table->rows[j].name);
-        }
-        table->count = 0;
+        clear_table(&report->tables[i]);
     }
+    report->scan = (struct top_scan){0};
     report->server_count = 0;
     report->counted = 0;
     report->reads = 0;
@@ -65,13 +70,53 @@ static void add_rates(struct top_table *table, const struct kvapp_activity_entry
 }
 
 /* All servers have the same keys, though not at the same moment. */
-static void add_large_key(struct top_table *table, const struct kvapp_activity_entry *entry)
+static void add_sizes(struct top_table *table, const struct kvapp_activity_entry *entry)
 {
     struct top_row *row = row_of(table, entry);
     if ((double)entry->numbers[0] >= row->numbers[0]) {
         row->numbers[0] = (double)entry->numbers[0];
         row->numbers[1] = (double)entry->numbers[1];
     }
+}
+
+/* ---- memory ---- */
+
+static double share_scanned(const struct top_scan *scan)
+{
+    return scan->scanned >= scan->total ? 1 : (double)scan->scanned / (double)scan->total;
+}
+
+/* The sums of different servers would not add up, so the report takes those of one. */
+static void add_memory(struct top_report *report, const struct kvapp_activity *activity)
+{
+    struct top_scan scan = {0};
+    for (size_t i = 0; i < activity->count; i++) {
+        const struct kvapp_activity_entry *entry = &activity->entries[i];
+        if (entry->kind == KVAPP_ACTIVITY_MEMORY_SCAN) {
+            scan = (struct top_scan){true, entry->numbers[0], entry->numbers[1]};
+        }
+    }
+    if (!scan.is_known ||
+        (report->scan.is_known && share_scanned(&scan) <= share_scanned(&report->scan))) {
+        return;
+    }
+    report->scan = scan;
+    clear_table(&report->tables[TOP_PREFIX_MEMORY]);
+    clear_table(&report->tables[TOP_TYPE_MEMORY]);
+    for (size_t i = 0; i < activity->count; i++) {
+        const struct kvapp_activity_entry *entry = &activity->entries[i];
+        if (entry->kind == KVAPP_ACTIVITY_PREFIX_MEMORY) {
+            add_sizes(&report->tables[TOP_PREFIX_MEMORY], entry);
+        } else if (entry->kind == KVAPP_ACTIVITY_TYPE_MEMORY) {
+            add_sizes(&report->tables[TOP_TYPE_MEMORY], entry);
+        }
+    }
+}
+
+bool top_report_is_scanning(const struct top_report *report)
+{
+    return report->scan.is_known ? report->scan.scanned < report->scan.total
+                                 : report->visited < report->keys;
 }
 
 /* ---- commands ---- */
@@ -149,10 +194,11 @@ static void add_entry(struct top_report *report, const struct kvapp_activity *ac
         add_command(report, activity->id, entry, seconds);
         break;
     case KVAPP_ACTIVITY_LARGE_KEY:
-        add_large_key(&report->tables[TOP_LARGE_KEYS], entry);
+    case KVAPP_ACTIVITY_LARGE_ETCD_KEY:
+        add_sizes(&report->tables[TOP_LARGE_KEYS], entry);
         break;
     default:
-        break; /* of a newer server */
+        break; /* for add_memory, or of a newer server */
     }
 }
 
@@ -173,6 +219,7 @@ void top_report_add(struct top_report *report, const struct kvapp_activity *acti
     }
     report->keys = activity->keys > report->keys ? activity->keys : report->keys;
     report->visited = activity->visited > report->visited ? activity->visited : report->visited;
+    add_memory(report, activity);
     const double seconds = take_seconds(report, activity);
     for (size_t i = 0; i < activity->count; i++) {
         add_entry(report, activity, &activity->entries[i], seconds);
@@ -216,9 +263,9 @@ void top_report_sort(struct top_report *report)
         struct top_table *table = &report->tables[i];
         if (table->count > 0) {
             qsort(table->rows, table->count, sizeof table->rows[0],
-                  i == TOP_COMMANDS     ? by_time
-                  : i == TOP_LARGE_KEYS ? by_size
-                                        : by_requests);
+                  i == TOP_COMMANDS                    ? by_time
+                  : top_kind_is_size((enum top_kind)i) ? by_size
+                                                       : by_requests);
         }
     }
 }

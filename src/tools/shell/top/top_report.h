@@ -15,16 +15,24 @@ enum top_kind {
     TOP_PREFIXES,
     TOP_CLIENTS,
     TOP_LARGE_KEYS,
+    TOP_PREFIX_MEMORY,
     TOP_COMMANDS,
+    TOP_TYPE_MEMORY, /* In text, this is a line instead of a table. */
     TOP_KINDS,
 };
 
+static inline bool top_kind_is_size(enum top_kind kind)
+{
+    return kind == TOP_LARGE_KEYS || kind == TOP_PREFIX_MEMORY || kind == TOP_TYPE_MEMORY;
+}
+
 struct top_row {
     struct buf name;
-    unsigned database;
-    bool is_native; /* a command of the native protocol */
+    unsigned database; /* or KVAPP_ACTIVITY_ETCD_DATABASE */
+    bool is_native;    /* a command of the native protocol */
     /* Keys, prefixes and clients: reads and writes each second. Commands: requests each second, and
-     * how many seconds these took together. Large keys: bytes and type. */
+     * how many seconds these took together. Large keys: bytes and type. Memory: bytes and
+     * keys. */
     double numbers[2];
 };
 
@@ -48,6 +56,13 @@ struct top_total {
     uint64_t numbers[2];
 };
 
+/* The progress of a memory scan, in keys and old versions of etcd keys. */
+struct top_scan {
+    bool is_known; /* Older servers do not report it. */
+    uint64_t scanned;
+    uint64_t total;
+};
+
 /* A zeroed struct is empty. */
 struct top_report {
     struct top_table tables[TOP_KINDS];
@@ -57,7 +72,8 @@ struct top_report {
     double reads;   /* each second */
     double writes;
     uint64_t keys;
-    uint64_t visited; /* keys that the server which has seen most has looked at */
+    uint64_t visited;     /* keys that the server which has seen most has looked at */
+    struct top_scan scan; /* of the server that is furthest, which fills the tables of memory */
 
     /* These stay from one report to the next. */
     struct overview overview;
@@ -71,6 +87,8 @@ void top_report_done(struct top_report *report);
 void top_report_clear(struct top_report *report);
 /* Adds the answer of one server. */
 void top_report_add(struct top_report *report, const struct kvapp_activity *activity);
+/* Whether the tables of memory and large keys cover only some of the keys. */
+bool top_report_is_scanning(const struct top_report *report);
 /* Sorts the tables when all answers are there. */
 void top_report_sort(struct top_report *report);
 

@@ -1,0 +1,13 @@
+/* The keyspaces that the ACL user of a connection may enter. Key rules apply in addition. */
+#ifndef FRONT_USERS_KEYSPACES_H
+#define FRONT_USERS_KEYSPACES_H
+
+#include "front/connections.h"
+
+bool keyspaces_may_select(const struct client_connection *connection, unsigned database);
+
+/* Returns a bit for each keyspace of state/machine/memory_scan.h. etcd's needs +kv.etcd, and is
+ * closed to all ACL users after `auth enable`. The server must have loaded its data. */
+uint32_t keyspaces_of(const struct client_connection *connection);
+
+#endif
