@@ -19,6 +19,7 @@ import etcd
 
 LEFT, DOWN = "\ue012", "\ue015"
 MARKUP = b"<img src=x onerror=alert(1)>\xff"
+SHOWN = r"<img src=x onerror=alert(1)>\xff"
 IS_COMPLETE = """return document.querySelector('#groups tbody a') &&
     !document.querySelector('#progress progress') &&
     document.querySelector('#path').innerText.endsWith(arguments[0])"""
@@ -107,8 +108,8 @@ def a_restricted_user_logs_in_and_uses_the_keyboard(env: Environment):
         take_pictures(env, browser, "memory-restricted")
         browser.run("document.querySelector('#groups tbody a').focus()")
         browser.wait(FOCUS, "app:a:")
-        for key, focused in (RIGHT, "1"), (LEFT, "a:"), (DOWN, r"<img src=x onerror=alert(1)>\xff"), \
-                (DOWN, "b:"), (ENTER, "1"), (LEFT, "b:"), (RIGHT, "1"):
+        for key, focused in ((RIGHT, "1"), (LEFT, "a:"), (DOWN, SHOWN), (DOWN, "b:"), (ENTER, "1"),
+                             (LEFT, "b:"), (RIGHT, "1")):
             browser.press(key)
             browser.wait(FOCUS, focused)
         browser.press(ENTER)

@@ -1,4 +1,4 @@
-/* The page /activity: what the clients of this server do, as JSON. Asking for it lets the server
+/* The page /activity: the activity report of this server, as JSON. A request makes the server
  * count for some seconds (front/activity.h). */
 #ifndef FRONT_WEB_HTTP_ACTIVITY_H
 #define FRONT_WEB_HTTP_ACTIVITY_H

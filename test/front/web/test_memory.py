@@ -52,7 +52,8 @@ def both_keyspaces_add_up_to_what_info_reports(env: Environment):
     expect_equal((sum(page["scanned"] for page in first), first[0]["total"]), (52_001, 52_001))
     expect_equal(sum_of(first, b"session:", "keys"), 52_000)
     expect_equal([(raw(one["key"]), list(one["types"]))
-                  for one in viewer.get("memory", prefix="queue:")["groups"]], [(b"mail", ["list"])])
+                  for one in viewer.get("memory", prefix="queue:")["groups"]],
+                 [(b"mail", ["list"])])
     expect_equal(sum_of(third, b"\xff\x00:", "keys"), 1)
     expect_equal({name: size // 100_000 for name, size in other[0]["types"].items()},
                  {"etcd": 1, "etcd history": 6})
@@ -117,13 +118,13 @@ def hidden_keys_do_not_change_a_restricted_users_responses(env: Environment):
     for user, databases in ("alice", (0, 1)), ("bob", (0, 1, 2)), ("carol", (0, 2)), \
             ("dave", (0,)), ("app", ("etcd",)):
         viewers = [Viewer(server, user + ":pw") for server in servers]
-        for db in databases:
+        for keyspace in databases:
             for place in ({}, {"prefix": "app:"}, {"prefix": "app:mine:"}, {"from_": "app:s"},
                           {"prefix": "app:secret:"}, {"prefix": "/"}, {"prefix": "/app"},
                           {"prefix": "/app/"}, {"prefix": "/secret/"}):
-                one, other = (viewer.ask("memory", db=db, **place) for viewer in viewers)
-                expect_equal(one, other, "%s in %s at %s" % (user, db, place))
-                expect("secret" not in one[1], user, db, place, one)
+                one, other = (viewer.ask("memory", db=keyspace, **place) for viewer in viewers)
+                expect_equal(one, other, "%s in %s at %s" % (user, keyspace, place))
+                expect("secret" not in one[1], user, keyspace, place, one)
     expect_equal([Viewer(servers[0], user + ":pw").get("memory", db=db)["keys"]
                   for user, db in (("alice", 0), ("bob", 2), ("carol", 0), ("app", "etcd"))],
                  [600, 1, 112, 3], "the keys that they may read")

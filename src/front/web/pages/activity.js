@@ -9,7 +9,7 @@ const TYPES = ['string', 'hash', 'set', 'zset', 'list', 'stream'];
 function makeTable(title, heads, rows) {
     return element('section', {},
         element('h3', {}, title),
-        rows.length === 0 ? element('p', { class: 'quiet' }, 'none') : element('table', {},
+        rows.length === 0 ? element('p', { class: 'quiet' }, 'None') : element('table', {},
             element('tr', {}, heads.map((head) => element('th', { scope: 'col' }, head))),
             rows.slice(0, ROWS_MAX).map((cells) =>
                 element('tr', {}, cells.map((cell) => element('td', {}, cell))))));
@@ -78,7 +78,7 @@ function makeCommands(answer, before) {
 function showActivity(place, answer, before) {
     show(place,
         element('p', { class: 'quiet' }, `Sampled client activity on node ${answer.id}. `,
-            'Each member has its own page, and ', element('code', {},
+            'Each member reports its own clients, and ', element('code', {},
                 'kvapp client top'), ' covers all members.'),
         element('div', { class: 'grid' },
             makeRates('Busiest keys', 'key', answer), makeRates('Prefixes', 'prefix', answer),

@@ -26,9 +26,11 @@ let focusFrom = null; // the previous view, if the table is to get the focus
 
 function showKeyspaces() {
     const scanOfAll = (db) => keptScans.get(addressOf({ db, prefix: '' }));
-    const isUsed = ({ db, keys }) => (scanOfAll(db)?.isDone ? scanOfAll(db).sums.bytes : keys) !== 0;
+    const isUsed = ({ db, keys }) =>
+        (scanOfAll(db)?.isDone ? scanOfAll(db).sums.bytes : keys) !== 0;
     const names = new Set([...overview.keyspaces.filter(isUsed).map(({ db }) => db),
-        ...(state.db === undefined ? [] : [state.db]), ...(overview.etcd_has_users ? ['etcd'] : [])]);
+        ...(state.db === undefined ? [] : [state.db]),
+        ...(overview.etcd_has_users ? ['etcd'] : [])]);
     show(place('keyspaces'), link({}, { 'aria-current': state.db === undefined && 'true' }, 'All'),
         [...names].map((db) => link({ db }, { 'aria-current': db === state.db && 'true' },
             keyspaceName(db), scanOfAll(db)?.isDone
@@ -38,7 +40,10 @@ function showKeyspaces() {
 
 function showPath() {
     const { db, prefix } = state;
-    const steps = [[{}, 'All keyspaces'], ...(db === undefined ? [] : [[{ db }, keyspaceName(db)]])];
+    const steps = [[{}, 'All keyspaces']];
+    if (db !== undefined) {
+        steps.push([{ db }, keyspaceName(db)]);
+    }
     let path = '';
     for (const part of prefix.match(/[^:/]*[:/]|[^:/]+/g) ?? []) {
         path += part;
@@ -168,7 +173,8 @@ function showState() {
 function goUp() {
     const { db, prefix } = state;
     if (db !== undefined) {
-        location.assign(addressOf(prefix === '' ? {} : { db, prefix: parentOf(prefix) || undefined }));
+        const above = prefix === '' ? {} : { db, prefix: parentOf(prefix) || undefined };
+        location.assign(addressOf(above));
     }
 }
 

@@ -1,4 +1,4 @@
-/* The command `top`: shows what the clients of all servers do, while somebody looks. */
+/* The command `top`: shows the client activity of all servers, and what fills their memory. */
 #ifndef TOOLS_SHELL_TOP_TOP_H
 #define TOOLS_SHELL_TOP_TOP_H
 
