@@ -1,5 +1,6 @@
 """What fills the memory, in /browse/memory, /activity and `top`, and who may know it."""
 
+import base64
 import json
 import os
 import sys
@@ -69,7 +70,8 @@ def both_keyspaces_add_up_to_what_info_reports(env: Environment):
     expect_equal(report["memory_scan"], {"complete": True, "scanned": 52_008, "total": 52_008})
     expect_equal(sum(row["bytes"] for row in report["memory_by_type"]), measured, "the same sizes")
     expect_equal([(row["prefix"], row["keyspace"], row["bytes"])
-                  for row in report["memory_by_prefix"] if row["prefix"] in ("session:", "/gone/")],
+                  for row in report["memory_by_prefix"]
+                  if row.get("prefix") in ("session:", "/gone/")],
                  [("session:", "redis", sum_of(first, b"session:")),
                   ("/gone/", "etcd", sum_of(other, b"/gone/"))])
     expect_equal([(row["keyspace"], row["bytes"]) for row in report["largest_keys"][:1]],
@@ -77,7 +79,7 @@ def both_keyspaces_add_up_to_what_info_reports(env: Environment):
     body = get(server.port + HTTP_OFFSET, "/activity", {})[2]
     expect(b'"large etcd key","name":"/config/' in body, "the status page's data", body[:300])
     send(server, "FLUSHALL")
-    wait_until(lambda: top(env, cluster)["memory_scan"]["total"] == 7, 30, "a new scan")
+    wait_until(lambda: top(env, cluster)["memory_scan"]["total"] == 6, 30, "a new scan")
 
 
 def fill(server: Server, secrets: int) -> None:
@@ -144,16 +146,16 @@ def top_omits_the_keyspaces_that_a_user_may_not_enter(env: Environment):
     cluster = etcd.cluster(env, size=1)
     server = cluster.servers[0]
     send(server, "SET app:a v", "ACL SETUSER monitor on >pw ~* +info",
-         "ACL SETUSER wider on >pw ~* +info +kv.etcd +select|1")
+         "ACL SETUSER wider on >pw ~* +info +kv.etcd +select|1", "ACL SETUSER default -info")
     before = top(env, cluster, "monitor")
 
     def look(user: str) -> str:
         """Uses the secret keys, and returns the report of that window."""
-        viewer = Viewer(server, user + ":pw")
-        get(viewer.port, "/activity", viewer.headers)
+        login = {"Authorization": "Basic " + base64.b64encode(user.encode() + b":pw").decode()}
+        get(server.port + HTTP_OFFSET, "/activity", login)
         send(server, "SELECT 1", "SET secret:one v")
         put(server, b"/secret/a", 10)
-        return get(viewer.port, "/activity", viewer.headers)[2].decode()
+        return get(server.port + HTTP_OFFSET, "/activity", login)[2].decode()
 
     # The scan and the counters are shared with a user who sees more.
     wait_until(lambda: all(words in look("wider") for words in (

@@ -163,14 +163,14 @@ static void memory_comes_from_the_server_that_has_scanned_most(void **state)
     expect_text(&report, SIZE_MAX,
                 "3 of 3 servers, 90 reads/s, 30 writes/s, 5 keys "
                 "(sizes are incomplete: 50% scanned)\n"
-                "Memory by type: etcd 300 bytes, hash (database 3) 100 bytes\n"
+                "Memory by type: etcd 300 B, hash (database 3) 100 B\n"
                 "\n"
-                "BYTES  TYPE    LARGEST KEYS\n"
+                "BYTES    TYPE  LARGEST KEYS\n"
                 "  250  string  /b/c  (etcd)\n"
                 "\n"
-                "   MEMORY  SHARE  KEYS  LARGEST PREFIXES\n"
-                "300 bytes    75%     1  /b/  (etcd)\n"
-                "100 bytes    25%     2  a:  (database 3)\n");
+                "MEMORY  SHARE  KEYS  LARGEST PREFIXES\n"
+                " 300 B    75%     1  /b/  (etcd)\n"
+                " 100 B    25%     2  a:  (database 3)\n");
     top_report_done(&report);
 }
 

@@ -115,7 +115,7 @@ static bool is_used(const struct overview *overview, enum part part)
 
 /* ---- text ---- */
 
-static void print_size(FILE *out, const char *before, uint64_t bytes)
+const char *overview_describe_size(uint64_t bytes, char text[SIZE_TEXT])
 {
     static const char *const units[] = {"B", "KiB", "MiB", "GiB", "TiB"};
     size_t unit = 0;
@@ -123,7 +123,14 @@ static void print_size(FILE *out, const char *before, uint64_t bytes)
     for (; size >= 1024 && unit + 1 < sizeof units / sizeof units[0]; unit++) {
         size /= 1024;
     }
-    (void)fprintf(out, "%s%.*f %s", before, unit > 0 && size < 100, size, units[unit]);
+    (void)snprintf(text, SIZE_TEXT, "%.*f %s", unit > 0 && size < 100, size, units[unit]);
+    return text;
+}
+
+static void print_size(FILE *out, const char *before, uint64_t bytes)
+{
+    char text[SIZE_TEXT];
+    (void)fprintf(out, "%s%s", before, overview_describe_size(bytes, text));
 }
 
 static void print_count(FILE *out, const char *before, uint64_t count, const char *noun)

@@ -2,6 +2,7 @@
 #ifndef TOOLS_SHELL_STATUS_OVERVIEW_H
 #define TOOLS_SHELL_STATUS_OVERVIEW_H
 
+#include "base/number.h"
 #include "tools/shell/commands.h"
 
 enum overview_number {
@@ -58,6 +59,9 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
 /* Prints a line for each feature in use, and lines for memory and clients if there is such a line
  * or if `always` is set. Returns the number of lines. */
 size_t overview_print(FILE *out, const struct overview *overview, bool always);
+
+/* Returns `text`, such as "7.4 KiB". */
+const char *overview_describe_size(uint64_t bytes, char text[SIZE_TEXT]);
 
 /* For `health`: only the line about the log archive, if there is one, and its object or null. */
 void overview_print_archive(FILE *out, const struct overview *overview);

@@ -1,7 +1,6 @@
 #include "tools/shell/top/top_output.h"
 
 #include "base/escape.h"
-#include "base/number.h"
 #include "tools/common/text_table.h"
 
 enum {
@@ -82,7 +81,7 @@ static void add_row(struct text_table *text, enum top_kind kind, const struct to
         text_table_add(text, type_name(row));
     } else if (kind == TOP_PREFIX_MEMORY) {
         char size[SIZE_TEXT];
-        text_table_add(text, number_describe_size((uint64_t)row->numbers[0], size));
+        text_table_add(text, overview_describe_size((uint64_t)row->numbers[0], size));
         add_number(text, whole > 0 ? 100 * row->numbers[0] / whole : 0, "%");
         text_table_add_number(text, (uint64_t)row->numbers[1]);
     } else if (kind == TOP_COMMANDS) {
@@ -162,7 +161,7 @@ static void print_types(FILE *out, const struct top_table *types)
         if (row->database != 0 && !is_etcd(row)) {
             buf_print(&line, " (database %u)", row->database);
         }
-        buf_print(&line, " %s", number_describe_size((uint64_t)row->numbers[0], size));
+        buf_print(&line, " %s", overview_describe_size((uint64_t)row->numbers[0], size));
     }
     (void)fprintf(out, "%.*s\n", (int)line.size, (const char *)line.data);
     buf_done(&line);
