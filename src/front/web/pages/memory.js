@@ -115,8 +115,9 @@ async function showServer() {
     const other = Math.max(own.memory_used - own.state_bytes - clients, 0);
     show(place('server'), `Node ${own.id} uses ${formatBytes(own.memory_used)}`,
         limit > 0 ? ` (limit ${formatBytes(limit)})` : null,
-        `: ${formatBytes(own.state_bytes)} for data, ${formatBytes(clients)} for clients, and `,
-        `${formatBytes(other)} for buffers, snapshots, code and reusable free memory.`);
+        `: ${formatBytes(own.state_bytes)} for data`,
+        clients > 0 ? `, ${formatBytes(clients)} for clients,` : null,
+        ` and ${formatBytes(other)} for buffers, snapshots, code and reusable free memory.`);
 }
 
 // ---- loading ----

@@ -87,8 +87,8 @@ function skipChain(node) {
     return deepest;
 }
 
-// Returns the nodes of the first level that has a choice, or else the only node.
-function branchesOf({ db, prefix, sums, groups }) {
+// Returns the nodes of the first level.
+function nodesOf({ db, prefix, sums, groups }) {
     const root = { db, name: prefix, ...sums, children: [] };
     const nodes = new Map([...groups.values()].sort(bySize)
         .map((group) => [idOf(group), { ...group, db, children: [] }]));
@@ -100,16 +100,16 @@ function branchesOf({ db, prefix, sums, groups }) {
     for (const node of [root, ...nodes.values()]) {
         node.children = node.children.map(skipChain);
     }
-    const fork = skipChain(root);
-    return fork === root || fork.children.length > 0 ? fork.children : [fork];
+    return root.children;
 }
 
-// Returns the sums of the scans, with their largest nodes as children.
+// Returns the sums of the scans, with their largest nodes as children. To save a click, an only
+// child is replaced by its own children, unless these are all tiny.
 export function treeOf(scans) {
-    return {
-        ...scans.reduce((sums, scan) => add(sums, scan.sums), noSums()),
-        children: scans.flatMap(branchesOf).sort(bySize).slice(0, CHILDREN_MAX),
-    };
+    const tree = scans.reduce((sums, scan) => add(sums, scan.sums), noSums());
+    const nodes = scans.flatMap(nodesOf).sort(bySize);
+    const opens = nodes.length === 1 && nodes[0].children[0]?.bytes >= tree.bytes / CHILDREN_MAX;
+    return { ...tree, children: (opens ? nodes[0].children : nodes).slice(0, CHILDREN_MAX) };
 }
 
 // Returns what a node has besides these children, or null.

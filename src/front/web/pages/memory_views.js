@@ -8,8 +8,9 @@ import { layOut } from './memory_treemap.js';
 
 // in pixels
 const TILE_AREA_MIN = 150;
-const LABEL = { width: 44, height: 22 };
-const INNER_AREA_MIN = 500;
+const LABEL = { width: 40, height: 22 };
+const SIZE_WIDTH = 62;
+const INNER_AREA_MIN = 600;
 const INNER_MARGIN = 3;
 
 const typesOf = ({ types }) => Object.entries(types).filter(([, bytes]) => bytes > 0)
@@ -67,14 +68,14 @@ function placeChildren(parent, box, areaMin) {
 }
 
 function drawTile(node, box, prefix, kind) {
-    const label = element('b', {}, drawLabel(node, prefix));
+    const label = element('b', {}, node.isRest ? 'Other' : drawLabel(node, prefix));
     const size = formatBytes(node.bytes);
     const tile = element('a', {
         href: targetOf(node), tabindex: -1,
         class: `tile ${kind} ${node.isRest ? 'rest' : ''} ${classOf(typesOf(node)[0][0])}`,
         title: `${label.textContent}\n${size}, ${formatAmount(node.keys, 'key')}`,
     }, box.width < LABEL.width || box.height < LABEL.height ? null
-        : [label, element('span', { class: 'number' }, size)]);
+        : [label, box.width < SIZE_WIDTH ? null : element('span', { class: 'number' }, size)]);
     for (const [name, pixels] of Object.entries(box)) {
         tile.style[name] = `${pixels}px`;
     }
