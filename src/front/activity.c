@@ -1,6 +1,5 @@
 #include "front/activity.h"
 
-#include "base/amounts.h"
 #include "base/heavy_hitters.h"
 #include "base/memory.h"
 #include "base/prng.h"
@@ -188,11 +187,12 @@ static void begin_window(struct activity *activity, uint64_t now_us)
     activity->weight = 1;
 }
 
-static struct activity *begin(uint64_t now_us)
+static struct activity *begin(struct front *front, uint64_t now_us)
 {
     struct activity *activity = memory_new(1, sizeof *activity);
     activity->present = &activity->windows[0];
     activity->last = &activity->windows[1];
+    size_report_init(&activity->sizes, front);
     prng_init(&activity->chance, now_us);
     begin_window(activity, now_us);
     return activity;
@@ -238,7 +238,7 @@ struct activity_response activity_look(const struct client_connection *connectio
     const uint32_t keyspaces = keyspaces_of(connection);
     const uint64_t now_us = io_now_us(front->io);
     if (front->activity == NULL) {
-        front->activity = begin(now_us);
+        front->activity = begin(front, now_us);
     }
     struct activity *activity = front->activity;
     activity->looked_us = now_us;
@@ -258,7 +258,7 @@ struct activity_response activity_look(const struct client_connection *connectio
     for (size_t i = 0; front->clients->protocols[i] != NULL; i++) {
         response.count += front->clients->protocols[i]->put_commands(front, entries);
     }
-    size_report_put(&activity->sizes, front, keyspaces, &response, entries);
+    size_report_put(&activity->sizes, keyspaces, &response, entries);
     return response;
 }
 
@@ -279,15 +279,14 @@ void activity_step(struct kvapp_node *node)
         activity_free(front->activity);
         front->activity = NULL;
     } else {
-        size_report_step(&front->activity->sizes, front);
+        size_report_step(&front->activity->sizes);
     }
 }
 
 uint64_t activity_next_us(struct kvapp_node *node)
 {
     const struct activity *activity = front_of(node)->activity;
-    return activity == NULL ? UINT64_MAX
-                            : least(idle_us(activity), size_report_next_us(&activity->sizes));
+    return activity == NULL ? UINT64_MAX : idle_us(activity);
 }
 
 void activity_free(struct activity *activity)

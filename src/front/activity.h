@@ -39,7 +39,7 @@ struct activity_response activity_look(const struct client_connection *connectio
 /* Scans some more keys, and ends the counting if nobody looks. Call it
  * in each turn. */
 void activity_step(struct kvapp_node *node);
-/* Returns when the next step is due, or UINT64_MAX. */
+/* Returns when the counting ends, or UINT64_MAX. */
 uint64_t activity_next_us(struct kvapp_node *node);
 
 void activity_free(struct activity *activity);

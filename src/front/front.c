@@ -121,6 +121,8 @@ void front_close(struct front *front)
     io_listeners_close(front->io, &front->clients->etcd_listeners);
     close_all(front->clients);
     front_close_http(front);
+    activity_free(front->activity); /* It has a timer. */
+    front->activity = NULL;
 }
 
 bool front_is_closed(const struct front *front)

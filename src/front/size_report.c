@@ -151,13 +151,15 @@ static void begin_scan(struct size_report *report, unsigned keyspace)
     report->scan = memory_scan_new(keyspace, slice_of(NULL, 0), slice_of(NULL, 0));
 }
 
-void size_report_put(struct size_report *report, struct front *front, uint32_t keyspaces,
+void size_report_put(struct size_report *report, uint32_t keyspaces,
                      struct activity_response *response, struct buf *entries)
 {
+    const struct front *front = report->front;
     struct activity_entry progress = {.kind = ACTIVITY_MEMORY_SCAN};
     struct entry_list list = {0};
     if (report->scan == NULL && io_now_us(front->io) >= report->due_us) {
         begin_scan(report, 0);
+        node_wake(front->node);
     }
     for (unsigned i = 0; i < KEYSPACES; i++) {
         if ((keyspaces >> i & 1) == 0) {
@@ -202,10 +204,11 @@ static void end_scan(struct size_report *report, uint64_t now_us)
     report->due_us = now_us + least(visited * PASS_PAUSE_US_PER_RECORD, PASS_PAUSE_US_MAX);
 }
 
-void size_report_step(struct size_report *report, struct front *front)
+void size_report_step(struct size_report *report)
 {
+    const struct front *front = report->front;
     const uint64_t now_us = io_now_us(front->io);
-    if (now_us < size_report_next_us(report)) {
+    if (report->scan == NULL || now_us < report->due_us) {
         return;
     }
     const struct map *map = view_map(front->node); /* NULL: a command is changing the keys */
@@ -215,15 +218,25 @@ void size_report_step(struct size_report *report, struct front *front)
     if (map != NULL && memory_scan_step(report->scan, map)) {
         end_scan(report, now_us);
     }
+    if (report->scan != NULL) {
+        io_timer_set(front->io, &report->timer, report->due_us);
+    }
 }
 
-uint64_t size_report_next_us(const struct size_report *report)
+static void on_timer(struct io_timer *timer)
 {
-    return report->scan == NULL ? UINT64_MAX : report->due_us;
+    node_wake(CONTAINER_OF(timer, struct size_report, timer)->front->node);
+}
+
+void size_report_init(struct size_report *report, struct front *front)
+{
+    report->front = front;
+    io_timer_init(&report->timer, on_timer);
 }
 
 void size_report_done(struct size_report *report)
 {
+    io_timer_cancel(report->front->io, &report->timer);
     memory_scan_free(report->scan);
     for (size_t i = 0; i < KEYSPACES; i++) {
         buf_done(&report->results[i].entries);

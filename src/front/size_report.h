@@ -9,13 +9,15 @@
 #ifndef FRONT_SIZE_REPORT_H
 #define FRONT_SIZE_REPORT_H
 
+#include "io/io.h"
 #include "protocol/native/activity.h"
 #include "state/machine/memory_scan.h"
 
 struct front;
 
-/* A zeroed struct is idle, and has no results. */
 struct size_report {
+    struct front *front;
+    struct io_timer timer; /* for the next step, because the turn's own timer is too coarse */
     struct {
         bool is_known;
         uint64_t visited;
@@ -26,15 +28,16 @@ struct size_report {
     uint64_t client_bytes;    /* that the client port had received at the last step */
 };
 
+/* `report` must be zeroed. */
+void size_report_init(struct size_report *report, struct front *front);
 void size_report_done(struct size_report *report);
 
 /* Adds the entries and key counts of these keyspaces (bits) to a response. Starts a pass if one is
  * due. */
-void size_report_put(struct size_report *report, struct front *front, uint32_t keyspaces,
+void size_report_put(struct size_report *report, uint32_t keyspaces,
                      struct activity_response *response, struct buf *entries);
 
-void size_report_step(struct size_report *report, struct front *front);
-/* Returns when the next step is due, or UINT64_MAX. */
-uint64_t size_report_next_us(const struct size_report *report);
+/* Call it in each turn. */
+void size_report_step(struct size_report *report);
 
 #endif

@@ -10,6 +10,7 @@ import { newScan, parentOf, progressOf, runScan, treeOf } from './memory_scan.js
 import { browserAddress, drawTable, drawTreemap, drawTypes } from './memory_views.js';
 
 const SCANS_MAX = 64;
+const DRAW_PAUSE_MS = 250; // while a scan runs
 
 const place = (id) => document.getElementById(id);
 const rowLinks = () => [...place('groups').querySelectorAll('tbody th a')];
@@ -144,8 +145,17 @@ async function load(signal) {
     overview = { ...response, keyspaces: [...others, ...response.keyspaces] };
     scans = (state.db === undefined ? response.keyspaces : [state]).map(({ db }) => scanOf(db));
     draw();
+    let drawn = -Infinity;
     for (const scan of scans) {
-        await runScan(scan, signal, draw);
+        await runScan(scan, signal, () => {
+            if (performance.now() > drawn + DRAW_PAUSE_MS) {
+                draw();
+                drawn = performance.now();
+            }
+        });
+    }
+    if (!signal.aborted) {
+        draw();
     }
 }
 
