@@ -25,6 +25,10 @@ IS_COMPLETE = """return document.querySelector('#groups tbody a') &&
     document.querySelector('#path').innerText.endsWith(arguments[0])"""
 FIRST_ROW = """const link = document.querySelector('#groups tbody a');
     return [link.innerText, link.getBoundingClientRect().bottom < innerHeight];"""
+REQUEST_SECONDS = """return performance.getEntriesByType('resource')
+    .filter(({ name }) => name.includes('/browse/memory'))
+    .reduce((sum, { requestStart, responseStart }) => sum + responseStart - requestStart, 0) / 1000
+"""
 FOCUS = "return document.activeElement.innerText === arguments[0]"
 
 
@@ -74,7 +78,8 @@ def the_largest_prefix_among_a_million_keys_takes_at_most_three_clicks(env: Envi
             click_link(browser, "header", "Memory")
             browser.wait("return document.querySelector('#progress progress')?.value > 0")
             wait_for_scan(browser, "All keyspaces")
-            print("# %s: scanned in %.1f s" % (screen, time.monotonic() - start))
+            print("# %s: scanned in %.1f s, of which requests took %.1f s" % (
+                screen, time.monotonic() - start, browser.run(REQUEST_SECONDS)))
             expect_equal(browser.run(FIRST_ROW), ["cache:", True], "after one click")
             expect("rate: db 2" in browser.text("#groups"), "all databases are included")
             print("#", browser.text("#total"), browser.text("#server"))
