@@ -21,6 +21,7 @@ static void free_if_unused(struct client_connection *connection)
     if (connection->protocol != NULL) {
         connection->protocol->close(connection);
     }
+    client_index_remove(connection);
     caller_done(&connection->caller);
     send_buffer_done(&connection->out);
     free(connection);
@@ -526,6 +527,9 @@ static void admit(struct port *port, struct io_stream *stream, int64_t error, bo
     connection->out.stream = stream;
     list_push(&port->connections, &connection->link);
     port->count++;
+    connection->opened_ms = front_now_ms(front);
+    connection->active_us = io_now_us(front->io);
+    client_index_add(connection);
     if (is_full && !port->is_http) {
         spare_begin(connection, SPARE_TOO_MANY);
     } else if (lacks_memory(port, CONNECTION_COST)) {

@@ -12,6 +12,7 @@
 #ifndef FRONT_CONNECTIONS_H
 #define FRONT_CONNECTIONS_H
 
+#include "front/client_index.h"
 #include "front/read_ahead.h"
 #include "front/spare.h"
 #include "front/unfinished.h"
@@ -33,7 +34,7 @@ struct command_counts {
 
 /* How a protocol turns bytes into requests, and results into bytes. */
 struct protocol {
-    const char *name; /* of a protocol of the client port, for /cluster */
+    const char *name; /* of a protocol of the client port, for /cluster; NULL: HTTP/1.1 */
     /* A protocol is known by its first byte, or by a longer preface. Prefaces differ in their
      * first byte. */
     bool (*begins_with)(uint8_t byte);
@@ -90,6 +91,9 @@ struct protocol {
 
 struct client_connection {
     struct caller caller;
+    uint64_t id; /* as in CLIENT LIST */
+    uint64_t opened_ms;
+    struct client_index_entry entry;
     struct list link;  /* in port->connections */
     struct list dirty; /* in port->dirty while bytes wait to be sent */
     struct list stuck; /* in port->stuck or port->clogged during backpressure */

@@ -41,6 +41,7 @@ struct front *front_new(const struct front *process)
     struct front *front = memory_new(1, sizeof *front);
     *front = *process;
     front->clients = port_new(front);
+    client_index_init(&front->client_index);
     backups_init(front);
     log_slots_init(front);
     return front;
@@ -49,6 +50,7 @@ struct front *front_new(const struct front *process)
 void front_free(struct front *front)
 {
     CHECK(front_is_closed(front));
+    client_index_done(&front->client_index);
     backups_done(front);
     log_slots_done(front);
     native_stats_done(&front->native_stats);

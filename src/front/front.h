@@ -92,6 +92,7 @@ struct front {
     struct recent_reads *recent_reads;        /* web/browse/read_log.h; NULL until first used */
     struct console_session *console_sessions; /* web/sessions.h; NULL until the first login */
 
+    struct client_index client_index;
     struct client_buffers buffers;
     struct audit audit;
     struct activity *activity;      /* NULL: nobody looks at what clients do */

@@ -3,6 +3,7 @@ front_lib = static_library(
     'activity.c',
     'audit.c',
     'client_buffers.c',
+    'client_index.c',
     'connections.c',
     'front.c',
     'protocol_choice.c',

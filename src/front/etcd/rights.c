@@ -102,8 +102,13 @@ enum etcd_error etcd_client_of(struct etcd_call *call, struct etcd_client *ret_c
         set_name(ret_client, "");
     }
     claim.name = ret_client->name;
-    return ret_client->is_of_etcd ? find_etcd_user(call, auth, &claim, ret_client)
-                                  : find_acl_user(call, &claim, ret_client);
+    const enum etcd_error error = ret_client->is_of_etcd
+                                      ? find_etcd_user(call, auth, &claim, ret_client)
+                                      : find_acl_user(call, &claim, ret_client);
+    if (error == ETCD_OK && !call->is_over) {
+        client_note_user(call->connection, ret_client->name);
+    }
+    return error;
 }
 
 enum etcd_error etcd_client_refuse(struct etcd_call *call, const struct etcd_client *client)

@@ -85,7 +85,7 @@ static void cmd_hello(const struct handler_call *call)
     resp_field_string(&reply, "server", "redis");
     resp_field_string(&reply, "version", call->front->config->redis_version);
     resp_field_integer(&reply, "proto", (int64_t)call->redis->version);
-    resp_field_integer(&reply, "id", (int64_t)call->redis->id);
+    resp_field_integer(&reply, "id", (int64_t)call->connection->id);
     resp_field_string(&reply, "mode", members_redis_mode(call->front));
     resp_field_string(&reply, "role", members_is_master(call->front) ? "master" : "replica");
     resp_bulk_string(&reply, "modules");

@@ -17,7 +17,6 @@
  */
 #include "front/redis/connection.h"
 
-#include "base/hash.h"
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
@@ -47,14 +46,7 @@ static void open_state(struct client_connection *connection)
     list_init(&redis->waiting);
     list_init(&redis->ready);
     redis->version = 2;
-    redis->id = ++front->redis->connection_count;
-    redis->opened_ms = front_now_ms(front);
     redis->active_us = io_now_us(front->io);
-    hash_table_insert(&front->redis->ids, &redis->by_id, redis->id);
-    char address[ADDRESS_SIZE_MAX];
-    io_stream_peer(connection->stream, address);
-    hash_table_insert(&front->redis->addresses, &redis->by_address,
-                      hash_bytes(address, strlen(address)));
     connection->state = redis;
     connection->caller.keeps_writes = true; /* in the batch */
     FEATURES_CALL(opened, connection)
@@ -65,8 +57,6 @@ static void close_state(struct client_connection *connection)
     struct redis_connection *redis = redis_of(connection);
     list_remove(&redis->waiting);
     list_remove(&redis->ready);
-    hash_table_remove(&connection->front->redis->ids, &redis->by_id);
-    hash_table_remove(&connection->front->redis->addresses, &redis->by_address);
     FEATURES_CALL(closed, connection)
     redis->wait = NULL;
     redis_update_size(redis);
@@ -473,7 +463,5 @@ void redis_server_done(struct front *front)
     buf_done(&server->prepared);
     buf_done(&server->prepared_words);
     buf_done(&server->text);
-    hash_table_done(&server->ids);
-    hash_table_done(&server->addresses);
     free(server);
 }

@@ -91,9 +91,7 @@ struct replicas_wait {
 
 struct redis_connection {
     struct client_connection *connection;
-    struct hash_node by_id;      /* in redis_server.ids */
-    struct hash_node by_address; /* in redis_server.addresses */
-    struct list ready;           /* in redis_server.ready, while received bytes can be processed */
+    struct list ready; /* in redis_server.ready, while received bytes can be processed */
     struct resp_decoder decoder;
     struct buf received;  /* bytes that are not decoded yet, from `decoded_size` on */
     size_t decoded_size;  /* 0 unless a batch is executed: see drop_decoded */
@@ -124,8 +122,6 @@ struct redis_connection {
     unsigned version; /* of the protocol */
     enum redis_mode mode;
     uint8_t database; /* what SELECT has chosen */
-    uint64_t id;
-    uint64_t opened_ms;
     struct buf name;
     struct buf library;
     struct buf library_version;
@@ -175,16 +171,13 @@ struct config_write {
 
 /* What all Redis connections of a server share: front->redis. */
 struct redis_server {
-    struct hash_table ids;       /* struct redis_connection by id */
-    struct hash_table addresses; /* the same by the text of the client's address */
-    struct list waiting;         /* struct redis_connection, the longest wait first */
-    uint64_t check_all_ms;       /* when to check the long waits again */
-    uint64_t gather_ms;          /* the first deadline in gather.c; 0: there is none */
-    struct list ready;           /* struct redis_connection, with received bytes to process */
-    struct list clogged;         /* the same, but their clients must first read replies */
+    struct list waiting;   /* struct redis_connection, the longest wait first */
+    uint64_t check_all_ms; /* when to check the long waits again */
+    uint64_t gather_ms;    /* the first deadline in gather.c; 0: there is none */
+    struct list ready;     /* struct redis_connection, with received bytes to process */
+    struct list clogged;   /* the same, but their clients must first read replies */
     struct redis_index index;
-    struct buf text;           /* scratch space: a reply that is ready at once */
-    uint64_t connection_count; /* all connections so far; the newest one's id */
+    struct buf text; /* scratch space: a reply that is ready at once */
     uint64_t request_count;
     struct command_stats_table command_stats;
     struct server_stats stats;

@@ -55,8 +55,7 @@ static struct role_check *find_check(const struct client_connection *connection)
     const uint64_t now_ms = front_now_ms(connection->front);
     for (uint64_t age = 1; age <= checks->count && age <= ROLE_CHECKS_MAX; age++) {
         struct role_check *check = &checks->at[(checks->count - age) % ROLE_CHECKS_MAX];
-        if (check->host == host && check->after_id < redis_of(connection)->id &&
-            now_ms < check->until_ms) {
+        if (check->host == host && check->after_id < connection->id && now_ms < check->until_ms) {
             return check;
         }
     }
@@ -91,7 +90,7 @@ bool sentinel_role_offer(struct client_connection *connection, enum told_role ro
     struct role_checks *checks = &front->redis->sentinel.checks;
     checks->at[checks->count++ % ROLE_CHECKS_MAX] = (struct role_check){
         .host = host_of(connection),
-        .after_id = front->redis->connection_count,
+        .after_id = front->client_index.last_id,
         .until_ms = front_now_ms(front) + CHECK_WAIT_MS,
         .role = role,
     };

@@ -80,6 +80,9 @@ static void set_account(struct client_connection *connection, struct account *ac
     connection->account = account_ref(account);
     connection->user = account->name;
     account_unref(before);
+    if (connection->port->is_http && connection->has_logged_in) {
+        client_note_user(connection, slice_of_string(account->name));
+    }
     const bool is_unlimited =
         account->is_unlimited && !login_is_missing(connection) && login_is_certain(connection);
     connection->limits = is_unlimited ? NULL : account;
@@ -407,8 +410,9 @@ void login_note_wrong(struct client_connection *connection, struct slice name)
     io_stream_peer(connection->stream, peer);
     const unsigned count = guesses_add(&front->users->guesses, peer, front_now_ms(front));
     TRACE(front->trace, TRACE_WARN,
-          "a client at %s sent a wrong user name or password; this address has sent %u lately%s",
-          peer, count, login_delay_ms(connection) > 0 ? ", so all logins from there are slow" : "");
+          "a client at %s sent a wrong user name or password; recent failures from this address: "
+          "%u%s",
+          peer, count, login_delay_ms(connection) > 0 ? "; its logins are now delayed" : "");
     login_record(connection, name, false);
 }
 

@@ -2,6 +2,7 @@
 #include "base/hash.h"
 #include "front/front.h"
 #include "front/users/login.h"
+#include "state/etcd/auth.h"
 
 /* Whether the user may run the command with this row, and with `keys` read all keys by it. */
 static bool may_run(const struct accounts *accounts, const struct account *account,
@@ -38,4 +39,12 @@ struct acl_rights acl_rights_of(struct front *front, struct slice name)
         .stamp = hash_bytes_seeded(passwords->data, passwords->size,
                                    2 * account->create + user_is_open(account->user)),
     };
+}
+
+bool etcd_user_may_exist(const struct front *front, struct slice name)
+{
+    const struct map *map = view_map(front->node);
+    struct slice user;
+    return map == NULL || (name.size > 0 && name.size <= AUTH_NAME_SIZE_MAX &&
+                           auth_find(auth_items(map), AUTH_USER, name, &user));
 }

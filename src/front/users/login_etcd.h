@@ -16,4 +16,7 @@ struct acl_rights {
 
 struct acl_rights acl_rights_of(struct front *front, struct slice name);
 
+/* Whether etcd's own authentication has this user, or the state cannot be read at the moment. */
+bool etcd_user_may_exist(const struct front *front, struct slice name);
+
 #endif

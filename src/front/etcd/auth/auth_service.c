@@ -193,6 +193,7 @@ static enum etcd_error log_in(struct etcd_call *call, const struct items *auth, 
         return ETCD_ERR_AUTH_FAILED;
     }
     login_record(call->connection, name, true);
+    client_note_user(call->connection, name);
     const size_t begin = protobuf_begin(fields, LOGIN_TOKEN);
     token_put(&claim, fields);
     protobuf_end(fields, begin);

@@ -1,9 +1,9 @@
 /* CLIENT KILL. A filter with an id or an address looks up its client instead of visiting all. */
 #include "front/redis/clients/cmd_client.h"
 
-#include "base/hash.h"
 #include "base/number.h"
 #include "front/front.h"
+#include "front/users/login_etcd.h"
 
 /* Which clients to end. NULL stands for any text. */
 struct filter {
@@ -40,7 +40,8 @@ static bool read_user(const struct handler_call *call, const struct slice *name,
                       struct filter *filter)
 {
     filter->user = name;
-    if (accounts_find(&call->front->users->accounts, *name) == NULL) {
+    if (accounts_find(&call->front->users->accounts, *name) == NULL &&
+        !etcd_user_may_exist(call->front, *name)) {
         return WITH_ERROR(false, call->writer, "ERR No such user '%.*s'", SLICE_ARGS(*name));
     }
     return true;
@@ -83,18 +84,17 @@ static bool read_filter(const struct handler_call *call, struct filter *filter)
 
 static bool is_text(const struct slice *wanted, const char *text)
 {
-    return wanted == NULL || slice_equal(*wanted, slice_of_string(text));
+    return slice_equal(*wanted, slice_of_string(text));
 }
 
 static bool fits(const struct filter *filter, const struct client_connection *client)
 {
-    const uint64_t age_ms = front_now_ms(client->front) - redis_of(client)->opened_ms;
-    return age_ms / 1000 >= (uint64_t)filter->age_s &&
-           (filter->id == 0 || filter->id == redis_of(client)->id) &&
-           client_has_type(redis_of(client), filter->type) &&
+    const uint64_t age_ms = front_now_ms(client->front) - client->opened_ms;
+    return age_ms / 1000 >= (uint64_t)filter->age_s && client_has_type(client, filter->type) &&
            (filter->address == NULL || is_text(filter->address, connection_peer(client).text)) &&
-           is_text(filter->own_address, client->front->config->client_address) &&
-           is_text(filter->user, client->account->name);
+           (filter->own_address == NULL ||
+            is_text(filter->own_address, client_local_address(client).text)) &&
+           (filter->user == NULL || client_has_user(client, *filter->user));
 }
 
 /* Closes the connection if it matches, and returns whether it did. A write that is under way may
@@ -102,8 +102,7 @@ static bool fits(const struct filter *filter, const struct client_connection *cl
 static bool kill_one(const struct client_connection *caller, const struct filter *filter,
                      struct client_connection *client)
 {
-    if (!connection_is_open(client) || !fits(filter, client) ||
-        (client == caller && filter->skips_caller)) {
+    if (!fits(filter, client) || (client == caller && filter->skips_caller)) {
         return false;
     }
     if (client == caller) {
@@ -117,24 +116,14 @@ static bool kill_one(const struct client_connection *caller, const struct filter
 /* Returns how many clients it has disconnected. */
 static int64_t kill_matching(const struct client_connection *caller, const struct filter *filter)
 {
-    const struct front *front = caller->front;
-    int64_t count = 0;
+    const struct client_index *index = &caller->front->client_index;
     if (filter->id != 0) {
-        const struct redis_connection *found = redis_find_client(caller->front, filter->id);
-        return found != NULL && kill_one(caller, filter, found->connection);
+        struct client_connection *found = client_index_find(index, filter->id);
+        return found != NULL && kill_one(caller, filter, found);
     }
-    if (filter->address != NULL) {
-        const uint64_t hash = hash_bytes(filter->address->data, filter->address->size);
-        for (struct hash_node *at = hash_table_find(&front->redis->addresses, hash); at != NULL;
-             at = hash_node_next(at)) {
-            count += kill_one(caller, filter,
-                              CONTAINER_OF(at, struct redis_connection, by_address)->connection);
-        }
-        return count;
-    }
-    const struct list *at = &front->clients->connections;
-    for (struct client_connection *client;
-         (client = client_next(&front->clients->connections, &at)) != NULL;) {
+    int64_t count = 0;
+    struct client_connection *client = NULL;
+    while ((client = client_index_next(index, filter->address, client)) != NULL) {
         count += kill_one(caller, filter, client);
     }
     return count;

@@ -1,6 +1,5 @@
 /*
- * CLIENT: what a client says of itself, and what operators see of all clients of this server, and
- * do with them. Clients of other servers are theirs to list and to end.
+ * CLIENT: a connection's own settings, and the list of this server's connections in all protocols.
  */
 #include "front/redis/clients/cmd_client.h"
 
@@ -8,10 +7,12 @@
 #include "front/redis/execute.h"
 #include "front/redis/replication/replication.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/number.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { NAME_SIZE_MAX = 4096 };
@@ -98,36 +99,81 @@ static int queued_count(const struct redis_connection *redis)
                                            : -1;
 }
 
-/* Appends all of Redis's fields, since some clients fail without one of them. */
-void client_describe(const struct client_connection *connection, struct buf *out)
+struct client_address client_local_address(const struct client_connection *client)
 {
-    const struct redis_connection *redis = redis_of(connection);
+    const struct front *front = client->front;
+    const char *address =
+        client->port->is_http ? front->http_address : front->config->client_address;
+    struct client_address local;
+    text_copy(local.text, sizeof local.text, slice_of_string(address));
+    char *port = strrchr(local.text, ':');
+    if (client->is_at_etcd_port && port != NULL) {
+        (void)snprintf(port, sizeof local.text - (size_t)(port - local.text), ":%" PRIu32,
+                       front->options->etcd_port);
+    }
+    return local;
+}
+
+/* The name of an etcd user may contain the separators of fields and lines. */
+static void put_user(const struct client_connection *connection, struct buf *out)
+{
+    for (const char *at = client_user(connection); *at != '\0'; at++) {
+        buf_put_u8(out, (uint8_t)*at <= ' ' ? '?' : (uint8_t)*at);
+    }
+}
+
+/* Appends exactly Redis's fields, since some clients fail on a missing or an unknown field. */
+static void describe(const struct client_connection *connection,
+                     const struct redis_connection *redis, struct buf *out)
+{
     const struct pipeline_batch *queued = &redis->transaction.queued;
     size_t queued_size = queued->commands.size + queued->requests.size + queued->bytes.size;
     size_t unsent = send_buffer_size(&connection->out);
     char flags[FLAGS_MAX];
-    buf_print(out, "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=", redis->id,
-              connection_peer(connection).text, connection->front->config->client_address,
+    buf_print(out, "id=%" PRIu64 " addr=%s laddr=%s fd=%d name=", connection->id,
+              connection_peer(connection).text, client_local_address(connection).text,
               io_stream_descriptor(connection->front->io, connection->stream));
     buf_append_slice(out, buf_slice(&redis->name));
     buf_print(out,
               " age=%" PRIu64 " idle=%" PRIu64
               " flags=%s db=%u sub=%u psub=%u ssub=%u multi=%d qbuf=%zu ",
-              (front_now_ms(connection->front) - redis->opened_ms) / 1000, idle_s(redis),
+              (front_now_ms(connection->front) - connection->opened_ms) / 1000, idle_s(redis),
               flags_of(redis, flags), redis->database, subscription_count(redis, CHANNEL_PLAIN),
               subscription_count(redis, CHANNEL_PATTERN), subscription_count(redis, CHANNEL_SHARD),
               queued_count(redis),
               redis->received.size - redis->decoded_size + redis->connection->ahead.size);
     buf_print(out, "qbuf-free=%zu argv-mem=0 multi-mem=%zu rbs=0 rbp=0 obl=0 oll=0 omem=%zu ",
               redis->received.capacity - redis->received.size, queued_size, unsent);
-    buf_print(out, "tot-mem=%zu events=r cmd=%s user=%s redir=%" PRId64 " resp=%u lib-name=",
-              client_buffers_of(connection),
-              redis->request.form.row == NULL ? "NULL" : redis->request.form.row->name,
-              connection->account->name,
+    buf_print(out, "tot-mem=%zu events=r cmd=%s user=", client_buffers_of(connection),
+              redis->request.form.row == NULL ? "NULL" : redis->request.form.row->name);
+    put_user(connection, out);
+    buf_print(out, " redir=%" PRId64 " resp=%u lib-name=",
               redis->tracking == NULL ? -1 : (int64_t)redis->tracking->redirect, redis->version);
     buf_append_slice(out, buf_slice(&redis->library));
     buf_print(out, " lib-ver=");
     buf_append_slice(out, buf_slice(&redis->library_version));
+}
+
+/* A connection of another protocol appears as a Redis connection that uses no feature, with the
+ * protocol as its library. */
+void client_describe(const struct client_connection *connection, struct buf *out)
+{
+    const struct protocol *protocol = connection->protocol;
+    if (protocol == &redis_protocol) {
+        describe(connection, redis_of(connection), out);
+        return;
+    }
+    struct redis_connection plain = {
+        .connection = (struct client_connection *)(uintptr_t)connection,
+        .active_us = connection->active_us,
+        .version = 2,
+    };
+    list_init(&plain.monitor);
+    if (protocol != NULL) {
+        buf_print(&plain.library, "%s", protocol->name != NULL ? protocol->name : "http");
+    }
+    describe(connection, &plain, out);
+    buf_done(&plain.library);
 }
 
 static void put_line(const struct client_connection *client, struct buf *text)
@@ -164,8 +210,12 @@ bool client_read_type(struct slice name, const struct resp_writer *writer,
     return WITH_ERROR(false, writer, "ERR Unknown client type '%.*s'", SLICE_ARGS(name));
 }
 
-bool client_has_type(const struct redis_connection *redis, enum client_type type)
+bool client_has_type(const struct client_connection *client, enum client_type type)
 {
+    if (client->protocol != &redis_protocol) {
+        return type == CLIENT_ANY || type == CLIENT_NORMAL;
+    }
+    const struct redis_connection *redis = redis_of(client);
     const enum client_type own = is_replica(redis)                 ? CLIENT_REPLICA
                                  : pubsub_has_subscriptions(redis) ? CLIENT_PUBSUB
                                                                    : CLIENT_NORMAL;
@@ -174,23 +224,8 @@ bool client_has_type(const struct redis_connection *redis, enum client_type type
 
 struct redis_connection *redis_find_client(const struct front *front, uint64_t id)
 {
-    struct hash_node *found = hash_table_find(&front->redis->ids, id);
-    if (found == NULL) {
-        return NULL;
-    }
-    struct redis_connection *redis = CONTAINER_OF(found, struct redis_connection, by_id);
-    return connection_is_open(redis->connection) ? redis : NULL;
-}
-
-struct client_connection *client_next(const struct list *all, const struct list **at)
-{
-    while ((*at = (*at)->next) != all) {
-        struct client_connection *client = CONTAINER_OF(*at, struct client_connection, link);
-        if (client->protocol == &redis_protocol && connection_is_open(client)) {
-            return client;
-        }
-    }
-    return NULL;
+    const struct client_connection *found = client_index_find(&front->client_index, id);
+    return found != NULL && found->protocol == &redis_protocol ? redis_of(found) : NULL;
 }
 
 /* ---- CLIENT LIST ---- */
@@ -224,14 +259,15 @@ static void list_by_id(const struct front *front, const struct resp_request *req
                        struct buf *text)
 {
     struct hash_table listed = {0};
-    struct hash_node *nodes = memory_new(front->clients->count, sizeof *nodes);
+    struct hash_node *nodes = memory_new(front->client_index.ids.count, sizeof *nodes);
     for (size_t i = 3; i < request->count; i++) {
         int64_t id = 0;
         (void)number_parse(request->arguments[i], &id);
-        const struct redis_connection *found = redis_find_client(front, (uint64_t)id);
+        const struct client_connection *found =
+            client_index_find(&front->client_index, (uint64_t)id);
         if (found != NULL && hash_table_find(&listed, found->id) == NULL) {
             hash_table_insert(&listed, &nodes[listed.count], found->id);
-            put_line(found->connection, text);
+            put_line(found, text);
         }
     }
     hash_table_done(&listed);
@@ -240,10 +276,9 @@ static void list_by_id(const struct front *front, const struct resp_request *req
 
 static void list_by_type(const struct front *front, enum client_type type, struct buf *text)
 {
-    const struct list *all = &front->clients->connections;
-    const struct list *at = all;
-    for (const struct client_connection *client; (client = client_next(all, &at)) != NULL;) {
-        if (client_has_type(redis_of(client), type)) {
+    const struct client_connection *client = NULL;
+    while ((client = client_index_next(&front->client_index, NULL, client)) != NULL) {
+        if (client_has_type(client, type)) {
             put_line(client, text);
         }
     }
@@ -268,7 +303,7 @@ static void cmd_client_list(const struct handler_call *call)
 
 static void cmd_client_id(const struct handler_call *call)
 {
-    resp_integer(call->writer, (int64_t)call->redis->id);
+    resp_integer(call->writer, (int64_t)call->connection->id);
 }
 
 static void cmd_client_getname(const struct handler_call *call)

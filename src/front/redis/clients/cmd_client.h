@@ -15,10 +15,10 @@ enum client_type {
 /* Returns false if there is no such type; then it has appended an error. */
 bool client_read_type(struct slice name, const struct resp_writer *writer,
                       enum client_type *ret_type);
-bool client_has_type(const struct redis_connection *redis, enum client_type type);
+bool client_has_type(const struct client_connection *client, enum client_type type);
 
-/* Returns the next Redis client after `at` in the list of all connections, or NULL. */
-struct client_connection *client_next(const struct list *all, const struct list **at);
+/* Returns the address of the port to which the client has connected. */
+struct client_address client_local_address(const struct client_connection *client);
 
 extern redis_function cmd_client_kill;
 

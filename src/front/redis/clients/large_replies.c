@@ -303,7 +303,7 @@ static void ask(struct large_replies *all, struct large_reply *reply,
     loan_question_encode(question, &bytes);
     const struct request request = {
         .caller = &all->caller,
-        .id = redis_of(reply->connection)->id,
+        .id = reply->connection->id,
         .context = question->size,
         .size = (uint32_t)bytes.size,
         .is_read = true,

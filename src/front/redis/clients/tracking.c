@@ -190,7 +190,7 @@ static uint64_t find_writer(const struct tracked_prefix *prefix, uint64_t revisi
         const struct tracking_client *client =
             CONTAINER_OF(at, struct prefix_client, of_prefix)->owner;
         if (is_own(client, revision, writer)) {
-            return client->redis->id;
+            return client->redis->connection->id;
         }
     }
     return 0;
@@ -267,7 +267,7 @@ static size_t put_keys(const struct tracking_client *client, const struct writte
     for (size_t i = 0; i < count; i++) {
         const bool is_forbidden = connection->limits != NULL &&
                                   !user_may_read_key(connection->account->user, keys[i].key);
-        if (keys[i].writer != client->redis->id && !is_forbidden) {
+        if (keys[i].writer != client->redis->connection->id && !is_forbidden) {
             resp_bulk(&name_writer, keys[i].key);
             told++;
         }

@@ -184,10 +184,10 @@ static void add_copies(const struct redis_connection *redis, const struct buf *k
         const uint8_t database = reader_u8(&reader);
         const struct slice key = reader_sized(&reader);
         if (lacks == 0) {
-            tracked_keys_add(&tracking->keys, key, redis->id);
+            tracked_keys_add(&tracking->keys, key, redis->connection->id);
             continue;
         }
-        buf_put_u64(&tracking->unchecked, redis->id);
+        buf_put_u64(&tracking->unchecked, redis->connection->id);
         buf_put_u64(&tracking->unchecked, lacks);
         buf_put_u8(&tracking->unchecked, database);
         buf_put_sized(&tracking->unchecked, key);

@@ -35,7 +35,7 @@ static void submit(struct replica *replica, enum handshake_request kind)
     struct replication *replication = front->redis->replication;
     struct handshake *handshake = &replica->handshake;
     const struct request request = {
-        .caller = &replication->caller, .id = redis_of(replica->connection)->id, .context = kind};
+        .caller = &replication->caller, .id = replica->connection->id, .context = kind};
     handshake->is_submitting = true;
     handshake->is_current = false;
     if (kind == CATCHING_UP) {

@@ -54,7 +54,7 @@ static int compare_largest_first(const void *one, const void *other)
     if (a->size != b->size) {
         return a->size > b->size ? -1 : 1;
     }
-    return a->redis->id < b->redis->id ? -1 : 1;
+    return a->redis->connection->id < b->redis->connection->id ? -1 : 1;
 }
 
 /* Disconnects the largest clients, until their buffers make up `excess` bytes. */

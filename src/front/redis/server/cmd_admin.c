@@ -37,8 +37,7 @@ static void on_result(struct client_connection *connection, const struct request
 static void submit(struct client_connection *connection, const struct admin_request *admin)
 {
     static const struct redis_wait for_outcome = {.on_result = on_result};
-    struct redis_connection *redis = redis_of(connection);
-    const struct request request = {.caller = &connection->caller, .id = redis->id};
+    const struct request request = {.caller = &connection->caller, .id = connection->id};
     redis_wait(connection, &for_outcome, 0);
     connection_accept(connection, &request);
     audit_expect_admin(connection, &request, admin);
