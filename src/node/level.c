@@ -108,15 +108,18 @@ bool level_allows(const struct kvapp_node *node, struct slice command)
            encoded_command_level(command) <= level_of(newest_members(node));
 }
 
-/* Whether a new cluster has not yet logged the membership that also gives it the newest level. */
-static bool is_being_founded(const struct kvapp_node *node)
+const struct raft_member *level_awaited_founder(const struct kvapp_node *node)
 {
     const struct raft_membership *membership = newest_members(node);
-    bool is_recorded = false;
-    for (size_t i = 0; i < membership->count; i++) {
-        is_recorded = is_recorded || membership->members[i].incarnation != 0;
+    if (!node->level.founding || level_of(membership) != LEVEL_FIRST) {
+        return NULL;
     }
-    return node->level.founding && !is_recorded;
+    for (size_t i = 0; i < membership->count; i++) {
+        if (membership->members[i].incarnation == 0) {
+            return &membership->members[i];
+        }
+    }
+    return NULL;
 }
 
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level)
@@ -126,10 +129,12 @@ bool level_rejects(struct kvapp_node *node, const struct request *request, uint3
         return false;
     }
     /* A client must not find a new cluster at a level that it is about to leave. */
+    const bool is_founding = level_awaited_founder(node) != NULL;
     const uint32_t understood = level_understood(node, membership);
-    level = is_being_founded(node) && understood > level ? understood : level;
+    level = is_founding && understood > level ? understood : level;
     char sentence[512];
-    const int err = level > LEVEL_AUTOMATIC_MAX && !is_being_founded(node)
+    const int err = is_founding ? level_raise(node, level, sentence, sizeof sentence)
+                    : level > LEVEL_AUTOMATIC_MAX
                         ? refuse_before_finish(node, level, sentence, sizeof sentence)
                         : level_raise_unless_held(node, level, sentence, sizeof sentence);
     if (err != 0) {
@@ -141,7 +146,15 @@ bool level_rejects(struct kvapp_node *node, const struct request *request, uint3
 bool level_rejects_write(struct kvapp_node *node, const struct request *request,
                          struct slice command)
 {
-    if (!backups_is_note(command)) {
+    const bool is_note = backups_is_note(command);
+    const bool is_founding = level_awaited_founder(node) != NULL;
+    if (is_note && is_founding && level_understood(node, newest_members(node)) == 0 &&
+        shared_now_ms(&node->shared) <
+            node->membership.led_since_ms + node->config.timing.election_max_ms) {
+        request_fail(request, KV_ERR_BUSY, NULL); /* The last member may be about to connect. */
+        return true;
+    }
+    if (!is_note || is_founding) {
         return level_rejects(node, request, encoded_command_level(command));
     }
     request_fail(request, KV_ERR_REFUSED,

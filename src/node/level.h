@@ -58,6 +58,10 @@ int level_raise_unless_held(struct kvapp_node *node, uint32_t level, char *sente
  * an entry that raises the cluster to the command's level.
  */
 
+/* A new cluster gets its level as soon as every member has connected, without `upgrade finish`.
+ * Until then, returns a member that the log has not recorded as connected; afterwards NULL. */
+const struct raft_member *level_awaited_founder(const struct kvapp_node *node);
+
 /* Whether the log already has the level that a write needs. */
 bool level_allows(const struct kvapp_node *node, struct slice command);
 
@@ -67,8 +71,9 @@ bool level_allows(const struct kvapp_node *node, struct slice command);
  */
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level);
 
-/* The same for a write that the log's level does not allow. The note of a backup is always
- * rejected: a backup during an upgrade must not close the way back to the older version. */
+/* The same for a write that the log's level does not allow. The note of a backup raises only a
+ * new cluster's level: a backup during an upgrade must not close the way back to the older version.
+ */
 bool level_rejects_write(struct kvapp_node *node, const struct request *request,
                          struct slice command);
 

@@ -181,6 +181,8 @@ static void warn_of_delay(struct kvapp_node *node, size_t id)
           cluster_setting_name(id),
           encode_setting(node, id, &command)
               ? "the leader does not accept the write; see `kvapp client health`"
+          : level_awaited_founder(node) != NULL
+              ? "a new cluster needs every member to connect once; start all members"
               : "its feature level is too low; start all members, and run `kvapp client upgrade "
                 "finish`");
     buf_done(&command);
