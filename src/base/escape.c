@@ -33,3 +33,15 @@ void escape_text(struct slice bytes, struct buf *out)
         at += size;
     }
 }
+
+void escape_shell_word(const char *word, struct buf *out)
+{
+    static const char plain[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:=@_";
+    const char *quote = word[0] != '\0' && word[strspn(word, plain)] == '\0' ? "" : "'";
+    buf_print(out, "%s", quote);
+    for (const char *at = word; *at != '\0'; at++) {
+        buf_print(out, "%c%s", *at, *at == '\'' ? "\\''" : "");
+    }
+    buf_print(out, "%s", quote);
+}

@@ -12,4 +12,7 @@
  */
 void escape_text(struct slice bytes, struct buf *out);
 
+/* Appends the word, in single quotes if a POSIX shell needs them. */
+void escape_shell_word(const char *word, struct buf *out);
+
 #endif

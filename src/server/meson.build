@@ -8,6 +8,7 @@ server_lib = static_library(
     'own_name.c',
     'parts.c',
     'ports.c',
+    'readiness.c',
     'recovery.c',
     'server.c',
     'turn.c',

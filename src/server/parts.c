@@ -144,6 +144,7 @@ static const struct part parts[] = {
     {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
     {.step = inbound_resume},
     {.step = server_check_http_port},
+    {.step = readiness_step},
     {.step = peers_update},
 };
 

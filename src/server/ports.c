@@ -262,6 +262,7 @@ static void welcome_browsers(struct kvapp_node *node, uint32_t http_port)
     const bool is_refused = browsers_refuse_port(http_port);
     const uint32_t second = is_refused ? open_browser_port(node, http_port) : 0;
     node->server->browser_port = second;
+    node->server->lacks_browser_port = is_refused && second == 0;
     note_http_address(node, second != 0 ? second : http_port);
     if (!is_refused) {
         TRACE(&node->trace, TRACE_INFO, "monitoring at http%s://%s/", secure, address);

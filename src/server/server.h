@@ -1,5 +1,5 @@
 /*
- * A whole server: puts the parts of all folders together, and runs the event loop.
+ * A whole server: puts the parts of all directories together, and runs the event loop.
  */
 #ifndef SERVER_SERVER_H
 #define SERVER_SERVER_H
@@ -8,6 +8,7 @@
 #include "node/request.h"
 #include "server/configured_settings.h"
 #include "server/defragment.h"
+#include "server/readiness.h"
 
 struct kvapp_node_options;
 
@@ -20,6 +21,7 @@ struct server_state {
     size_t ports_open;            /* how many of the ports for members and clients are open */
     uint32_t browser_port;        /* the second HTTP port, if browsers refuse the first one */
     const char *everywhere;       /* "0.0.0.0" or "[::]" to listen at, or NULL: see own_name.c */
+    bool lacks_browser_port;      /* Browsers refuse the HTTP port, and no other port is free. */
     bool signal_started;
     bool owns_io;
     bool in_step;      /* The program's callbacks are being called. */
@@ -31,6 +33,7 @@ struct server_state {
     struct caller embedder; /* the program that embeds this server: kvapp_node_propose */
     struct configured_settings configured;
     struct defragment defragment;
+    struct readiness readiness;
 };
 
 /* As kvapp_node_new, but uses the caller's `io`, which the caller frees. NULL: the server creates

@@ -156,6 +156,13 @@ static void check_password(struct machine *machine)
     if (cluster_options_fill(machine->options, &room, &node, sentence, sizeof sentence) != 0) {
         report_path(machine, OPTION_REQUIREPASS_FILE,
                     options_string(machine->options, OPTION_REQUIREPASS_FILE), sentence);
+    } else if (room.warning[0] != '\0') {
+        char place[CONFIG_PLACE_SIZE];
+        const bool has_file = options_given(machine->options, OPTION_REQUIREPASS_FILE);
+        config_file_place(machine->options->file,
+                          has_file ? OPTION_REQUIREPASS_FILE : OPTION_REQUIREPASS, place,
+                          sizeof place);
+        (void)fprintf(stderr, "%swarning: %s\n", place, room.warning);
     }
 }
 

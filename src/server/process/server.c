@@ -192,6 +192,9 @@ static int run(const struct options *options, struct log_style *style)
         return SERVER_USAGE;
     }
     explain_options(options, node_options.log_level, style);
+    if (of_cluster.warning[0] != '\0' && node_options.log_level >= KVAPP_LOG_WARN) {
+        log_line(style, KVAPP_LOG_WARN, of_cluster.warning);
+    }
     node_options.log = log_line;
     node_options.log_unwritten = log_unwritten;
     node_options.log_context = style;

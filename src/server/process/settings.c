@@ -26,6 +26,7 @@ struct settings {
     struct log_style *style;
     enum kvapp_log_level log_level;
     struct kvapp_node *node;
+    char password_warning[sizeof((struct cluster_options *)NULL)->warning];
     /* Why the configuration file as it is now was not applied; "": it was. */
     char mistake[OPTIONS_ERROR_SIZE + 256];
 };
@@ -87,7 +88,7 @@ static int use(struct settings *settings, const struct options *wanted, char *er
             next.values[i] = settings->started->values[i];
         }
     }
-    struct cluster_options of_cluster;
+    struct cluster_options of_cluster = {0};
     int err = server_options_fill(&next, &node_options, error, error_size);
     if (err == 0) {
         err = cluster_options_fill(&next, &of_cluster, &node_options, error, error_size);
@@ -97,6 +98,7 @@ static int use(struct settings *settings, const struct options *wanted, char *er
     }
     if (err == 0) {
         settings->now = next;
+        memcpy(settings->password_warning, of_cluster.warning, sizeof of_cluster.warning);
         settings->log_level = node_options.log_level;
         settings->style->json = options_number(&next, OPTION_LOG_FORMAT) != 0;
     }
@@ -496,6 +498,9 @@ static void read_again(struct settings *settings)
     }
     for (const struct option_text *at = file->texts.warnings; at != NULL; at = at->next) {
         say(settings, KVAPP_LOG_WARN, "%s", at->text);
+    }
+    if (settings->password_warning[0] != '\0') {
+        say(settings, KVAPP_LOG_WARN, "%s", settings->password_warning);
     }
     report_differences(settings, &before, &wanted, file);
     free_texts(settings->changed);

@@ -67,6 +67,11 @@ const char *password_suspicion(const char *password)
     const size_t size = strlen(password);
     const char last = size == 0 ? 'x' : password[size - 1];
     char clause[LOOKALIKE_SENTENCE_SIZE];
+    for (size_t i = 0; i < size; i++) {
+        if (((uint8_t)password[i] < ' ' && password[i] != '\t') || password[i] == 0x7f) {
+            return "the password contains a line break or another control character";
+        }
+    }
     if (size > 1 && password[0] == last && (last == '"' || last == '\'')) {
         return "the password is enclosed in quotes, which count as part of it";
     }
@@ -77,6 +82,14 @@ const char *password_suspicion(const char *password)
                ? "the password contains a no-break space, a typographic quote or a similar "
                  "character"
                : NULL;
+}
+
+void password_warn(const char *source, const char *password)
+{
+    const char *suspicion = password_suspicion(password);
+    if (suspicion != NULL) {
+        (void)fprintf(stderr, "Note: %s: %s\n", source, suspicion);
+    }
 }
 
 /* ---- the terminal ---- */

@@ -23,4 +23,7 @@ bool password_read_file(const char *option, const char *path, char password[PASS
 /* Returns what may be wrong with a password that a server has refused, or NULL. */
 const char *password_suspicion(const char *password);
 
+/* Prints that suspicion, if there is one, on standard error. `source` is an option or variable. */
+void password_warn(const char *source, const char *password);
+
 #endif

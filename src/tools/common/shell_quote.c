@@ -1,17 +1,15 @@
 #include "tools/common/shell_quote.h"
 
-#include <string.h>
+#include "base/escape.h"
 
 static void print_quoted(FILE *out, const char *prefix, const char *word)
 {
-    static const char plain[] =
-        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789+,-./:=@_";
-    const char *quote = word[0] != '\0' && word[strspn(word, plain)] == '\0' ? "" : "'";
-    (void)fprintf(out, " %s%s", quote, prefix);
-    for (const char *at = word; *at != '\0'; at++) {
-        (void)fprintf(out, "%c%s", *at, *at == '\'' ? "\\''" : "");
-    }
-    (void)fputs(quote, out);
+    struct buf quoted = {0};
+    escape_shell_word(word, &quoted);
+    const int quote_size = quoted.data[0] == '\'';
+    (void)fprintf(out, " %.*s%s%.*s", quote_size, "'", prefix, (int)quoted.size - quote_size,
+                  (const char *)quoted.data + quote_size);
+    buf_done(&quoted);
 }
 
 void shell_quote_print(FILE *out, const char *word)

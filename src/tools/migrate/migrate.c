@@ -92,9 +92,12 @@ static bool read_source(struct migration *migration)
     if (url->password[0] == '\0' && password != NULL) {
         (void)snprintf(url->password, sizeof url->password, "%s", password);
     }
-    return path == NULL ||
-           password_read_file("--source-password-file", path, url->password, error, sizeof error) ||
-           migrate_fail("%s", error);
+    if (path != NULL &&
+        !password_read_file("source-password-file", path, url->password, error, sizeof error)) {
+        return migrate_fail("%s", error);
+    }
+    password_warn("the source's login", url->password);
+    return true;
 }
 
 static bool read_source_tls(struct migration *migration)

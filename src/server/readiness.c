@@ -1,0 +1,178 @@
+#include "server/readiness.h"
+
+#include "base/escape.h"
+#include "base/fixed_text.h"
+#include "front/front.h"
+#include "front/users/login.h"
+#include "io/address.h"
+#include "node/node.h"
+#include "server/server.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum {
+    PATIENCE_ELECTIONS = 4, /* A shorter wait is part of every start, and is not logged. */
+    UNHEALTHY_CHECK_MS = 100,
+    DEFAULT_CLIENT_PORT_OFFSET = 1000,
+};
+
+static enum readiness_state find_state(struct kvapp_node *node)
+{
+    if (node_member(&node->core, node->config.id) == NULL) {
+        return READINESS_NO_MEMBER;
+    }
+    if (node->core.leader == 0) {
+        return READINESS_NO_LEADER;
+    }
+    if (!node->front->users->discovery.is_done || !replay_is_done(&node->replay) ||
+        node->level.used < level_of(newest_members(node))) {
+        return READINESS_CATCHING_UP;
+    }
+    if (level_awaited_founder(node) != NULL) {
+        return READINESS_FOUNDING;
+    }
+    struct health health;
+    view_health(node, HEALTH_REDACTED, &health);
+    return health.takes_clients ? READINESS_READY : READINESS_UNHEALTHY;
+}
+
+static void log_wait(struct kvapp_node *node, enum readiness_state state)
+{
+    static const char *const reasons[] = {
+        [READINESS_NO_MEMBER] = "waiting to be added to the cluster",
+        [READINESS_NO_LEADER] =
+            "waiting for a majority of the servers to connect and elect a leader",
+        [READINESS_CATCHING_UP] = "catching up with the leader",
+        [READINESS_UNHEALTHY] = "run `kvapp client health` for the cause",
+    };
+    if (state != READINESS_FOUNDING) {
+        TRACE(&node->trace, TRACE_INFO, "not ready yet: %s", reasons[state]);
+        return;
+    }
+    const struct raft_member *absent = level_awaited_founder(node);
+    TRACE(&node->trace, TRACE_INFO,
+          "not ready yet: waiting for node %" PRIu64 " at %s. A new cluster refuses most commands "
+          "until every member has connected once",
+          absent->id, absent->address);
+}
+
+/* ---- how to connect ---- */
+
+/* Replaces a wildcard host, to which clients cannot connect, with loopback. */
+static struct client_address connectable(const char *address)
+{
+    static const char *const hosts[][2] = {
+        {"0.0.0.0:", "127.0.0.1:"}, {"[::]:", "[::1]:"}, {"*:", "localhost:"}};
+    const char *host = "";
+    for (size_t i = 0; i < sizeof hosts / sizeof hosts[0]; i++) {
+        if (strncmp(address, hosts[i][0], strlen(hosts[i][0])) == 0) {
+            address += strlen(hosts[i][0]);
+            host = hosts[i][1];
+        }
+    }
+    struct client_address result;
+    struct buf text = {0};
+    buf_print(&text, "%s%s", host, address);
+    text_copy(result.text, sizeof result.text, buf_slice(&text));
+    buf_done(&text);
+    return result;
+}
+
+static void put_option(const char *option, const char *value, struct buf *out)
+{
+    buf_print(out, " %s ", option);
+    escape_shell_word(value, out);
+}
+
+/* The options with which a client program gets in. */
+struct client_options {
+    const char *tls;
+    const char *ca;
+    const char *certificate;
+    const char *password; /* prompts for the password of the default user */
+    const char *user;
+};
+
+static void put_access(const struct kvapp_node *node, const struct client_options *names,
+                       struct buf *out)
+{
+    const struct node_tls *tls = &node->tls;
+    const struct user *user = accounts_default(&node->front->users->accounts)->user;
+    if (tls->mode == KVAPP_TLS_REQUIRE) {
+        buf_print(out, "%s", names->tls);
+        if (tls->authorities != NULL) {
+            put_option(names->ca, tls->authorities, out);
+        }
+        if (node->options.tls_clients == KVAPP_TLS_CLIENTS_REQUIRED) {
+            buf_print(out, "%s", names->certificate);
+        }
+    }
+    if (!user_is_open(user)) {
+        buf_print(out, "%s", (user->flags & USER_ON) != 0 ? names->password : names->user);
+    }
+}
+
+static void log_commands(struct kvapp_node *node)
+{
+    const struct client_options of_kvapp = {node->tls.authorities == NULL ? " --tls" : "",
+                                            "--tls-ca", " --tls-cert FILE --tls-key FILE",
+                                            " --user default", " --user NAME"};
+    static const struct client_options of_redis = {" --tls", "--cacert", " --cert FILE --key FILE",
+                                                   " --askpass", " --user NAME --askpass"};
+    struct buf line = {0};
+    buf_print(&line, "connect with: kvapp client");
+    put_option("--cluster", connectable(node->config.address).text, &line);
+    if (node->config.client_port_offset != DEFAULT_CLIENT_PORT_OFFSET) {
+        buf_print(&line, " --client-port-offset %" PRIu32, node->config.client_port_offset);
+    }
+    put_access(node, &of_kvapp, &line);
+    TRACE(&node->trace, TRACE_INFO, "%.*s", (int)line.size, (const char *)line.data);
+
+    char host[ADDRESS_SIZE_MAX];
+    char port[PORT_TEXT_SIZE_MAX];
+    if (address_split(connectable(node->config.client_address).text, host, port)) {
+        buf_clear(&line);
+        buf_print(&line, "or with: redis-cli -h %s -p %s", host, port);
+        put_access(node, &of_redis, &line);
+        TRACE(&node->trace, TRACE_INFO, "%.*s", (int)line.size, (const char *)line.data);
+    }
+    buf_done(&line);
+}
+
+static void log_ready(struct kvapp_node *node)
+{
+    TRACE(&node->trace, TRACE_INFO, "ready to accept Redis, etcd and native clients at %s",
+          node->config.client_address);
+    log_commands(node);
+    if (node->front->http_address[0] != '\0' && !node->server->lacks_browser_port) {
+        TRACE(&node->trace, TRACE_INFO, "web console: http%s://%s/",
+              node->tls.mode == KVAPP_TLS_REQUIRE ? "s" : "",
+              connectable(node->front->http_address).text);
+    }
+}
+
+void readiness_step(struct kvapp_node *node)
+{
+    struct readiness *readiness = &node->server->readiness;
+    /* Nobody can connect to a simulated server, which does not own its I/O. */
+    if (readiness->logged == READINESS_READY || !node->server->owns_io) {
+        return;
+    }
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    if (now_ms < readiness->check_ms || node->shared.state != NODE_SERVING) {
+        return;
+    }
+    const enum readiness_state state = find_state(node);
+    readiness->since_ms = state == readiness->state ? readiness->since_ms : now_ms;
+    readiness->state = state;
+    readiness->check_ms = state == READINESS_UNHEALTHY ? now_ms + UNHEALTHY_CHECK_MS : 0;
+    const uint64_t patience_ms = PATIENCE_ELECTIONS * (uint64_t)node->config.timing.election_max_ms;
+    if (state == READINESS_READY) {
+        log_ready(node);
+        readiness->logged = state;
+    } else if (state != readiness->logged && now_ms - readiness->since_ms >= patience_ms) {
+        log_wait(node, state);
+        readiness->logged = state;
+    }
+}

@@ -1,0 +1,32 @@
+/*
+ * Logs once that the server is ready, how to connect to it, and where its console is. If that takes
+ * longer than an election, logs what the server is waiting for.
+ */
+#ifndef SERVER_READINESS_H
+#define SERVER_READINESS_H
+
+#include <stdint.h>
+
+struct kvapp_node;
+
+enum readiness_state {
+    READINESS_STARTING,
+    READINESS_NO_MEMBER,
+    READINESS_NO_LEADER,
+    READINESS_FOUNDING, /* Most commands need the feature level that a new cluster is about to get.
+                         */
+    READINESS_CATCHING_UP,
+    READINESS_UNHEALTHY,
+    READINESS_READY,
+};
+
+struct readiness {
+    enum readiness_state logged;
+    enum readiness_state state;
+    uint64_t since_ms; /* when `state` last changed */
+    uint64_t check_ms; /* the earliest time of the next check */
+};
+
+void readiness_step(struct kvapp_node *node);
+
+#endif
