@@ -3,7 +3,8 @@ storage_tool = executable('storage_tool', 'storage_tool.c', dependencies: [stora
 foreach file : [
     'test_abuse.py', 'test_audit.py', 'test_backup.py', 'test_basic.py', 'test_catch_up.py',
     'test_cert.py', 'test_client_tls.py', 'test_commands.py', 'test_completion.py',
-    'test_elections.py', 'test_embed.py', 'test_failures.py', 'test_forward.py',
+    'test_elections.py', 'test_embed.py', 'test_emergencies.py', 'test_failures.py',
+    'test_first_start.py', 'test_forward.py',
     'test_full.py', 'test_health.py', 'test_http.py', 'test_inspect.py',
     'test_lock.py', 'test_members.py', 'test_memory.py', 'test_metrics.py', 'test_monitoring.py',
     'test_network.py', 'test_paths.py', 'test_reads.py', 'test_repair.py',

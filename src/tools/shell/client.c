@@ -137,6 +137,11 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
                        sizeof connection->reason)) {
         return false;
     }
+    if (options->subcommand->owner != OWNER_CLIENT) { /* The client waits for a refusal. */
+        password_warn(options_given(options, OPTION_PASSWORD_FILE) ? "--password-file"
+                                                                   : "KVAPP_PASSWORD",
+                      connection->password);
+    }
     find_address(options, connection->address);
     connection->options = (struct kvapp_client_options){
         .cluster = cluster == NULL ? connection->address : cluster,
@@ -535,7 +540,6 @@ int cli_client_main(const struct options *options, const struct backup_functions
     enum exit_status exit_status;
     connection.options.no_session = needs_no_session(options);
     cli.connection = &connection;
-    cli.uses_tls = connection.options.tls;
     /* Ctrl-C still ends the process. */
     int err = make_client(&cli, options);
     interrupt_hold();

@@ -36,7 +36,6 @@ struct cli {
     bool is_multi_ahead;   /* During `watch`: a later line of the input begins a transaction. */
     bool has_failed_login; /* Commands are refused until `auth` succeeds. */
     uint32_t timeout_ms;
-    bool uses_tls;    /* The connections are encrypted. */
     bool verbose;     /* after each command, print the leader and the time it took */
     FILE *remarks;    /* where `verbose` prints */
     struct buf steps; /* what steps.h prints there */

@@ -14,6 +14,7 @@
 
 #include "base/address_list.h"
 #include "config/wrap.h"
+#include "tools/common/cli.h"
 #include "tools/common/clock.h"
 #include "tools/shell/member_output.h"
 
@@ -123,8 +124,10 @@ static void say_how_to_start(struct cli *cli, const struct listed_member *member
     if (guide == NULL || new == NULL || new->connected) {
         return;
     }
+    static const struct kvapp_client_options plain = {0};
     bool known = new->incarnation != 0;
-    member_output_start(&cli->output, member, guide->address, known, cli->uses_tls);
+    member_output_start(&cli->output, member, guide->address, known,
+                        cli->connection == NULL ? &plain : &cli->connection->options);
 }
 
 static enum exit_status run_add(struct cli *cli, const struct cli_call *call)

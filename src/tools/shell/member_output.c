@@ -1,10 +1,16 @@
 #include "tools/shell/member_output.h"
 
+#include "base/fixed_text.h"
+#include "base/memory.h"
+#include "tools/common/shell_quote.h"
 #include "tools/common/text_table.h"
 
 #include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <unistd.h>
 
-enum { COLUMN_COUNT = 6 };
+enum { COLUMN_COUNT = 6, CLIENT_PORT_OFFSET_DEFAULT = 1000 };
 
 static const char *const titles[COLUMN_COUNT] = {"ID",        "ADDRESS",  "ROLE",
                                                  "CONNECTED", "PRIORITY", "STORED"};
@@ -286,34 +292,106 @@ void member_output_changed(struct output *output, const struct kvapp_peers *peer
     (void)fputc('\n', output->out);
 }
 
-void member_output_start(struct output *output, const struct listed_member *member,
-                         const char *known_member, bool known, bool uses_tls)
+/* ---- how to start a member ---- */
+
+/* Returns the directory of `kvapp cert`: that of the client's CA certificate if the CA's key is
+ * there, else the default. The caller frees it. */
+static char *find_certificates(const char *ca)
 {
+    char *copy = memory_copy_string(ca == NULL ? "certs/ca.pem" : ca);
+    const char *directory = dirname(copy);
+    struct buf key = {0};
+    buf_print(&key, "%s/ca-key.pem", directory);
+    buf_put_u8(&key, '\0');
+    char *found =
+        memory_copy_string(access((const char *)key.data, F_OK) == 0 ? directory : "certs");
+    buf_done(&key);
+    free(copy);
+    return found;
+}
+
+/* Prints the TLS options with the file names that `kvapp cert` uses for this address. */
+static void print_tls_options(FILE *out, const char *address, const char *directory, bool is_file)
+{
+    static const char *const rows[][2] = {{"tls-ca", NULL}, {"tls-cert", ""}, {"tls-key", "-key"}};
+    const bool has_brackets = address[0] == '[';
+    char host[ADDRESS_SIZE_MAX];
+    text_copy(host, sizeof host,
+              slice_of(address + has_brackets,
+                       has_brackets ? strcspn(address + 1, "]") : strcspn(address, ":")));
+    for (char *colon = strchr(host, ':'); colon != NULL; colon = strchr(colon, ':')) {
+        *colon = '_';
+    }
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        struct buf path = {0};
+        if (rows[i][1] == NULL) {
+            buf_print(&path, "%s/ca.pem", directory);
+        } else {
+            buf_print(&path, "%s/server-%s%s.pem", directory, host, rows[i][1]);
+        }
+        buf_put_u8(&path, '\0');
+        if (is_file) {
+            (void)fprintf(out, "    %s = %s\n", rows[i][0], (const char *)path.data);
+        } else {
+            (void)fprintf(out, " --%s", rows[i][0]);
+            shell_quote_print(out, (const char *)path.data);
+        }
+        buf_done(&path);
+    }
+}
+
+void member_output_start(struct output *output, const struct listed_member *member,
+                         const char *known_member, bool known,
+                         const struct kvapp_client_options *client)
+{
+    FILE *out = output->out;
     const unsigned long long id = (unsigned long long)member->id;
-    (void)fprintf(output->out,
-                  "node %llu is not connected%s:\n"
-                  "    kvapp server --node-id %llu --bind %s --join %s --data-dir DIR%s\n"
-                  "As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n"
-                  "    node-id = %llu\n"
-                  "    bind = %s\n"
-                  "    join = %s\n%s",
-                  id,
+    const uint32_t offset = client->client_port_offset;
+    const bool has_offset = offset != 0 && offset != CLIENT_PORT_OFFSET_DEFAULT;
+    char *certificates = find_certificates(client->tls_ca);
+    (void)fprintf(out, "node %llu is not connected%s%s:\n", id,
                   known ? "; start it with its own data directory"
                         : " yet; start it with an empty directory",
-                  id, member->address, known_member,
-                  uses_tls ? " --tls-ca ca.pem --tls-cert FILE --tls-key FILE" : "", id,
-                  member->address, known_member,
-                  uses_tls ? "    tls-ca = /etc/kvapp/ca.pem\n"
-                             "    tls-cert = /etc/kvapp/FILE\n"
-                             "    tls-key = /etc/kvapp/FILE\n"
-                           : "");
-    if (uses_tls && !known) {
-        (void)fprintf(output->out, "`kvapp cert --cluster %s` makes the certificate and the key.\n",
-                      member->address);
+                  client->tls && !known ? " and a certificate from the cluster's CA" : "");
+    if (client->tls && !known) {
+        (void)fputs("    kvapp cert --dir", out);
+        shell_quote_print(out, certificates);
+        (void)fputs(" --cluster", out);
+        shell_quote_print(out, member->address);
+        (void)fputc('\n', out);
+    }
+    (void)fprintf(out, "    kvapp server --node-id %llu --bind", id);
+    shell_quote_print(out, member->address);
+    (void)fputs(" --join", out);
+    shell_quote_print(out, known_member);
+    if (known) {
+        (void)fputs(" --data-dir DIR", out);
+    } else {
+        (void)fprintf(out, " --data-dir data%llu", id);
+    }
+    if (has_offset) {
+        (void)fprintf(out, " --client-port-offset %" PRIu32, offset);
+    }
+    if (client->tls) {
+        print_tls_options(out, member->address, certificates, false);
+    }
+    (void)fprintf(out,
+                  "\nAs a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n"
+                  "    node-id = %llu\n"
+                  "    bind = %s\n"
+                  "    join = %s\n",
+                  id, member->address, known_member);
+    if (has_offset) {
+        (void)fprintf(out, "    client-port-offset = %" PRIu32 "\n", offset);
+    }
+    if (client->tls) {
+        print_tls_options(out, member->address, "/etc/kvapp", true);
     }
     if (known) {
-        (void)fprintf(output->out,
-                      "If it is running, it has another directory, so the cluster rejects it. "
-                      "If its own one is lost, add a server with a new id.\n");
+        (void)fputs(
+            "If it is already running, the cluster rejects it because its data directory is "
+            "a different one. If the original is lost, add a server with a new id.\n",
+            out);
     }
+    free(certificates);
 }

@@ -26,8 +26,9 @@ void member_output_changed(struct output *output, const struct kvapp_peers *peer
 
 /* Prints how to start a member. A new one needs an empty directory. If the cluster knows the
  * incarnation of the member's directory (`known`), it accepts no other one. `known_member` is the
- * address of another member. */
+ * address of another member. The server needs TLS and a port offset if `client` does. */
 void member_output_start(struct output *output, const struct listed_member *member,
-                         const char *known_member, bool known, bool uses_tls);
+                         const char *known_member, bool known,
+                         const struct kvapp_client_options *client);
 
 #endif

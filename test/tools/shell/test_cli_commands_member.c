@@ -126,7 +126,7 @@ static void changes_are_sent_and_their_result_is_printed(void **state)
     assert_string_equal(run(fixture, "member add 4=h:4"),
                         "OK, 3 voters (1, 2, 3 not connected), of which 2 must answer\n"
                         "node 4 is not connected yet; start it with an empty directory:\n"
-                        "    kvapp server --node-id 4 --bind h:4 --join h:1 --data-dir DIR\n"
+                        "    kvapp server --node-id 4 --bind h:4 --join h:1 --data-dir data4\n"
                         "As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n"
                         "    node-id = 4\n"
                         "    bind = h:4\n"
@@ -235,7 +235,7 @@ static void a_known_member_must_start_with_its_old_directory(void **state)
         run(fixture, "member replace 3 4=h:4"),
         "node 4 has stored 0 of 90 entries\n"
         "node 4 is not connected; start it with its own data directory:\n"
-        "    kvapp server --node-id 4 --bind h:4 --join h:1 --data-dir DIR\n"
+        "    kvapp server --node-id 4 --bind h:4 --join h:1 --data-dir data4\n"
         "As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n"
         "    node-id = 4\n"
         "    bind = h:4\n"

@@ -13,7 +13,9 @@ bool info_ask(struct redis_link *link, const char *sections, struct kvapp_reply 
         words[count] = slice_of(at, strcspn(at, " "));
         at += words[count++].size;
     }
-    return redis_link_call(link, 0, words, count, ret_info) == 0;
+    const int status = redis_link_call(link, 0, words, count, ret_info);
+    ret_info->status = status;
+    return status == 0;
 }
 
 struct slice info_text(const struct kvapp_reply *info, const char *field)

@@ -86,6 +86,8 @@ uint64_t overview_add(struct overview *overview, struct cli *cli, const char *me
         take_text(&info, "migration_phase", overview->phase);
         take_text(&info, "archive_place", overview->archive);
         etcd_keys = info_number(&info, "etcd_keys");
+    } else if (info.status == KV_ERR_FORBIDDEN) {
+        overview->is_forbidden = true;
     }
     redis_link_free(link);
     return etcd_keys;

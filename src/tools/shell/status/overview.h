@@ -44,7 +44,8 @@ enum { OVERVIEW_TEXT_SIZE = 256 };
 
 /* A zeroed struct is empty. */
 struct overview {
-    bool has_info; /* At least one member has replied. */
+    bool has_info;     /* At least one member has replied. */
+    bool is_forbidden; /* The user may not run INFO. */
     uint64_t numbers[OVERVIEW_NUMBERS];
     char policy[OVERVIEW_TEXT_SIZE];
     char followed[OVERVIEW_TEXT_SIZE]; /* the keyspace of a migration */

@@ -1,5 +1,7 @@
 #include "tools/shell/status/status.h"
 
+#include "tools/common/advice.h"
+#include "tools/common/cli.h"
 #include "tools/common/text_table.h"
 #include "tools/shell/redis/notes.h"
 #include "tools/shell/status/commands_health.h"
@@ -9,7 +11,7 @@
 
 #include <stdio.h>
 
-enum { COLUMN_COUNT = 12 };
+enum { COLUMN_COUNT = 12, SECOND_WAIT_MS = 300 };
 
 static const char *const titles[COLUMN_COUNT] = {
     "ID",         "ADDRESS", "REACHABLE", "ROLE", "TERM", "LEADER",
@@ -33,11 +35,48 @@ uint64_t status_leader(const struct kvapp_member *members, size_t count)
     return leader;
 }
 
-static void add_row(struct text_table *table, const struct kvapp_member *member, uint64_t etcd_keys)
+/* Whether the error is about TLS or the login, so that the server may well be running. */
+static bool is_denial(const char *error)
+{
+    return advice_for(0, error, false) != NULL;
+}
+
+/* The client explains a failure only if no server replies. So this asks one member alone, and
+ * appends a line to `out` if the member denies access, as during a rolling change of TLS options.
+ */
+static bool explain_denial(const struct cli *cli, const struct kvapp_member *member,
+                           struct buf *out)
+{
+    if (cli->connection == NULL) {
+        return false;
+    }
+    struct kvapp_client_options options = cli->connection->options;
+    struct kvapp_client *client = NULL;
+    struct kvapp_member alone[MEMBERS_MAX];
+    size_t count = 0;
+    options.cluster = member->address;
+    if (kvapp_client_new(&options, &client) != 0) {
+        return false;
+    }
+    const bool is_denied = kvapp_status(client, SECOND_WAIT_MS, alone, &count) == 0 &&
+                           !alone[0].reachable && is_denial(kvapp_client_error(client));
+    if (is_denied) {
+        const char *error = kvapp_client_error(client);
+        const char *reason = strchr(error, '(');
+        buf_print(out, "node %llu denies this client access %s; %s\n",
+                  (unsigned long long)member->id, reason == NULL ? error : reason,
+                  advice_for(0, error, false));
+    }
+    kvapp_client_free(client);
+    return is_denied;
+}
+
+static void add_row(struct text_table *table, const struct kvapp_member *member, uint64_t etcd_keys,
+                    bool is_denied)
 {
     text_table_add_number(table, member->id);
     text_table_add(table, member->address);
-    text_table_add(table, member->reachable ? "yes" : "no");
+    text_table_add(table, member->reachable ? "yes" : is_denied ? "denied" : "no");
     if (!member->reachable) {
         for (size_t column = 3; column < COLUMN_COUNT; column++) {
             text_table_add(table, "-");
@@ -61,15 +100,22 @@ static void add_row(struct text_table *table, const struct kvapp_member *member,
     text_table_add(table, digest);
 }
 
-static void print_table(FILE *out, const struct kvapp_member *members, size_t count,
-                        const uint64_t *etcd_keys)
+static void print_table(struct cli *cli, const struct kvapp_member *members, size_t count,
+                        const uint64_t *etcd_keys, bool any)
 {
+    struct buf denials = {0};
     struct text_table table;
     text_table_init(&table, titles, is_number, COLUMN_COUNT);
     for (size_t i = 0; i < count; i++) {
-        add_row(&table, &members[i], etcd_keys[i]);
+        add_row(&table, &members[i], etcd_keys[i],
+                any && !members[i].reachable && explain_denial(cli, &members[i], &denials));
     }
-    text_table_print(&table, out);
+    text_table_print(&table, cli->output.out);
+    (void)fflush(cli->output.out);
+    if (denials.size > 0) {
+        (void)fwrite(denials.data, 1, denials.size, cli->output.complaints);
+    }
+    buf_done(&denials);
 }
 
 /* A value of NULL becomes null in JSON, for members that did not reply. */
@@ -120,7 +166,8 @@ static json_t *member_object(const struct kvapp_member *member, uint64_t etcd_ke
 }
 
 static void print_json(struct output *output, const struct kvapp_member *members, size_t count,
-                       const uint64_t *etcd_keys, json_t *problems, const struct overview *overview)
+                       const uint64_t *etcd_keys, json_t *problems, const struct overview *overview,
+                       const char *denial)
 {
     json_t *object = json_object();
     uint64_t leader = status_leader(members, count);
@@ -132,6 +179,10 @@ static void print_json(struct output *output, const struct kvapp_member *members
     set(object, "members", array);
     set(object, "problems", problems);
     overview_set_json(object, overview);
+    if (denial != NULL) {
+        set(object, "error", json_string(kvapp_err_name(advice_unreachable_status(denial))));
+        set(object, "message", output_json_text(denial));
+    }
     output_json(output, object);
 }
 
@@ -144,8 +195,8 @@ static bool has_address(const struct kvapp_peers *peers, const char *address)
     return i < peers->count;
 }
 
-/* Says that a server is asked in vain, since the list of servers is older than the members. Says
- * nothing if the list has other names for the members than they have among themselves. */
+/* Reports that --cluster lists a former member. Prints nothing if the list uses different names for
+ * the members than they use for each other. */
 static void show_old_address(struct cli *cli, const struct kvapp_member *members, size_t count)
 {
     struct kvapp_peers peers = {0};
@@ -168,7 +219,7 @@ static void show_old_address(struct cli *cli, const struct kvapp_member *members
         return;
     }
     FILE *out = cli->output.complaints;
-    (void)fprintf(out, "No member is at %s any more. Name these in --cluster: ", old->address);
+    (void)fprintf(out, "%s is no longer a member. Update --cluster to: ", old->address);
     for (size_t i = 0; i < peers.count; i++) {
         (void)fprintf(out, "%s%llu=%s", i == 0 ? "" : ",", (unsigned long long)peers.at[i].id,
                       peers.at[i].address);
@@ -182,6 +233,11 @@ enum exit_status status_run(struct cli *cli, const struct cli_call *call)
     struct kvapp_member members[MEMBERS_MAX] = {0};
     size_t count = 0;
     const bool any = cli_get_status(cli, members, &count);
+    const bool is_denied = !any && is_denial(kvapp_client_error(cli->client));
+    if (is_denied && !cli->output.json) {
+        cli_show_unreachable(cli); /* A table would suggest that the servers are down. */
+        return EXIT_NO_ANSWER;
+    }
     struct cluster_health health;
     commands_health_collect(cli, members, count, &health);
     struct overview overview = {0};
@@ -191,14 +247,19 @@ enum exit_status status_run(struct cli *cli, const struct cli_call *call)
     }
     if (cli->output.json) {
         print_json(&cli->output, members, count, etcd_keys, commands_health_json(&health),
-                   &overview);
+                   &overview, is_denied ? kvapp_client_error(cli->client) : NULL);
         return any ? EXIT_DONE : EXIT_NO_ANSWER;
     }
     /* Programs read the table from standard output, so the rest goes elsewhere. */
-    print_table(cli->output.out, members, count, etcd_keys);
-    (void)fflush(cli->output.out);
+    print_table(cli, members, count, etcd_keys, any);
     if (!cli->output.quiet) {
         (void)overview_print(cli->remarks, &overview, notes_are_watched(cli));
+        if (overview.is_forbidden) {
+            (void)fputs(
+                "Note: this user lacks the permission +info, so the overview is missing and "
+                "KEYS omits etcd keys\n",
+                cli->remarks);
+        }
     }
     commands_health_print(cli->output.complaints, &health);
     if (status_leader(members, count) != 0) {

@@ -1,0 +1,361 @@
+"""
+Runs the manual's emergency procedures, as they are written, on a cluster with TLS and users. Only
+the port numbers are replaced. Also: what an operator sees without credentials, and CLIENT KILL.
+"""
+
+import base64
+import contextlib
+import http.client
+import json
+import os
+import re
+import shlex
+import socket
+import ssl
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+import resp
+from cluster import (CLIENT_OFFSET, ELECTIONS, HTTP_OFFSET, REPORTS, SMALL_SEGMENTS, Environment,
+                     Server, die_with_parent, environment_of)
+from tap import case, expect, expect_equal, run, wait_until
+
+DOCS = Path(__file__).resolve().parents[2] / "docs"
+HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
+PASSWORD = "the administrator's password"
+LEAKED = "leaked-password"
+WAIT_S = 60
+
+
+class Site:
+    """The manual's three servers, and an operator's terminal in the current directory."""
+
+    def __init__(self, env: Environment, *options: str) -> None:
+        self.env, self.port, self.options = env, env.ports.take(), list(options)
+        os.mkdir("bin")
+        os.symlink(env.binary, "bin/kvapp")
+        self.variables = {"PATH": os.path.abspath("bin") + ":" + os.environ["PATH"]}
+        self.servers: dict[int, Server] = {}
+        self.etcd_port = env.ports.take()
+        cluster, login, status = self.procedure("TROUBLESHOOTING.md", "Emergencies")
+        self.paste(cluster)
+        self.paste("kvapp cert --cluster $KVAPP_CLUSTER")
+        self.tls = ssl.create_default_context(cafile="certs/ca.pem")
+        for number, host in enumerate(HOSTS, 1):
+            self.launch(f"kvapp server --node-id {number} --data-dir data{number} "
+                        f"--tls-ca certs/ca.pem --tls-cert certs/server-{host}.pem "
+                        f"--tls-key certs/server-{host}-key.pem --etcd-port {self.etcd_port}")
+        for server in self.servers.values():
+            self.wait_ready(server)
+        Path("admin.password").write_text(PASSWORD + "\n", encoding="utf-8")
+        setuser = "kvapp client --tls-ca certs/ca.pem --timeout 30s acl setuser "
+        self.paste(setuser + f"admin on {shlex.quote('>' + PASSWORD)} '~*' '&*' +@all")
+        self.paste(setuser + f"app on '>{LEAKED}' '~*' '&*' +@all")
+        self.paste(setuser + "default off")
+        self.paste(login)
+        expect_equal(self.paste(status).count(" yes "), 3, "reachable servers")
+        self.variables["KVAPP_TIMEOUT"] = "30s"  # for a busy machine
+
+    def procedure(self, page: str, heading: str) -> list[str]:
+        """The commands in a section of the manual."""
+        section = (DOCS / page).read_text(encoding="utf-8").split(f"\n## {heading}\n")[1]
+        section = re.sub(r"\\\n *", "", section.split("\n## ")[0])
+        section = re.sub(r":([89])080\b", lambda found: ":%d" % (
+            self.port + (CLIENT_OFFSET if found[1] == "9" else 0)), section)
+        return re.findall(r"^ {4,}\$ (.*)", section, re.MULTILINE)
+
+    def launch(self, command: str) -> Server:
+        words = shlex.split(command)[2:]
+        number = int(words[words.index("--node-id") + 1])
+        server = Server(self.env.binary, number, self.port, self.env.folder,
+                        words + ["--io", self.env.io] + self.env.threads + ELECTIONS +
+                        SMALL_SEGMENTS + self.options)
+        Path(server.log_path).write_bytes(b"")
+        server.start(environment=self.variables)
+        self.env.servers.append(server)
+        self.servers[number] = server
+        return server
+
+    @staticmethod
+    def wait_ready(server: Server) -> None:
+        wait_until(lambda: "web console" in server.log(), WAIT_S, "the server is ready")
+        expect("not an option" not in server.log(), "a warning about the variables", server.log())
+
+    def attempt(self, command: str) -> tuple[int, str]:
+        done = subprocess.run(["bash", "-o", "pipefail", "-ec", command], text=True, check=False,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, timeout=WAIT_S,
+                              stderr=subprocess.STDOUT, env=environment_of(**self.variables))
+        expect(not REPORTS.search(done.stdout), "a sanitizer's report", done.stdout)
+        return done.returncode, done.stdout
+
+    def paste(self, command: str, status: int = 0) -> str:
+        if command.startswith("export "):
+            self.variables.update(word.split("=", 1) for word in shlex.split(command)[1:])
+            return ""
+        if command.startswith("kvapp server "):
+            self.wait_ready(self.launch(command))
+            return ""
+        found, output = self.attempt(command)
+        expect(found == status, f"exit status {found}", command, output)
+        return output
+
+    def voters(self) -> list[int]:
+        members = json.loads(self.paste("kvapp client --json member list"))["members"]
+        return sorted(member["id"] for member in members if member["voter"])
+
+    def redis(self, host: str, user: str = "admin", password: str = PASSWORD) -> resp.Connection:
+        connection = resp.Connection(f"{host}:{self.port + CLIENT_OFFSET}", WAIT_S, tls=self.tls)
+        expect_equal(connection.ask("AUTH", user, password), "OK", "the login")
+        return connection
+
+    def https(self, host: str, port: int) -> http.client.HTTPSConnection:
+        return http.client.HTTPSConnection(host, port, timeout=WAIT_S, context=self.tls)
+
+    def clients(self, host: str) -> list[dict[str, str]]:
+        with self.redis(host) as admin:
+            lines = admin.ask("CLIENT", "LIST").decode().splitlines()
+        return [dict(field.split("=", 1) for field in line.split(" ")) for line in lines]
+
+    @contextlib.contextmanager
+    def background(self, command: str) -> Iterator["subprocess.Popen[str]"]:
+        with subprocess.Popen(["bash", "-c", "exec " + command], text=True, stdin=subprocess.PIPE,
+                              stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+                              env=environment_of(**self.variables),
+                              preexec_fn=die_with_parent) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+
+@contextlib.contextmanager
+def site_of(env: Environment, *options: str) -> Iterator[Site]:
+    with contextlib.chdir(env.folder):
+        yield Site(env, *options)
+
+
+def post(gateway: http.client.HTTPConnection, path: str, request: dict[str, Any],
+         token: str = "") -> dict[str, Any]:
+    gateway.request("POST", "/v3/" + path, json.dumps(request),
+                    {"Authorization": token} if token else {})
+    return dict(json.loads(gateway.getresponse().read()))
+
+
+def log_in(gateway: http.client.HTTPConnection, user: str, password: str) -> str:
+    return str(post(gateway, "auth/authenticate", {"name": user, "password": password})["token"])
+
+
+def etcd_put(value: bytes) -> dict[str, str]:
+    return {"key": "aw==", "value": base64.b64encode(value).decode()}
+
+
+def is_closed(connection: socket.socket) -> bool:
+    """Reads up to the end of the stream. Raises TimeoutError if the connection stays open."""
+    with contextlib.suppress(ConnectionError, ssl.SSLError):
+        while connection.recv(65536):
+            pass
+    return True
+
+
+@case(timeout=120)
+def a_leaked_password_locks_out_every_protocol(env: Environment) -> None:
+    with site_of(env) as site, contextlib.ExitStack() as stack:
+        sockets = []
+        for host, command in zip(HOSTS, [("BLPOP", "jobs", 0), ("SUBSCRIBE", "news"), ("SYNC",)]):
+            connection = stack.enter_context(site.redis(host, "app", LEAKED))
+            connection.send(resp.encode(*command))
+            sockets.append(connection.socket)
+        gateway = stack.enter_context(contextlib.closing(site.https(HOSTS[1], site.etcd_port)))
+        token = log_in(gateway, "app", LEAKED)
+        expect("header" in post(gateway, "kv/put", etcd_put(b"before"), token), "the token works")
+        log_in(gateway, "admin", PASSWORD)  # A later user does not hide the earlier one.
+        web = stack.enter_context(contextlib.closing(site.https(HOSTS[2], site.port + HTTP_OFFSET)))
+        basic = "Basic " + base64.b64encode(f"app:{LEAKED}".encode()).decode()
+        web.request("GET", "/metrics", headers={"Authorization": basic})
+        expect(b"kvapp_" in web.getresponse().read(), "the metrics")
+        Path("leaked").write_text(LEAKED, encoding="utf-8")
+        shell = stack.enter_context(site.background("kvapp client --user app --password-file leaked"))
+        stack.enter_context(site.background(
+            f"etcdctl --endpoints https://{HOSTS[0]}:{site.port + CLIENT_OFFSET} "
+            f"--cacert certs/ca.pem --dial-timeout 30s --user app:{LEAKED} watch k"))
+        bystander = stack.enter_context(site.redis(HOSTS[0]))
+        print("put order before", file=shell.stdin, flush=True)
+        wait_until(lambda: bystander.ask("GET", "order") == b"before", WAIT_S, "the shell writes")
+
+        def of_app() -> list[dict[str, str]]:
+            return [one for host in HOSTS for one in site.clients(host) if one["user"] == "app"]
+
+        wait_until(lambda: {one["lib-name"] for one in of_app()} == {"", "native", "etcd", "http"},
+                   WAIT_S, "CLIENT LIST shows every protocol")
+        expect_equal(len({tuple(one) for one in of_app()}), 1, "different sets of fields")
+
+        for command in site.procedure("SECURITY.md", "A leaked password"):
+            site.paste(command)
+
+        expect_equal(of_app(), [], "connections of the user")
+        expect(all(map(is_closed, sockets + [gateway.sock, web.sock])), "connections are closed")
+        shell.communicate("put order after\n", timeout=WAIT_S)
+        expect_equal(bystander.ask("GET", "order"), b"before", "the key")
+        gateway.close()
+        expect("invalid auth token" in str(post(gateway, "kv/put", etcd_put(b"x"), token)), "token")
+        site.paste("kvapp client --user app --password-file app.password put order new")
+
+
+@case(timeout=120)
+def a_dead_server_is_replaced(env: Environment) -> None:
+    with site_of(env) as site:
+        site.paste("kvapp client put planet earth")
+        site.servers[2].kill()
+        cert, begin, start, finish = site.procedure("MEMBERSHIP.md", "Replacing a dead server")
+        site.paste(cert)
+        suggested = ""
+
+        def has_begun() -> bool:
+            nonlocal suggested
+            status, suggested = site.attempt("KVAPP_TIMEOUT=1s " + begin)
+            return status == 3 and "kvapp server" in suggested
+
+        wait_until(has_begun, WAIT_S, "the first step")
+        site.paste(start)
+        expect("OK, 3 voters (1, 3, 6), of" in site.paste(finish), "the manual's output")
+        expect_equal(site.voters(), [1, 3, 6], "voters")
+        site.servers[1].kill()
+        expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
+
+        # The commands that `member add` prints work like those of the manual.
+        suggested = site.paste(f"kvapp client member add 7=127.0.0.17:{site.port}")
+        for command in re.findall(r"^    (kvapp .*)", suggested, re.MULTILINE):
+            site.paste(command)
+        wait_until(lambda: 7 in site.voters(), WAIT_S, "the new server votes")
+
+
+@case(timeout=120)
+def a_full_cluster_accepts_writes_again(env: Environment) -> None:
+    with site_of(env, "--memory-max", "12M", "--changes-stream", "changes") as site, \
+            site.redis(HOSTS[0]) as admin, \
+            contextlib.closing(site.https(HOSTS[0], site.etcd_port)) as gateway:
+        value = b"v" * 100_000
+        token = log_in(gateway, "admin", PASSWORD)
+        for _ in range(20):
+            expect("header" in post(gateway, "kv/put", etcd_put(value), token), "a put")
+        for _ in range(22):
+            admin.ask("MSET", *[word for number in range(500) for word in (f"k{number}", 1)])
+        numbers = iter(range(10_000))
+
+        def write() -> Any:
+            return admin.ask("SET", f"cache:{next(numbers)}", value)
+
+        def fill() -> None:
+            def is_full() -> bool:
+                while write() == "OK":
+                    pass
+                return "memory_full" in site.attempt(health)[1]
+            wait_until(is_full, WAIT_S, "the memory is full")
+
+        def used(field: str) -> int:
+            return int(re.findall(rf"{field}:(\d+)", site.paste(info))[0])
+
+        health, info, delete, compact, trim, clients, limit = site.procedure(
+            "MEMORY.md", "Writes fail with OOM")
+        fill()
+        expect("OOM" in str(write()), "the error")
+        expect("memory-max" in site.paste(health, 1), "health names the limit")
+        expect_equal(len(site.paste(info).splitlines()), 4, "fields")
+        expect("tot-mem=" in site.paste(clients), "the list of clients")
+        expect(admin.ask("XLEN", "changes") > 10_500, "the stream is long")
+        site.paste(trim)
+        expect_equal(admin.ask("XLEN", "changes"), 10_000, "entries")
+        for command in (compact, delete, limit):
+            fill()
+            site.paste(command)
+            wait_until(lambda: write() == "OK", WAIT_S, "writes resume after " + command)
+        expect(used("used_memory_etcd_history") < 3 * len(value), "the history is compacted")
+        expect_equal(admin.ask("EXISTS", "cache:0", "k1"), 1, "keys that are left")
+        wait_until(lambda: site.attempt(health)[0] == 0, WAIT_S, "the cluster is healthy")
+
+
+@case(timeout=120)
+def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
+    with site_of(env) as site:
+        with site.redis(HOSTS[0]) as admin:
+            admin.ask("SET", "planet", "earth")
+            expect_equal(admin.ask("GET", "planet"), b"earth", "the key on the survivor")
+        site.servers[2].kill()
+        site.servers[3].kill()
+        expect_equal(site.servers[1].terminate(), 0, "exit status")
+        preview, recover, *rest = site.procedure("RECOVERY.md", "Permanent loss of quorum")
+        expect(f"    {recover}\n" in site.paste(preview), "the recommended command")
+        expect(f"--cluster 1={HOSTS[0]}:{site.port}" in site.paste(recover), "how to start")
+        for command in rest + site.procedure("MEMBERSHIP.md", "Adding a server"):
+            site.paste(command)
+        wait_until(lambda: site.voters() == [1, 4], WAIT_S, "the new server votes")
+        with site.redis("127.0.0.14", "app", LEAKED) as app:
+            expect_equal(app.ask("GET", "planet"), b"earth", "the key")
+            expect_equal(app.ask("SET", "planet", "mars"), "OK", "a write")
+
+
+@case(timeout=120)
+def status_tells_a_denied_login_from_a_dead_server(env: Environment) -> None:
+    with site_of(env) as site:
+        site.paste("kvapp client acl setuser reader on '>pw' '~*' +get")
+        output = site.paste("env -u KVAPP_PASSWORD_FILE KVAPP_PASSWORD=pw "
+                            "kvapp client --user reader status")
+        expect(output.count(" yes ") == 3 and "+info" in output, "missing permissions", output)
+        anonymous = "env -u KVAPP_PASSWORD_FILE -u KVAPP_USER "
+        for prefix, remedy in ((anonymous, "--password-file"),
+                               (anonymous + "KVAPP_PASSWORD=wrong ", "--password-file"),
+                               ("env -u KVAPP_TLS_CA ", "--tls-ca")):
+            for command in ("status", "health", "member list"):
+                output = site.paste(f"{prefix}kvapp client {command}", 3)
+                expect(remedy in output and "reach" not in output.lower(), command, output)
+        status = json.loads(site.paste(anonymous + "kvapp client --json status", 3))
+        expect("password" in status["message"] and len(status["members"]) == 3, "JSON", status)
+
+        site.paste("kvapp client config set --node-id 3 tls-clients required")
+        site.servers[2].kill()
+        wait_until(lambda: re.findall(r"^ *\d +\S+ +(\w+)", site.paste("kvapp client status"),
+                                      re.MULTILINE) == ["yes", "no", "denied"], WAIT_S, "the table")
+
+
+@case()
+def client_kill_filters_apply_to_other_protocols(env: Environment) -> None:
+    port = env.ports.take()
+    server = env.cluster(size=1, arguments=["--etcd-port", str(port)]).servers[0]
+    with resp.Connection(server.client_address) as admin:
+
+        def connect(user: str = "") -> tuple[http.client.HTTPConnection, dict[str, str]]:
+            gateway = http.client.HTTPConnection("127.0.0.1", port, timeout=20)
+            post(gateway, "kv/range", {"key": "aw=="}, log_in(gateway, user, "pw") if user else "")
+            address = "addr=%s:%d " % gateway.sock.getsockname()
+            line, = [one for one in admin.ask("CLIENT", "LIST", "TYPE", "normal").decode().split("\n")
+                     if " " + address in one]
+            return gateway, dict(field.split("=", 1) for field in line.split(" "))
+
+        for name in ("id", "addr", "laddr"):
+            gateway, fields = connect()
+            expect_equal(fields["laddr"], f"127.0.0.1:{port}", "the local address")
+            for other in (("TYPE", "pubsub"), ("MAXAGE", 1000)):
+                expect_equal(admin.ask("CLIENT", "KILL", name, fields[name], *other), 0, other[0])
+            expect_equal(admin.ask("CLIENT", "UNBLOCK", fields["id"]), 0, "CLIENT UNBLOCK")
+            expect_equal(admin.ask("CLIENT", "KILL", name, fields[name]), 1, name)
+            expect(is_closed(gateway.sock), "the connection is closed")
+
+        setup, _ = connect()
+        for path, request in (("user/add", {"name": "root", "password": "pw"}),
+                              ("user/add", {"name": "etcd user", "password": "pw"}),
+                              ("role/add", {"name": "root"}),
+                              ("user/grant", {"user": "root", "role": "root"}), ("enable", {})):
+            expect("header" in post(setup, "auth/" + path, request), path)
+        gateway, fields = connect("etcd user")
+        expect_equal(fields["user"], "etcd?user", "a name with a space")
+        expect_equal(admin.ask("CLIENT", "KILL", "USER", "root"), 0, "another etcd user")
+        expect_equal(admin.ask("CLIENT", "KILL", "USER", "etcd user"), 1, "the etcd user")
+        expect(is_closed(gateway.sock), "the connection is closed")
+
+
+run()
