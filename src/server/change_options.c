@@ -39,9 +39,9 @@ static int check_network_delay(const struct kvapp_node *node, uint32_t delay_ms,
         return 0;
     }
     (void)snprintf(error, error_size,
-                   "with a network delay of %" PRIu32 " ms, no server would stay the leader: it "
-                   "must be less than half of the election timeout minimum, which is %" PRIu32
-                   " ms",
+                   "with a network delay of %" PRIu32
+                   " ms, no leader could stay elected: the delay must be less than half of the "
+                   "minimum election timeout (%" PRIu32 " ms)",
                    delay_ms, present->election_min_ms);
     return KV_ERR_INVALID;
 }
@@ -53,10 +53,10 @@ static int check_clients_max(const struct kvapp_node *node, uint32_t clients_max
         (clients_max > 0 && clients_max <= node->front->clients->count_limit)) {
         return 0;
     }
-    (void)snprintf(error, error_size,
-                   "this process can serve 1 to %zu clients at a time; `ulimit -n` may allow more, "
-                   "up to %d",
-                   node->front->clients->count_limit, CLIENTS_MAX);
+    (void)snprintf(
+        error, error_size,
+        "this process can serve 1 to %zu clients; raise `ulimit -n` to allow more, up to %d",
+        node->front->clients->count_limit, CLIENTS_MAX);
     return KV_ERR_INVALID;
 }
 

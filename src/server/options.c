@@ -161,10 +161,10 @@ static int find_self(const struct kvapp_node_options *options, const struct addr
                          (unsigned long long)options->node_id, members->count);
     }
     if (options->bind != NULL && by_address == NULL) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "the bind address %s is not in the list of members: write it as it stands "
-                         "there",
-                         options->bind);
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            "the bind address %s is not in the list of members: spell it exactly as in the list",
+            options->bind);
     }
     if (by_id != NULL && by_address != NULL && by_id != by_address) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
@@ -174,8 +174,9 @@ static int find_self(const struct kvapp_node_options *options, const struct addr
     const struct listed_member *only = members->count == 1 ? &members->at[0] : NULL;
     *ret_self = by_id != NULL ? by_id : by_address != NULL ? by_address : only;
     if (*ret_self == NULL) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "which member is this server? Give its node id or its bind address");
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            "cannot determine which member this server is: specify its node id or bind address");
     }
     return 0;
 }
@@ -186,10 +187,10 @@ static int check_ports(const struct address_list *members, uint32_t offset, char
     for (size_t i = 0; i < members->count; i++) {
         char client_address[ADDRESS_SIZE_MAX];
         if (address_add_port(members->at[i].address, offset, client_address) != 0) {
-            return EXPLAINED(KV_ERR_ADDRESS, error, error_size,
-                             "the client port of %s would be beyond 65535: its raft port plus the "
-                             "client port offset of %u",
-                             members->at[i].address, offset);
+            return EXPLAINED(
+                KV_ERR_ADDRESS, error, error_size,
+                "the client port of %s would be beyond 65535 with a client port offset of %u",
+                members->at[i].address, offset);
         }
     }
     return 0;
@@ -200,10 +201,9 @@ static int check_reads(enum kvapp_reads reads, char *error, size_t error_size)
     if ((size_t)reads < KVAPP_READS_STALE) {
         return 0;
     }
-    return EXPLAINED(
-        KV_ERR_INVALID, error, error_size,
-        "a server answers reads as leader, linearizable or lease; only a client can ask "
-        "for stale reads");
+    return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                     "a server's read mode must be leader, linearizable or lease; only a client "
+                     "can ask for stale reads");
 }
 
 int node_check_run_time_options(const struct kvapp_node_options *options, char *error,
@@ -223,12 +223,12 @@ int node_check_run_time_options(const struct kvapp_node_options *options, char *
     }
     if ((size_t)options->tls > KVAPP_TLS_REQUIRE ||
         (size_t)options->tls_clients > KVAPP_TLS_CLIENTS_REQUIRED) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size, "there is no such choice for TLS");
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "invalid TLS mode");
     }
     if (options->snapshot_entries == 0 || options->snapshot_rate == 0) {
         return EXPLAINED(
             KV_ERR_INVALID, error, error_size,
-            "the entries between snapshots and the rate of sending them must be above 0");
+            "the number of entries between snapshots and the snapshot rate must be above 0");
     }
     const int err = check_ranges(options, true, error, error_size);
     return err != 0 ? err : configured_settings_check(options, error, error_size);
@@ -323,9 +323,10 @@ static int take_join(const struct kvapp_node_options *options, struct node_confi
     }
     char same[ADDRESS_SIZE_MAX];
     if (address_add_port(options->join, 0, same) != 0) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "the address to join, \"%.200s\", is no host:port such as 127.0.0.1:8080",
-                         options->join);
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            "the address to join, \"%.200s\", is not a host:port such as 127.0.0.1:8080",
+            options->join);
     }
     config->members.count = 1;
     config->members.at[0].id = options->node_id;
@@ -351,11 +352,10 @@ static int take_listen(const struct kvapp_node_options *options, struct node_con
     const char *listen = options->listen == NULL ? config->address : options->listen;
     if (address_add_port(listen, 0, config->listen) != 0 ||
         address_add_port(listen, options->client_port_offset, config->client_listen) != 0) {
-        return EXPLAINED(
-            KV_ERR_ADDRESS, error, error_size,
-            "the address to listen at, \"%.200s\", is no host:port such as 0.0.0.0:8080, "
-            "or its port plus the client port offset of %u is beyond 65535",
-            listen, options->client_port_offset);
+        return EXPLAINED(KV_ERR_ADDRESS, error, error_size,
+                         "the listen address \"%.200s\" is not a host:port such as 0.0.0.0:8080, "
+                         "or its port plus the client port offset of %u is beyond 65535",
+                         listen, options->client_port_offset);
     }
     return 0;
 }
@@ -448,9 +448,9 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
         .client_port_offset = options->client_port_offset,
     };
     if (options->replace_lost && (options->cluster == NULL || options->join != NULL)) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "a server that replaces a lost one needs the list of all servers: "
-                         "--replace-lost needs --cluster, and no --join");
+        return EXPLAINED(
+            KV_ERR_INVALID, error, error_size,
+            "--replace-lost needs --cluster with all servers, and cannot be used with --join");
     }
     int err = options->join != NULL ? take_join(options, &config, error, error_size)
                                     : take_list(options, &config, error, error_size);
@@ -467,7 +467,7 @@ int node_config_init(const struct kvapp_node_options *options, struct node_confi
         err = check_ranges(options, false, error, error_size);
     }
     if (err == 0 && options->audit_keys != NULL) {
-        err = copy_text("list of recorded keys", options->audit_keys, config.audit_keys,
+        err = copy_text("list of audited key prefixes", options->audit_keys, config.audit_keys,
                         sizeof config.audit_keys, error, error_size);
     }
     if (err == 0) {

@@ -4,7 +4,7 @@
  * members could not connect. So it listens at all addresses.
  *
  * That is impossible if another member on this machine uses the same port at another address. Then
- * the log names the cause and the cure.
+ * the log names the cause and the remedy.
  *
  * Other programs take * for all addresses, and the resolver takes it for this machine alone.
  */
@@ -83,8 +83,8 @@ void own_name_check(struct kvapp_node *node, const struct io_addresses *addresse
     if (strncmp(node->config.listen, "*:", 2) == 0 && all_are_loopback(addresses)) {
         address_text(&addresses->at[0], own);
         TRACE(&node->trace, TRACE_WARN,
-              "%s is not every address of this machine, but only %s, which no other machine "
-              "reaches: 0.0.0.0%s is every one",
+              "%s resolves only to %s, which other machines cannot reach: use 0.0.0.0%s to listen "
+              "on all addresses",
               node->config.listen, own, node->config.listen + 1);
         return;
     }
@@ -97,15 +97,14 @@ void own_name_check(struct kvapp_node *node, const struct io_addresses *addresse
     CHECK(address_split(node->config.address, host, port));
     if (found == NEIGHBOUR_RIVAL) {
         TRACE(&node->trace, TRACE_WARN,
-              "/etc/hosts of this machine says that %s is %s, where the other members do not reach "
-              "this server: remove that line, or use --listen with the address that they know",
+              "/etc/hosts maps %s to %s, which the other members cannot reach: remove that line, "
+              "or use --listen with an address that they can reach",
               host, own);
     } else if (found != NEIGHBOUR_NEAR) {
         node->server->everywhere = found == NEIGHBOUR_FAR ? "0.0.0.0" : "[::]";
         TRACE(&node->trace, TRACE_WARN,
-              "/etc/hosts of this machine says that %s is %s, where the other members do not reach "
-              "this server: it listens at %s:%s, which is all addresses of this machine; "
-              "--listen chooses one",
+              "/etc/hosts maps %s to %s, which the other members cannot reach: listening on all "
+              "addresses (%s:%s) instead; use --listen to choose one",
               host, own, node->server->everywhere, port);
     }
 }

@@ -68,8 +68,8 @@ static void wait_for_address(struct kvapp_node *node, const struct wanted_port *
     (void)address_split(port->address, host, number);
     const bool takes_port = strcmp(port->host_option, "--listen") == 0;
     TRACE(&node->trace, TRACE_WARN,
-          "%s the %s address %s yet: the server waits for it; with %s %s%s%s it starts without",
-          why, port->name, port->address, port->host_option,
+          "%s the %s address %s yet: waiting for it; to start without it, use %s %s%s%s", why,
+          port->name, port->address, port->host_option,
           port->address[0] == '[' ? "[::]" : "0.0.0.0", takes_port ? ":" : "",
           takes_port ? number : "");
     io_timer_set(node->io, &node->server->listen_again, io_now_us(node->io) + LATE_PAUSE_US);
@@ -96,7 +96,7 @@ static int open_port(struct kvapp_node *node, const struct wanted_port *port, ch
 {
     struct io_addresses resolved;
     if (io_resolve(node->io, port->address, &resolved) != 0) {
-        wait_for_address(node, port, "no name server and no file knows");
+        wait_for_address(node, port, "cannot resolve");
         return PORT_IS_LATE;
     }
     if (port->listen == inbound_listen) {
@@ -268,15 +268,13 @@ static void welcome_browsers(struct kvapp_node *node, uint32_t http_port)
         TRACE(&node->trace, TRACE_INFO, "monitoring at http%s://%s/", secure, address);
     } else if (second != 0) {
         TRACE(&node->trace, TRACE_INFO,
-              "monitoring at http%s://%s/, and for programs also at port %" PRIu32
-              ", which browsers refuse",
+              "monitoring at http%s://%s/, and also at port %" PRIu32 ", which browsers block",
               secure, address, http_port);
     } else {
-        TRACE(
-            &node->trace, TRACE_WARN,
-            "monitoring at %s works only for programs: browsers refuse this port, and port %" PRIu32
-            " and the next ones for them are taken; choose another with --http-port",
-            address, http_port + BROWSER_PORT_STEP);
+        TRACE(&node->trace, TRACE_WARN,
+              "monitoring at %s does not work in browsers: they block this port, and the "
+              "alternative ports from %" PRIu32 " on are in use; choose another with --http-port",
+              address, http_port + BROWSER_PORT_STEP);
     }
 }
 

@@ -110,7 +110,7 @@ static void on_signal(struct io_signal *signal, int number)
         node->options.settings->reload(node->options.settings->context);
         return;
     }
-    TRACE(&node->trace, TRACE_INFO, "signal %d: ending cleanly", number);
+    TRACE(&node->trace, TRACE_INFO, "signal %d: shutting down", number);
     kvapp_node_stop(node);
 }
 
@@ -147,7 +147,7 @@ static int make_io(struct kvapp_node *node, char *error, size_t error_size)
     char reason[256];
     int err = io_new(backends[node->options.io], reason, sizeof reason, &node->io);
     if (err != 0) {
-        return EXPLAINED(err, error, error_size, "no way to do I/O: %s", reason);
+        return EXPLAINED(err, error, error_size, "cannot initialize I/O: %s", reason);
     }
     node->server->owns_io = true;
     const size_t wanted = node->options.network_threads == KVAPP_NETWORK_THREADS_AUTO
@@ -328,7 +328,7 @@ static int bind_ports(struct kvapp_node *node, char *error, size_t error_size)
     }
     err = io_signal_start(node->io, &node->server->signal);
     if (err != 0) {
-        return EXPLAINED(KV_ERR_IO, error, error_size, "signals cannot be handled: %s",
+        return EXPLAINED(KV_ERR_IO, error, error_size, "cannot install signal handlers: %s",
                          io_error_sentence(err));
     }
     node->server->signal_started = true;
@@ -345,7 +345,7 @@ int kvapp_node_new(const struct kvapp_node_options *options, char *error, size_t
                          SEGMENT_SIZE_MIN, SEGMENT_SIZE_MAX, options->segment_size);
     }
     if ((size_t)options->io > KVAPP_IO_PORTABLE) {
-        return EXPLAINED(KV_ERR_INVALID, error, error_size, "there is no way of I/O of number %d",
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "invalid I/O backend %d",
                          (int)options->io);
     }
     if (options->network_threads > NETWORK_THREADS_MAX &&

@@ -165,7 +165,7 @@ void node_turn(struct kvapp_node *node)
         io_timer_cancel(node->io, &node->server->wake);
         node->shared.state = NODE_ENDED;
         if (node->ended_err == 0) {
-            TRACE(&node->trace, TRACE_INFO, "stopped; everything acknowledged is on the disk");
+            TRACE(&node->trace, TRACE_INFO, "stopped; all acknowledged writes are on disk");
         }
     }
 }

@@ -162,7 +162,7 @@ def the_check_finds_the_files_that_stop_a_server(env):
             (tls + "tls-key = %s-keys.pem\n" % own, 4, "o such file"),
             (tls + "tls-key = %s/ca-key.pem\n" % certificates, 4, "key"),
             (whole + "tls-ca = %s/none/ca.pem\n" % env.folder, 5, "ca.pem"),
-            (begin + "audit = %s/none/audit.log\n" % env.folder, 3, "folder does not exist"),
+            (begin + "audit = %s/none/audit.log\n" % env.folder, 3, "create its directory"),
             (begin + "audit = %s\n" % env.folder, 3, "s a directory"),
             (begin + "node-id = 2\n", 2, "belongs to node 1"),
             ("bind = %s\ndata-dir = %s.pem/data\n" % (server.address, own), 2, "ot a directory")):
@@ -246,11 +246,11 @@ def sighup_reads_the_file_again(env):
     wait_until(lambda: "data-dir stays" in server.log(), 5, "it says what needs a restart")
     expect_equal(options_of(env, server)["memory-max"], "700M", "the new value")
     write(env, path, start + "nonsense = 1\nmemory-max = 800M\n")
-    reload(server, "nothing changes until the file is right")
+    reload(server, "not reloaded; fix the file")
     expect("nonsense: unknown option" in server.log(), "it says why")
     expect_equal(options_of(env, server)["memory-max"], "700M", "the value stays")
     os.unlink(path)
-    reload(server, "nothing changes until the file is right")
+    reload(server, "not reloaded; fix the file")
     expect(server.running, "it goes on without the file")
 
 

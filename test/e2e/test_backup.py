@@ -562,7 +562,7 @@ def the_last_server_becomes_a_cluster_of_its_own(env):
     # Looking changes nothing.
     done = env.run("recover", "--data-dir", survivor.data)
     expect_equal(done.returncode, 0, "exit status: %r" % done.stderr)
-    for words in (b"identity   node %d of cluster" % survivor.id, b"for sure up to entry",
+    for words in (b"identity   node %d of cluster" % survivor.id, b"at least up to entry",
                   b"in doubt", b"recover --yes", b"members "):
         expect(words in done.stdout, "it says %r" % words, done.stdout)
     expect_equal(sorted(os.listdir(survivor.data)), sorted(os.listdir(old)), "files")
@@ -718,7 +718,7 @@ def the_most_recent_directory_is_the_advice(env):
     cluster.stop()
     done = env.run("recover", "--data-dir", behind.data, "--data-dir", recent.data)
     expect_equal(done.returncode, 0, "exit status: %r" % done.stderr)
-    expect(b"Go on with %s:" % recent.data.encode() in done.stdout, "the advice", done.stdout)
+    expect(b"Use %s:" % recent.data.encode() in done.stdout, "the advice", done.stdout)
     done = env.run("recover", "--yes", behind.data, recent.data)
     expect_equal(done.returncode, 2, "two at once")
     done = env.run("recover", gone.data, env.folder)
@@ -729,9 +729,9 @@ def the_most_recent_directory_is_the_advice(env):
         done = env.run("recover", *words)
         expect_equal(done.returncode, 1, "exit status of two clusters")
         expect(b"belong to different clusters" in done.stderr, "why", done.stderr)
-        expect(b"Go on with" not in done.stdout, "no advice", done.stdout)
+        expect(b"\nUse " not in done.stdout, "no advice", done.stdout)
     check_alone(recent, written)
-    expect(b"a server is running" in env.run("recover", recent.data).stdout, "it is in use")
+    expect(b"a server is using" in env.run("recover", recent.data).stdout, "it is in use")
     expect_equal(env.run("recover", "--yes", recent.data).returncode, 1, "while it runs")
 
 

@@ -383,7 +383,7 @@ def cluster_of_one_serves_and_keeps_its_writes_over_kill_9(env):
             server.kill()
             server.start()
             found = {item.key: item.value for item in client.scan()}
-            expect_equal(found, acknowledged, "everything acknowledged")
+            expect_equal(found, acknowledged, "all acknowledged writes")
     done = env.run("client", "--cluster", server.address, "get", "life0-0")
     expect_equal((done.returncode, done.stdout), (0, b"vlife0-0\n"), "get")
     expect_equal(server.status().role, "leader", "role")

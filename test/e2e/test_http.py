@@ -659,7 +659,7 @@ def the_port_for_browsers_is_none_that_others_have_or_need(env):
         for port in range(11080, 16080, 1000):
             taken.enter_context(socket.create_server((host, port)))
         log = start_with_refused_port(env, host)
-    expect("only for programs" in log and "--http-port" in log, "if all are taken", log)
+    expect("not work in browsers" in log and "--http-port" in log, "if all are taken", log)
     expect(lives_at(host, 10080), "programs are answered")
 
 

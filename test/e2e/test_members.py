@@ -167,7 +167,7 @@ def a_removed_follower_ends_and_writes_go_on(env):
     expect(follower.id not in [member["id"] for member in answer["members"]], "it is gone", answer)
     leave(cluster, follower)
     looked = env.run("recover", follower.data).stdout.decode()
-    expect("server %d is none of them" % follower.id in looked, "recover knows it", looked)
+    expect("server %d was removed or never" % follower.id in looked, "recover knows it", looked)
     expect_equal(len(voters(env, cluster)), 2, "voters")
     before = load.count
     wait_until(lambda: load.count > before + 100, 20, "more writes")
@@ -421,7 +421,7 @@ def an_older_copy_of_a_directory_is_refused_until_it_is_replaced(env):
     for words in (("recover", left), ("recover", "--yes", left)):
         done = env.run(*words)
         expect_equal(done.returncode, 0, "exit status of %s: %r" % (words, done.stderr))
-        expect(b"there was more: this is an older copy" in done.stdout, "it says so", done.stdout)
+        expect(b"this directory is an older copy" in done.stdout, "it says so", done.stdout)
     expect_equal(env.run("verify", left).returncode, 0, "what was made of it")
     new = env.joiner(cluster, 4)
     new.start()

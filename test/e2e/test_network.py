@@ -229,7 +229,7 @@ def a_server_waits_for_its_address(env):
         address = "10.9.8.%d:%d" % (number + 1, one.port)
         one.arguments = ["--bind", address, "--data-dir", one.data, "--io", env.io]
         one.start()
-        wait_until(lambda one=one: "--listen 0.0.0.0:%d it starts without" % one.port in one.log(),
+        wait_until(lambda one=one: "without it, use --listen 0.0.0.0:%d" % one.port in one.log(),
                    10, "what it waits for")
     expect_equal(stopped.terminate(), 0, "exit status of one that still waits")
     add_address(1, "10.9.8.1")
@@ -260,7 +260,7 @@ def members_reach_a_server_whose_name_is_a_loopback_address_on_its_own_machine(e
                             server.data, "--io", env.io]
         server.start()
     wait_until(lambda: put(servers[0], 1), 15, "a write")
-    expect("says that kv1 is 127.0.1.1" in servers[0].log(), "the log has the cause")
+    expect("maps kv1 to 127.0.1.1" in servers[0].log(), "the log has the cause")
 
 
 @case()
@@ -269,7 +269,7 @@ def a_star_is_not_every_address_and_the_server_says_so(env):
     server = env.lone_server([])
     server.arguments = ["--bind", "*:%d" % server.port, "--data-dir", server.data]
     server.start()
-    wait_until(lambda: "0.0.0.0:%d is every one" % server.port in server.log(), 10, "the warning")
+    wait_until(lambda: "use 0.0.0.0:%d to listen" % server.port in server.log(), 10, "the warning")
 
 
 @case()

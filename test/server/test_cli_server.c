@@ -109,11 +109,11 @@ static void contradicting_timeouts_are_rejected(void **state)
     assert_int_equal(contradictions(&filled, "server --election-timeout-max 150"), 1);
     assert_string_equal(filled.error,
                         "--election-timeout-min (150 ms) must be less than --election-timeout-max "
-                        "(150 ms); what you do not set comes from the fast timing mode");
+                        "(150 ms); unset values come from the fast timing mode");
     assert_int_equal(contradictions(&filled, "server --heartbeat-interval 5000 --demo-mode"), 1);
     assert_string_equal(filled.error,
                         "--heartbeat-interval (5000 ms) must be less than --election-timeout-min "
-                        "(5000 ms); what you do not set comes from the demo timing mode");
+                        "(5000 ms); unset values come from the demo timing mode");
     assert_int_equal(contradictions(&filled, "server --heartbeat-interval 149"), 0);
     assert_int_equal(fill(&filled, "server --debug-mode"), KV_ERR_INVALID);
     assert_string_equal(filled.error, "there is no timing mode \"debug\"");
@@ -148,9 +148,8 @@ static void a_server_needs_to_know_its_own_id(void **state)
     (void)state;
     struct filled filled;
     assert_int_equal(fill(&filled, "server --cluster a:1,b:2"), KV_ERR_INVALID);
-    assert_string_equal(
-        filled.error,
-        "--cluster has several members; say which one this server is, with --node-id or --bind");
+    assert_string_equal(filled.error, "--cluster has several members; specify which one this "
+                                      "server is, with --node-id or --bind");
     assert_int_equal(fill(&filled, "server --cluster a:1,b:2 --bind b:2"), 0);
     assert_string_equal(filled.node.bind, "b:2");
     assert_int_equal(fill(&filled, "server --cluster a:1"), 0);

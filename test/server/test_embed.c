@@ -426,7 +426,7 @@ static void options_that_cannot_be_are_refused(void **state)
         char error[512] = "";
         struct kvapp_node *node = NULL;
         assert_int_equal(kvapp_node_new(&wrong[i], error, sizeof error, &node), KV_ERR_INVALID);
-        assert_non_null(strstr(error, i < 2 ? "log segments" : "way of I/O"));
+        assert_non_null(strstr(error, i < 2 ? "log segments" : "invalid I/O backend"));
     }
 }
 
@@ -445,7 +445,7 @@ static void options_change_while_a_node_runs_or_stay_as_a_whole(void **state)
     options.timing.network_delay_ms = options.timing.election_min_ms;
     assert_int_equal(kvapp_node_change_options(world.nodes[0], &options, error, sizeof error),
                      KV_ERR_INVALID);
-    assert_non_null(strstr(error, "no server would stay the leader"));
+    assert_non_null(strstr(error, "no leader could stay elected"));
     options.timing.network_delay_ms = 0;
     options.snapshot_rate = 0;
     assert_int_equal(kvapp_node_change_options(world.nodes[0], &options, error, sizeof error),

@@ -164,7 +164,7 @@ static void contradicting_options_are_refused_with_a_sentence(void **state)
     expect_refusal(&options, KV_ERR_INVALID, "127.0.0.1:7000 is not in the list of members");
     options = sound_options();
     options.bind = NULL;
-    expect_refusal(&options, KV_ERR_INVALID, "node id or its bind address");
+    expect_refusal(&options, KV_ERR_INVALID, "node id or bind address");
     options = sound_options();
     options.cluster = NULL;
     options.bind = NULL;

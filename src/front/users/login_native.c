@@ -287,7 +287,7 @@ int login_check_frame(struct client_connection *connection, const struct frame *
         ret_refusal->status = KV_ERR_LOGIN;
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s%.64s",
                        certified[0] == '\0'
-                           ? "this cluster has users: a name and a password are needed"
+                           ? "this cluster requires a password"
                            : "the certificate is that of a user who may not log in, or does not "
                              "exist: ",
                        certified);

@@ -128,7 +128,8 @@ static char *describe_gap(void *context, uint64_t count)
     (void)strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &parts);
     buf_print(&line,
               "{\"time\": \"%s.000Z\", \"event\": \"gap\", \"lines\": %" PRIu64
-              ", \"error\": \"%" PRIu64 " lines are missing here, because they were not taken\"}",
+              ", \"error\": \"%" PRIu64
+              " lines are missing here, because the audit log could not be written\"}",
               text, count, count);
     buf_put_u8(&line, '\0');
     return (char *)line.data;
@@ -178,9 +179,9 @@ static void explain(const struct target *target, const char *where, int err, cha
 {
     const char *cure = "";
     if (target->service == NULL && err == ENOENT) {
-        cure = ": its folder does not exist";
+        cure = "; create its directory";
     } else if (target->service == NULL && (err == EACCES || err == EROFS)) {
-        cure = ": the service of the package may write below /var/log/kvapp";
+        cure = "; the packaged service can write under /var/log/kvapp";
     }
     (void)snprintf(error, error_size, "--audit: cannot open %.500s%s%s: %s%s", where,
                    target->service == NULL ? "" : ", ",
@@ -232,7 +233,7 @@ int audit_log_new(const char *where, char *error, size_t error_size, struct line
     struct line_writer *writer =
         line_writer_new(&(struct line_target){write_line, describe_gap, free_target, target});
     if (writer == NULL) {
-        (void)snprintf(error, error_size, "--audit: the system starts no thread for it");
+        (void)snprintf(error, error_size, "--audit: cannot start the writer thread");
         free_target(target);
         return KV_ERR_IO;
     }

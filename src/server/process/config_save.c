@@ -36,7 +36,7 @@ int config_save(const char *path, const struct config_change *changes, size_t co
             err = KV_ERR_INVALID;
         } else if (!replace(&destination, buf_slice(&text))) {
             (void)snprintf(error, error_size, "%s cannot be replaced: %s", path,
-                           errno == EBUSY ? "it is a mount of its own; mount its directory instead"
+                           errno == EBUSY ? "it is a mount point; mount its directory instead"
                                           : strerror(errno));
             err = KV_ERR_IO;
         }

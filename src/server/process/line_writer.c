@@ -199,7 +199,7 @@ void line_writer_look(struct line_writer *writer, struct kvapp_unwritten *ret_un
     *ret_unwritten = (struct kvapp_unwritten){
         .missing = writer->missing_ever,
         .waiting_ms = writer->busy_ms == 0 ? 0 : now_ms() - writer->busy_ms,
-        .cause = writer->error == 0 ? "nobody reads it, or its disk hangs"
+        .cause = writer->error == 0 ? "its reader or its disk is stalled"
                                     : strerrordesc_np(writer->error),
     };
     (void)pthread_mutex_unlock(&writer->mutex);

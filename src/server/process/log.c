@@ -109,7 +109,8 @@ static char *describe_gap(void *context, uint64_t count)
 {
     char text[100];
     (void)snprintf(text, sizeof text,
-                   "%" PRIu64 " lines are missing here, because nobody read the log", count);
+                   "%" PRIu64 " lines are missing here, because the log could not be written",
+                   count);
     return log_format(&((struct standard_error *)context)->style, KVAPP_LOG_WARN, text);
 }
 

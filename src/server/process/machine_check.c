@@ -42,8 +42,8 @@ static void report(struct machine *machine, enum option_id id, bool is_certain,
     char place[CONFIG_PLACE_SIZE];
     config_file_place(machine->options->file, id, place, sizeof place);
     (void)fprintf(stderr, "%s%s%s%s\n", place,
-                  is_certain ? "" : "note, for a server of this machine and user: ", sentence,
-                  machine->as_user);
+                  is_certain ? "" : "note, if the server runs on this machine as this user: ",
+                  sentence, machine->as_user);
     machine->mistakes += is_certain;
 }
 
@@ -78,7 +78,7 @@ static void become_owner(struct machine *machine)
     if (owner != NULL && initgroups(owner->pw_name, owner->pw_gid) == 0 &&
         setgid(owner->pw_gid) == 0 && setuid(owner->pw_uid) == 0) {
         (void)snprintf(machine->as_user, sizeof machine->as_user,
-                       " (tried as %.40s, who owns the data directory)", owner->pw_name);
+                       " (checked as %.40s, who owns the data directory)", owner->pw_name);
     }
     machine->is_other_user = about.st_uid != geteuid();
 }
@@ -108,7 +108,7 @@ static void check_data_dir(struct machine *machine)
     char sentence[OPTIONS_ERROR_SIZE];
     const int error = directory_error(machine->node.data_dir);
     if (error != 0) {
-        (void)snprintf(sentence, sizeof sentence, "data-dir: no files can be made in %.500s: %s",
+        (void)snprintf(sentence, sizeof sentence, "data-dir: cannot create files in %.500s: %s",
                        machine->node.data_dir, strerror(error));
         const bool may_be_allowed = machine->may_be_elsewhere || machine->is_other_user;
         report(machine, OPTION_DATA_DIR, error == ENOTDIR || !may_be_allowed, sentence);
@@ -129,7 +129,7 @@ static void check_identity(struct machine *machine)
     if (owner != NULL && owner->node_id != config.id) {
         (void)snprintf(sentence, sizeof sentence,
                        "data-dir: %.500s belongs to node %" PRIu64 ", and this is node %" PRIu64
-                       "; name the right directory, or the node it belongs to",
+                       "; correct data-dir or the node id",
                        path, owner->node_id, config.id);
         report(machine, OPTION_DATA_DIR, true, sentence);
     }
@@ -207,7 +207,7 @@ size_t machine_check(const struct options *options, bool is_shared)
     char reason[256];
     if (io_new(needs_uring ? IO_BACKEND_URING : IO_BACKEND_PORTABLE, reason, sizeof reason, &io) !=
         0) {
-        (void)snprintf(sentence, sizeof sentence, "io: no way to do I/O: %s", reason);
+        (void)snprintf(sentence, sizeof sentence, "io: cannot initialize I/O: %s", reason);
         report(&machine, OPTION_IO, !machine.may_be_elsewhere, sentence);
         return machine.mistakes;
     }

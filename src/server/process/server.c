@@ -60,11 +60,10 @@ static void ignore_signals(void)
 static void explain_kubernetes(struct log_style *style, struct slice name)
 {
     char line[256];
-    (void)snprintf(
-        line, sizeof line,
-        "%.*s and variables like it were set by Kubernetes for one of its services: they "
-        "are no options, and this server ignores them",
-        (int)name.size, (const char *)name.data);
+    (void)snprintf(line, sizeof line,
+                   "%.*s and variables like it were set by Kubernetes for a Service: they are not "
+                   "options, and this server ignores them",
+                   (int)name.size, (const char *)name.data);
     log_line(style, KVAPP_LOG_INFO, line);
 }
 

@@ -133,7 +133,8 @@ static void check_http(struct judge *judge, const struct node_config *config)
     if (address_add_port(host, 0, same) == 0) {
         (void)snprintf(
             sentence, sizeof sentence,
-            "--http-host takes a host without a port, not %.200s; --http-port has the port", host);
+            "--http-host takes a host without a port, not %.200s; set the port with --http-port",
+            host);
         report_named(judge, sentence);
     }
     if (takes_port(config->listen, host, port) || takes_port(config->client_listen, host, port)) {
@@ -207,8 +208,8 @@ static void check_tls(struct judge *judge)
         if (wants(options, useless[i])) {
             (void)snprintf(
                 sentence, sizeof sentence,
-                "--%s needs a certificate, without which nothing is encrypted: name its "
-                "file with --tls-cert%s, which `kvapp cert` makes, or write --tls off",
+                "--%s needs a certificate, without which nothing is encrypted: specify one with "
+                "--tls-cert%s (`kvapp cert` creates it), or use --tls off",
                 option_table[useless[i]].name,
                 options->has_empty_variable[OPTION_TLS_CERT] ? " (KVAPP_TLS_CERT is empty)" : "");
             report_named(judge, sentence);

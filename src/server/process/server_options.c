@@ -52,8 +52,8 @@ size_t server_options_check_timing(const struct options *options, server_sentenc
             continue;
         }
         (void)snprintf(sentence, sizeof sentence,
-                       "--%s (%u ms) must be less than --%s (%u ms); what you do not set comes "
-                       "from the %s timing mode",
+                       "--%s (%u ms) must be less than --%s (%u ms); unset values come from the %s "
+                       "timing mode",
                        pairs[i].small->name, small_ms, pairs[i].large->name, large_ms,
                        options_string(options, OPTION_TIMING_MODE));
         mistake(context, sentence);
@@ -90,7 +90,7 @@ int server_options_fill_member(const struct options *options,
         !options_given(options, OPTION_NODE_ID)) {
         return EXPLAINED(
             KV_ERR_INVALID, error, error_size,
-            "--cluster has several members; say which one this server is, with --node-id "
+            "--cluster has several members; specify which one this server is, with --node-id "
             "or --bind");
     }
     node_options->node_id = options_number(options, OPTION_NODE_ID);

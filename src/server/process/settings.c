@@ -199,8 +199,8 @@ static const struct option *find_changeable(const struct settings *settings,
     }
     if (!option->at_run_time) {
         (void)snprintf(error, error_size,
-                       "%s cannot change while the server runs; change it where the server is "
-                       "started, and restart it",
+                       "%s cannot change while the server runs; change it in the startup options "
+                       "and restart the server",
                        option->name);
         return NULL;
     }
@@ -467,15 +467,15 @@ static void read_again(struct settings *settings)
     struct config_file *file = NULL;
     if (path == NULL) {
         say(settings, KVAPP_LOG_INFO,
-            "signal SIGHUP: nothing to read again, as there is no configuration file (--config)");
+            "signal SIGHUP: nothing to reload, because there is no configuration file (--config)");
         return;
     }
     if (!is_regular(path)) {
-        report_mistake(settings, 0, "cannot be read again, as it is no file");
+        report_mistake(settings, 0, "cannot be reloaded, because it is not a regular file");
         return;
     }
     if (config_file_read(path, report_mistake, settings, &file) > 0) {
-        say(settings, KVAPP_LOG_WARN, "configuration: nothing changes until the file is right");
+        say(settings, KVAPP_LOG_WARN, "configuration: not reloaded; fix the file and reload again");
         config_file_free(file);
         return;
     }
@@ -491,7 +491,7 @@ static void read_again(struct settings *settings)
         } else {
             report_mistake(settings, 0, error);
         }
-        say(settings, KVAPP_LOG_WARN, "configuration: nothing changes until the file is right");
+        say(settings, KVAPP_LOG_WARN, "configuration: not reloaded; fix the file and reload again");
         free_texts(changed);
         config_file_free(file);
         return;

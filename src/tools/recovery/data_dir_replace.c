@@ -87,7 +87,7 @@ static int find(struct data_dir_replace *replace, int folder, bool (*wanted)(con
     struct dirent **entries = NULL;
     int count = scandirat(folder, ".", &entries, NULL, alphasort);
     if (count < 0) {
-        return fail(replace, "listing a folder", "");
+        return fail(replace, "listing the directory", "");
     }
     for (int i = 0; i < count; i++) {
         const char *name = entries[i]->d_name;
@@ -130,7 +130,7 @@ static int remove_folder(struct data_dir_replace *replace, int directory, const 
     char *file = NULL;
     int err = find(replace, folder, is_file, &file);
     while (err == 0 && file != NULL) {
-        err = unlinkat(folder, file, 0) != 0 ? fail(replace, "removing what was left in", name) : 0;
+        err = unlinkat(folder, file, 0) != 0 ? fail(replace, "removing leftover files", name) : 0;
         free(file);
         err = err != 0 ? err : find(replace, folder, is_file, &file);
     }
@@ -148,7 +148,7 @@ static int step_out(struct data_dir_replace *replace, int directory)
         return rename_folder(replace, directory, replace->names.whole, replace->names.moving);
     }
     if (mkdirat(directory, replace->names.before, 0700) != 0 && errno != EEXIST) {
-        return fail(replace, "making", replace->names.before);
+        return fail(replace, "creating", replace->names.before);
     }
     int before = open_folder(replace, replace->names.before);
     if (before < 0) {
@@ -233,7 +233,7 @@ static int check_empty(struct data_dir_replace *replace, int directory)
     if (name != NULL) {
         (void)snprintf(
             replace->sentence, sizeof replace->sentence,
-            "%s is not empty, it contains %s; restore the backup into an empty directory",
+            "%s is not empty (it contains %s); restore the backup into an empty directory",
             replace->path, name);
         err = KV_ERR_REFUSED;
     }
@@ -252,7 +252,7 @@ int data_dir_replace_begin(struct data_dir_replace *replace)
     if (replace->replaces && has(directory, replace->names.before) &&
         unlinkat(directory, replace->names.before, AT_REMOVEDIR) != 0) {
         (void)snprintf(replace->sentence, sizeof replace->sentence,
-                       "%s/%s holds what was there before an earlier %s; move it away first",
+                       "%s/%s contains the files saved by an earlier %s; move it elsewhere first",
                        replace->path, replace->names.before, replace->name);
         err = KV_ERR_REFUSED;
     }
@@ -372,7 +372,7 @@ static int keep_owner(struct data_dir_replace *replace)
     const int error = errno;
     (void)close(directory);
     errno = error;
-    return is_given ? 0 : fail(replace, "giving the files to the owner", "");
+    return is_given ? 0 : fail(replace, "changing the owner of the files", "");
 }
 
 int data_dir_replace_finish(struct data_dir_replace *replace)
@@ -380,7 +380,7 @@ int data_dir_replace_finish(struct data_dir_replace *replace)
     int locked = lock(replace);
     if (locked < 0 && errno == EWOULDBLOCK) {
         return EXPLAINED(KV_ERR_LOCKED, replace->sentence, sizeof replace->sentence,
-                         "%s: a server is running on it; stop it first", replace->path);
+                         "%s: a server is using this directory; stop it first", replace->path);
     }
     if (locked < 0) {
         return fail(replace, "locking", "LOCK");

@@ -91,9 +91,9 @@ static _Noreturn void fail(const struct log_replay *replay, enum crash_cause cau
     }
     char text[ENTRY_TEXT_SIZE];
     printf("%s: %s cannot be applied: %s.\n"
-           "A server is held at this entry, and a cluster can void it: `kvapp client quarantine "
-           "void --dry-run`.\nTo continue without a cluster, add %" PRIu64
-           " to the option --skip of `kvapp recover`.\n",
+           "Servers are held at this entry. To void it in a running cluster, start with `kvapp "
+           "client quarantine "
+           "void --dry-run`.\nTo skip it offline, pass %" PRIu64 " to `kvapp recover --skip`.\n",
            replay->path, quarantine_entry_text(entry->index, &label, entry->time_ms, text),
            crash_cause_text(cause), entry->index);
     (void)fflush(stdout);
@@ -197,7 +197,8 @@ void log_replay_end(struct log_replay *replay)
 bool log_replay_whole(struct log_replay *replay, struct history *history)
 {
     if (history->base_count == 0) {
-        return history_fail(history, "%s: no intact snapshot leads up to the log", history->name);
+        return history_fail(history, "%s: no intact snapshot covers the entries before the log",
+                            history->name);
     }
     const struct history_base *base = &history->bases[history->base_count - 1];
     const struct history_range *range = &history->ranges[base->range];

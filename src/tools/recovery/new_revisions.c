@@ -25,12 +25,12 @@ uint64_t new_revisions_choose(uint64_t index, const char *subcommand)
     if (now_us >= CLOCK_US_MIN && now_us > index) {
         return now_us;
     }
-    (void)fprintf(
-        stderr,
-        "kvapp %s: warning: the clock of this machine is wrong, or was wrong at an earlier "
-        "restore. Revisions continue 10^12 above %" PRIu64 ", so they may repeat those of "
-        "another restore or recovery\n",
-        subcommand, index);
+    (void)fprintf(stderr,
+                  "kvapp %s: warning: this machine's clock is wrong, or was wrong at an earlier "
+                  "restore. Revisions continue 10^12 above %" PRIu64
+                  ", so they may repeat those of "
+                  "another restore or recovery\n",
+                  subcommand, index);
     return index + GAP_WITHOUT_CLOCK;
 }
 

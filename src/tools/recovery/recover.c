@@ -128,11 +128,15 @@ static int finish(struct recovery *recovery, const char *path)
     if (made.unusable[0] != '\0') {
         return tool_error("recover", EXIT_FAILED, "%s", made.unusable);
     }
-    printf("%s: server %" PRIu64 " is the only one of the new cluster %016" PRIx64
-           ", whose entries go on behind %" PRIu64
-           ".\nThe old files are in %s/before-recovery. Start the server; other servers join it "
-           "with empty\ndirectories.\n",
+    printf("%s: server %" PRIu64 " is the only member of the new cluster %016" PRIx64
+           ", whose log continues after entry %" PRIu64
+           ".\nThe old files are in %s/before-recovery.\n",
            path, made.identity.node_id, made.identity.cluster_id, made.last_index, path);
+    printf("Start the server with its usual options, including those for TLS, but without --join "
+           "and with\n"
+           "    --cluster %" PRIu64 "=%s\n"
+           "Then add servers with new ids and empty directories: `kvapp client member add`.\n",
+           made.identity.node_id, made.membership.members[0].address);
     return EXIT_DONE;
 }
 
@@ -172,7 +176,7 @@ static int recover_afresh(struct recovery *recovery, const char *path,
         return EXIT_FAILED;
     }
     if (recovery->replay.skipped_count > 0) {
-        printf("%s: --skip has removed the writes of %" PRIu64 " %s\n", path,
+        printf("%s: --skip discarded the writes of %" PRIu64 " %s\n", path,
                recovery->replay.skipped_commands,
                recovery->replay.skipped_commands == 1 ? "entry" : "entries");
     }
@@ -191,7 +195,7 @@ static int recover(const char *path, const struct options *options, const struct
         return tool_error("recover", EXIT_FAILED, "%s", recovery.replace.sentence);
     }
     if (unfinished) {
-        printf("%s: a recovery was interrupted; it goes on\n", path);
+        printf("%s: resuming an interrupted recovery\n", path);
         return finish(&recovery, path);
     }
     return recover_afresh(&recovery, path, options);
@@ -219,18 +223,18 @@ static void print_command(const char *path, const struct options *options)
 static void print_plan(const struct recover_candidate *best, const struct options *options)
 {
     if (options->argument_count > 1) {
-        printf("\nGo on with %s: of those that can be used its log is the most recent, by the "
-               "term\nof its last entry, then by its index. Look at every directory that is left "
-               "before you choose.\n",
+        printf("\nUse %s: its log is the most recent of the usable directories, by the term and "
+               "then\nthe index of the last entry. Compare all surviving directories before you "
+               "choose.\n",
                best->path);
     }
     printf("\n    ");
     print_command(best->path, options);
-    printf("\n\nThis command would make a new cluster of server %" PRIu64
-           " alone, with all of its entries%s.\n"
+    printf("\n\nThis command creates a new cluster with only server %" PRIu64
+           " and all of its entries%s.\n"
            "It keeps the old files in %s/before-recovery.\n"
-           "Run it only if a majority of the members is permanently lost: if they come back, they\n"
-           "and the new cluster know nothing of each other.\n",
+           "Run it only if a majority of the members is permanently lost. If they return, "
+           "they\nform a separate cluster whose data diverges from the new one.\n",
            best->identity.node_id,
            options_given(options, OPTION_SKIP)
                ? "\nexcept those of --skip, whose writes are lost (\"kvapp inspect\" shows them)"
@@ -281,7 +285,7 @@ int recover_main(const struct options *options)
 {
     if (options->argument_count == 0) {
         return tool_error("recover", EXIT_USAGE,
-                          "name the remaining data directories: kvapp recover DIR...");
+                          "specify the surviving data directories: kvapp recover DIR...");
     }
     const char *path = (const char *)options->arguments[0].data;
     char error[OPTIONS_ERROR_SIZE];
@@ -294,7 +298,7 @@ int recover_main(const struct options *options)
     }
     if (options->argument_count != 1) {
         return tool_error("recover", EXIT_USAGE,
-                          "with --yes, name only the directory to continue with");
+                          "--yes takes exactly one directory, the one to recover from");
     }
     return recover(path, options, &replay);
 }

@@ -31,13 +31,14 @@ static void judge(struct recover_candidate *candidate, const struct inspection *
     size_t size = sizeof candidate->unusable;
     const struct finding *refusal = inspection_refusal(inspection);
     if (inspection->server_running) {
-        (void)snprintf(why, size, "a server is running on it; stop it first");
+        (void)snprintf(why, size, "a server is using this directory; stop it first");
     } else if (refusal != NULL) {
-        (void)snprintf(why, size, "a server refuses it: %s: %s", refusal->file.text, refusal->what);
+        (void)snprintf(why, size, "a server would refuse to start: %s: %s", refusal->file.text,
+                       refusal->what);
     } else if (!inspection->dir.has_identity) {
-        (void)snprintf(why, size, "it has no IDENTITY");
+        (void)snprintf(why, size, "the IDENTITY file is missing");
     } else if (candidate->last_index == 0) {
-        (void)snprintf(why, size, "no entry is in it");
+        (void)snprintf(why, size, "the log is empty");
     }
 }
 
@@ -89,7 +90,7 @@ void recover_candidate_read(struct recover_candidate *candidate, const char *pat
 static void print_members(const struct recover_candidate *candidate)
 {
     if (!candidate->has_membership) {
-        printf("  members    none are written down\n");
+        printf("  members    not recorded\n");
         return;
     }
     struct buf encoded = {0};
@@ -98,7 +99,7 @@ static void print_members(const struct recover_candidate *candidate)
     membership_describe(buf_slice(&encoded), &line);
     printf("  members    %.*s, as of ", (int)line.size, (const char *)line.data);
     if (candidate->membership_index == 0) {
-        printf("the cluster's beginning\n");
+        printf("the cluster's creation\n");
     } else {
         printf("entry %" PRIu64 "\n", candidate->membership_index);
     }
@@ -106,7 +107,7 @@ static void print_members(const struct recover_candidate *candidate)
     buf_done(&line);
     if (raft_find_member(&candidate->membership, candidate->identity.node_id) == NULL) {
         printf("  no member  server %" PRIu64
-               " is none of them: it was removed, or never added, and may lack a lot\n",
+               " was removed or never added, so its log may be far out of date\n",
                candidate->identity.node_id);
     }
 }
@@ -116,17 +117,17 @@ static void print_members(const struct recover_candidate *candidate)
 static void print_loss(const struct recover_candidate *candidate)
 {
     if (candidate->snapshot > 0) {
-        printf("  committed  for sure up to entry %" PRIu64 ", which the snapshot holds\n",
+        printf("  committed  at least up to entry %" PRIu64 ", which is in the snapshot\n",
                candidate->snapshot);
     }
     if (candidate->last_index > candidate->snapshot) {
         printf("  in doubt   entries %" PRIu64 " to %" PRIu64
-               ": what a majority had of them was acknowledged; all would be kept\n",
+               " may include unacknowledged writes; recovery keeps them all\n",
                candidate->snapshot + 1, candidate->last_index);
     }
-    printf("  lost       whatever was acknowledged behind entry %" PRIu64 "%s\n",
-           candidate->last_index,
-           candidate->outdated ? ", and there was more: this is an older copy" : "");
+    printf(
+        "  lost       any writes acknowledged after entry %" PRIu64 "%s\n", candidate->last_index,
+        candidate->outdated ? "; such writes exist, because this directory is an older copy" : "");
 }
 
 void recover_candidate_print(const struct recover_candidate *candidate)

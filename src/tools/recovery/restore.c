@@ -194,11 +194,10 @@ static int finish(struct restoring *restoring)
     inspection_done(&inspection);
     if (identity.cluster_id >> 32 != restoring->cluster_id >> 32 ||
         identity.node_id != restoring->config.id) {
-        return tool_error(
-            "restore", EXIT_FAILED,
-            "%s: this has finished an interrupted restore of another file, with other "
-            "members or for another server; empty the directory and run restore again",
-            restoring->directory);
+        return tool_error("restore", EXIT_FAILED,
+                          "%s: completed an interrupted restore that used a different file, member "
+                          "list or server; empty the directory and run restore again",
+                          restoring->directory);
     }
     printf("%s: server %" PRIu64 " of the new cluster %016" PRIx64
            ", with everything up to revision %" PRIu64 "\n",
@@ -213,7 +212,7 @@ static int finish(struct restoring *restoring)
                "all of them.\n");
     }
     if (restoring->config.members.count > 1 && restoring->asked_revision == 0) {
-        printf("The cluster cannot begin without server %" PRIu64 ", which is its first leader.\n",
+        printf("The cluster cannot start without server %" PRIu64 ", which is its first leader.\n",
                first_member(restoring));
     }
     return EXIT_DONE;
@@ -249,7 +248,8 @@ static int read_header(struct restoring *restoring, char *error, size_t error_si
     restoring->revision = restoring->asked_revision;
     if (restoring->revision != 0 && restoring->revision <= index) {
         (void)snprintf(error, error_size,
-                       "%s: has revisions up to %" PRIu64 "; --new-revision must be above every "
+                       "%s: contains revisions up to %" PRIu64
+                       "; --new-revision must be above every "
                        "revision that a client has seen",
                        restoring->file.path, index);
         return KV_ERR_INVALID;
@@ -290,8 +290,8 @@ static bool lacks_members(const struct options *options, char *error, size_t err
         return false;
     }
     (void)snprintf(error, error_size,
-                   "%.200s has `join` and no `cluster`, so it does not say who the members of the "
-                   "new cluster are. Restore every server with the same --cluster, which lists all "
+                   "%.200s has `join` and no `cluster`, so the members of the new cluster are "
+                   "unknown. Restore every server with the same --cluster, which lists all "
                    "of them. Or restore only the others, and add this one afterwards, with an "
                    "empty directory: `kvapp client member add`",
                    is_in_file ? file->path : "the environment");
@@ -304,7 +304,7 @@ int restore_main(const struct options *options)
         (void)fprintf(stderr, "kvapp restore: %s\n", at->text);
     }
     if (options->argument_count != 1) {
-        return tool_error("restore", EXIT_USAGE, "name one backup: kvapp restore FILE");
+        return tool_error("restore", EXIT_USAGE, "specify one backup: kvapp restore FILE");
     }
     char error[SERVER_MISTAKE_SIZE];
     if (lacks_members(options, error, sizeof error)) {

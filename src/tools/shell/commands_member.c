@@ -63,7 +63,7 @@ static bool parse_member(struct cli *cli, struct slice word, struct listed_membe
     }
     (void)output_usage(&cli->output, "Error: %s",
                        err != 0 ? error
-                                : "give one member as ID=HOST:PORT, such as 4=127.0.0.1:8083");
+                                : "specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083");
     return false;
 }
 
@@ -327,9 +327,10 @@ static enum exit_status join(struct cli *cli, const struct kvapp_peers *peers, u
                              const struct listed_member *new)
 {
     if (takes_address(peers, old, new) && member_output_find(peers, old)->connected) {
-        return output_usage(&cli->output,
-                            "Error: node %llu still runs at %s; stop it, and run this again",
-                            (unsigned long long)old, new->address);
+        return output_usage(
+            &cli->output,
+            "Error: node %llu is still running at %s; stop it, then run this command again",
+            (unsigned long long)old, new->address);
     }
     struct kvapp_edit edits[2];
     const struct kvapp_change change = {.edits = edits,
@@ -361,11 +362,11 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call, ui
                             (unsigned long long)old);
     }
     if (there != NULL && there->voter && member_output_find(&peers, old) != NULL) {
-        return output_usage(
-            &cli->output,
-            "Error: node %llu is already a voter, so it cannot replace another one; "
-            "'%smember remove %llu' leaves one voter less",
-            (unsigned long long)new->id, output_program(&cli->output), (unsigned long long)old);
+        return output_usage(&cli->output,
+                            "Error: node %llu is already a voter, so it cannot replace a member; "
+                            "to only remove the old one, run '%smember remove %llu'",
+                            (unsigned long long)new->id, output_program(&cli->output),
+                            (unsigned long long)old);
     }
     struct kvapp_edit edits[2];
     if (there != NULL && edits_left(&peers, old, new, edits) == 0) {
@@ -398,7 +399,7 @@ static enum exit_status run_replace(struct cli *cli, const struct cli_call *call
     }
     if (old == new.id) {
         return output_usage(&cli->output,
-                            "Error: the new member needs another id than the old one");
+                            "Error: the new member needs a new id; ids are never reused");
     }
     return replace(cli, call, old, &new);
 }
@@ -545,7 +546,7 @@ static int take_snapshot(struct cli *cli, const struct kvapp_peer *peer, json_t 
         (void)fprintf(cli->output.out, "node %llu: a snapshot up to entry %llu is on the disk\n",
                       (unsigned long long)peer->id, (unsigned long long)index);
     } else {
-        (void)fprintf(cli->output.complaints, "Error: node %llu took no snapshot: %s\n",
+        (void)fprintf(cli->output.complaints, "Error: node %llu could not take a snapshot: %s\n",
                       (unsigned long long)peer->id, kvapp_client_error(cli->client));
     }
     return status;

@@ -120,10 +120,10 @@ void member_output_members(struct output *output, const struct kvapp_peers *peer
     }
     text_table_print(&table, output->out);
     if (peers->answered != peers->leader) {
-        (void)fprintf(output->out, "This is what node %llu knows. %s\n",
+        (void)fprintf(output->out, "This is the view of node %llu. %s\n",
                       (unsigned long long)peers->answered,
-                      peers->leader == 0 ? "It reaches no leader."
-                                         : "Its leader does not answer this client.");
+                      peers->leader == 0 ? "It cannot reach a leader."
+                                         : "The leader does not reply to this client.");
     }
 }
 
@@ -179,11 +179,11 @@ void member_output_finished(struct output *output, const struct kvapp_levels *le
     }
     for (size_t i = 0; highest > levels->used && i < levels->peers.count; i++) {
         if (levels->understood[i] == levels->used) {
-            (void)fprintf(output->complaints,
-                          "node %llu at %s runs an older version of kvapp, and others understand "
-                          "feature level %" PRIu32 ": upgrade it, then finish again\n",
-                          (unsigned long long)levels->peers.at[i].id, levels->peers.at[i].address,
-                          highest);
+            (void)fprintf(
+                output->complaints,
+                "node %llu at %s runs an older version of kvapp, while other members support "
+                "feature level %" PRIu32 ": upgrade it, then run `upgrade finish` again\n",
+                (unsigned long long)levels->peers.at[i].id, levels->peers.at[i].address, highest);
         }
     }
 }
@@ -226,14 +226,14 @@ static void print_spare(FILE *out, const struct kvapp_voters *voters)
 static void print_meanwhile(FILE *out, const struct kvapp_plan *plan)
 {
     if (!plan->joint) {
-        (void)fprintf(out, "Meanwhile:  as now, since the change is a single log entry\n");
+        (void)fprintf(out, "Meanwhile:  no different, since the change is a single log entry\n");
         return;
     }
     uint32_t before = spare(&plan->before);
     uint32_t after = spare(&plan->after);
-    (void)fprintf(out, "Meanwhile:  both of these must have their quorum; ");
+    (void)fprintf(out, "Meanwhile:  both the old and the new voters need a quorum; ");
     if (plan->before.ready < plan->before.quorum || plan->after.ready < plan->after.quorum) {
-        (void)fprintf(out, "one of them has too few\n");
+        (void)fprintf(out, "one set has too few ready\n");
     } else {
         (void)fprintf(out, "%" PRIu32 " may fail\n", before < after ? before : after);
     }

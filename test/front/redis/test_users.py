@@ -182,7 +182,7 @@ def a_client_that_has_not_logged_in_can_only_send_short_requests(env):
     with native.Connection(server.client_address) as stranger:
         stranger.send(data[:500000])
         reply = stranger.receive()
-        expect((reply.id, "a name and a password are needed") == (1, reply.error[-32:]),
+        expect((reply.id, "this cluster requires a password") == (1, reply.error[-32:]),
                "half of a large request", reply)
         stranger.send(data[500000:] + native.login_request(2, b"default", SECRET.encode()) + data)
         expect_equal([stranger.receive().status for _ in range(2)], [0, 0], "after the login")
@@ -374,7 +374,7 @@ def kvapps_own_clients_have_the_same_users(env):
         expect_equal(admin.ask("ACL", "SETUSER", "default", "resetpass"), b"OK", "no password")
         admin.ask("ACL", "USERS")
     missing = env.client(cluster, "get", "orders:1")
-    expect(missing.returncode != 0 and b"a name and a password are needed" in missing.stderr,
+    expect(missing.returncode != 0 and b"this cluster requires a password" in missing.stderr,
            "without a login", missing.stderr)
     wrong = shell(env, cluster, "app", "get", "orders:1", password="wrong")
     expect(wrong.returncode != 0 and b"password is wrong" in wrong.stderr, "a wrong password",

@@ -589,12 +589,12 @@ static void status_says_that_the_list_of_servers_is_old(void **state)
     fake_client_set_members(fixture->cli.client, three, 3);
     fake_client_set_peers(fixture->cli.client, &peers, 0);
     assert_non_null(strstr(run(fixture, "status"),
-                           "No member is at 127.0.0.1:8080 any more. Name these in --cluster: "
+                           "127.0.0.1:8080 is no longer a member. Update --cluster to: "
                            "2=127.0.0.1:8081,3=127.0.0.1:8082\n"));
     /* The servers have other names among themselves than for this client. */
     peers.at[1] = (struct kvapp_peer){.id = 3, .address = "kv3:8080"};
     fake_client_set_peers(fixture->cli.client, &peers, 0);
-    assert_null(strstr(run(fixture, "status"), "any more"));
+    assert_null(strstr(run(fixture, "status"), "no longer"));
 }
 
 static void json_status_shows_the_leader_of_the_highest_term(void **state)

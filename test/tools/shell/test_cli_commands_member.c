@@ -117,7 +117,7 @@ static void roles_show_joint_changes(void **state)
                         " 2  h:2      leaving voter      yes               5       -\n"
                         " 3  h:3      joining voter      no                0       -\n"
                         " 4  h:4      permanent learner  no                0       -\n"
-                        "This is what node 1 knows. It reaches no leader.\n");
+                        "This is the view of node 1. It cannot reach a leader.\n");
 }
 
 static void changes_are_sent_and_their_result_is_printed(void **state)
@@ -150,14 +150,14 @@ static void a_dry_run_shows_how_many_members_may_fail(void **state)
         run(fixture, "member remove 3 --dry-run"),
         "Now:        3 voters (1, 2, 3 not connected), of which 2 must answer; 2 are ready, so 0 "
         "may fail\n"
-        "Meanwhile:  both of these must have their quorum; 0 may fail\n"
+        "Meanwhile:  both the old and the new voters need a quorum; 0 may fail\n"
         "Afterwards: 2 voters (1, 2), of which 2 must answer; 2 are ready, so 0 "
         "may fail\n");
     assert_string_equal(
         run(fixture, "member add 4=h:4 --dry-run"),
         "Now:        3 voters (1, 2, 3 not connected), of which 2 must answer; 2 are ready, so 0 "
         "may fail\n"
-        "Meanwhile:  as now, since the change is a single log entry\n"
+        "Meanwhile:  no different, since the change is a single log entry\n"
         "Afterwards: 3 voters (1, 2, 3 not connected), of which 2 must answer; 2 are ready, so 0 "
         "may fail\n"
         "Later:      4 voters, of which 3 must answer, once the learners have "
@@ -235,12 +235,13 @@ static void a_known_member_must_start_with_its_old_directory(void **state)
         run(fixture, "member replace 3 4=h:4"),
         "node 4 has stored 0 of 90 entries\n"
         "node 4 is not connected; start it with its own data directory:\n"
-        "    kvapp server --node-id 4 --bind h:4 --join h:1 --data-dir data4\n"
+        "    kvapp server --node-id 4 --bind h:4 --join h:1 --data-dir DIR\n"
         "As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n"
         "    node-id = 4\n"
         "    bind = h:4\n"
         "    join = h:1\n"
-        "If it is running, it has another directory, so the cluster rejects it. If its own one is "
+        "If it is already running, the cluster rejects it because its data directory is a "
+        "different one. If the original is "
         "lost, add a server with a new id.\n"
         "Error: node 4 has not caught up; run the same command again to continue\n");
 }
@@ -255,10 +256,10 @@ static void a_replacement_has_a_dry_run(void **state)
     assert_string_equal(run(fixture, "member replace 3 2=h:9"),
                         "Error: node 2 is already a member, at h:2\n");
     assert_string_equal(run(fixture, "member replace 3 2=h:2"),
-                        "Error: node 2 is already a voter, so it cannot replace another one; "
-                        "'member remove 3' leaves one voter less\n");
+                        "Error: node 2 is already a voter, so it cannot replace a member; "
+                        "to only remove the old one, run 'member remove 3'\n");
     assert_string_equal(run(fixture, "member replace 3 3=h:9"),
-                        "Error: the new member needs another id than the old one\n");
+                        "Error: the new member needs a new id; ids are never reused\n");
 }
 
 static void a_change_with_unknown_outcome_is_reported(void **state)
@@ -307,7 +308,7 @@ static void leader_transfer_and_snapshot_work(void **state)
     assert_string_equal(run(fixture, "snapshot"),
                         "node 1: a snapshot up to entry 90 is on the disk\n"
                         "node 2: a snapshot up to entry 90 is on the disk\n"
-                        "Error: node 3 took no snapshot: h:3 does not answer\n");
+                        "Error: node 3 could not take a snapshot: h:3 does not answer\n");
     assert_int_equal(fixture->exit_status, EXIT_NO_ANSWER);
     fixture->cli.output.json = true;
     assert_string_equal(run(fixture, "leader transfer 3"), "{\"ok\":true,\"leader\":3}\n");
@@ -353,8 +354,8 @@ static void an_upgrade_by_an_older_leader_names_what_is_missing(void **state)
     (void)fclose(out);
     assert_string_equal(fixture->text,
                         "OK, the cluster works at feature level 5\n"
-                        "node 2 at h:2 runs an older version of kvapp, and others understand "
-                        "feature level 6: upgrade it, then finish again\n");
+                        "node 2 at h:2 runs an older version of kvapp, while other members support "
+                        "feature level 6: upgrade it, then run `upgrade finish` again\n");
 }
 
 static void a_server_without_applied_entries_takes_no_snapshot(void **state)

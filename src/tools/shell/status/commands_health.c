@@ -89,13 +89,13 @@ static void compare_clusters(struct cluster_health *health, const struct kvapp_m
         first = first == NULL ? member : first;
         if (member->cluster_id != first->cluster_id) {
             struct kvapp_finding finding = {.member = member->id, .problem = OTHER_CLUSTER};
-            (void)snprintf(finding.sentence, sizeof finding.sentence,
-                           "node %llu at %.120s and node %llu at %.120s belong to different "
-                           "clusters, so they do not have the same keys. Take one of them out of "
-                           "--cluster, or make it a member of the other's cluster, with an empty "
-                           "data directory: `kvapp client member add` says how",
-                           (unsigned long long)first->id, first->address,
-                           (unsigned long long)member->id, member->address);
+            (void)snprintf(
+                finding.sentence, sizeof finding.sentence,
+                "node %llu at %.120s and node %llu at %.120s belong to different "
+                "clusters, so their keys differ. Remove one of them from --cluster, or add it to "
+                "the other's cluster with an empty data directory (`kvapp client member add`)",
+                (unsigned long long)first->id, first->address, (unsigned long long)member->id,
+                member->address);
             add_finding(health, &finding);
         }
     }
@@ -214,7 +214,7 @@ static void print_verdict(FILE *out, const struct cluster_health *health, const 
         (void)fprintf(out, "The cluster has a leader, but does not serve this client (%s); %s\n",
                       failure, advice_for(KV_ERR_TIMEOUT, failure, false));
     } else if (health->serves_reads && health->serves_writes && has_other_cluster(health)) {
-        (void)fputs("The servers are not one cluster\n", out);
+        (void)fputs("The servers belong to different clusters\n", out);
     } else if (health->serves_writes && overview->numbers[OVERVIEW_LINKS] > 0) {
         (void)fprintf(out,
                       "OK, the cluster follows %s, so its %s keys are read-only until the "
