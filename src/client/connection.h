@@ -43,6 +43,7 @@ struct connection {
     char address[ADDRESS_SIZE_MAX]; /* "host:port" as configured or as a server named it */
     struct io_address peer; /* the server's address when last connected; size 0: not resolved yet */
     const struct io_tls *tls; /* NULL: a plain connection */
+    bool was_denied; /* The last attempt reached the server, but TLS or the login failed. */
     struct io_stream *stream;
     struct io_dial dial;
     struct io_receive receive;

@@ -125,10 +125,12 @@ void endpoint_explain_unreachable(struct kvapp_client *client)
 {
     char text[sizeof client->error];
     size_t size = 0;
+    bool is_denied = false;
     text[0] = '\0';
     for (size_t i = 0; i < client->endpoint_count && size < sizeof text; i++) {
         const struct endpoint *endpoint = &client->endpoints[i];
         const char *reason = reason_of(endpoint);
+        is_denied |= endpoint->connection.was_denied || endpoint->status_refusal == KV_ERR_LOGIN;
         /* Neighbours in the list with the same reason share the text. */
         const bool is_shared =
             i + 1 < client->endpoint_count && strcmp(reason, reason_of(endpoint + 1)) == 0;
@@ -137,7 +139,8 @@ void endpoint_explain_unreachable(struct kvapp_client *client)
                             is_shared ? "" : reason, is_shared ? "" : ")");
         size += more > 0 ? (size_t)more : 0;
     }
-    client_explain(client, "no server could be reached: %s", text);
+    client_explain(client, "%s: %s", is_denied ? "cannot log in" : "no server could be reached",
+                   text);
 }
 
 /* Returns why the client has no connection to the leader that a server has named last, or NULL. An

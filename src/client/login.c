@@ -32,6 +32,7 @@ void login_begin(struct endpoint *endpoint)
 /* No other server would accept the login either, so the waiting requests fail at once. */
 static void refused(struct endpoint *endpoint, int status, struct slice text)
 {
+    endpoint->connection.was_denied = true;
     struct kvapp_client *client = endpoint->client;
     const char *user = client->access->user;
     char reason[sizeof endpoint->connection.close_reason];

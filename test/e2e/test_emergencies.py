@@ -23,13 +23,13 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp
 from cluster import (CLIENT_OFFSET, ELECTIONS, HTTP_OFFSET, REPORTS, SMALL_SEGMENTS, Environment,
                      Server, die_with_parent, environment_of)
-from tap import case, expect, expect_equal, run, wait_until
+from tap import case, expect, expect_equal, release_of, run, wait_until
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
 PASSWORD = "the administrator's password"
 LEAKED = "leaked-password"
-WAIT_S = 60
+WAIT_S = 40
 
 
 class Site:
@@ -110,7 +110,7 @@ class Site:
 
     def redis(self, host: str, user: str = "admin", password: str = PASSWORD) -> resp.Connection:
         connection = resp.Connection(f"{host}:{self.port + CLIENT_OFFSET}", WAIT_S, tls=self.tls)
-        expect_equal(connection.ask("AUTH", user, password), "OK", "the login")
+        expect_equal(connection.ask("AUTH", user, password), b"OK", "the login")
         return connection
 
     def https(self, host: str, port: int) -> http.client.HTTPSConnection:
@@ -236,15 +236,18 @@ def a_dead_server_is_replaced(env: Environment) -> None:
 
 @case(timeout=120)
 def a_full_cluster_accepts_writes_again(env: Environment) -> None:
-    with site_of(env, "--memory-max", "12M", "--changes-stream", "changes") as site, \
+    env.binary = release_of(env)  # A sanitizer's own memory would count toward the limit.
+    with site_of(env, "--changes-stream", "changes") as site, \
             site.redis(HOSTS[0]) as admin, \
             contextlib.closing(site.https(HOSTS[0], site.etcd_port)) as gateway:
         value = b"v" * 100_000
         token = log_in(gateway, "admin", PASSWORD)
-        for _ in range(20):
+        for _ in range(80):
             expect("header" in post(gateway, "kv/put", etcd_put(value), token), "a put")
         for _ in range(22):
             admin.ask("MSET", *[word for number in range(500) for word in (f"k{number}", 1)])
+        usual = int(re.findall(rb"used_memory:(\d+)", admin.ask("INFO", "memory"))[0])
+        site.paste(f"kvapp client config set memory-max {usual // 2**20 + 16}M")
         numbers = iter(range(10_000))
 
         def write() -> Any:
@@ -252,7 +255,7 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
 
         def fill() -> None:
             def is_full() -> bool:
-                while write() == "OK":
+                while write() == b"OK":
                     pass
                 return "memory_full" in site.attempt(health)[1]
             wait_until(is_full, WAIT_S, "the memory is full")
@@ -273,7 +276,7 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
         for command in (compact, delete, limit):
             fill()
             site.paste(command)
-            wait_until(lambda: write() == "OK", WAIT_S, "writes resume after " + command)
+            wait_until(lambda: write() == b"OK", WAIT_S, "writes resume after " + command)
         expect(used("used_memory_etcd_history") < 3 * len(value), "the history is compacted")
         expect_equal(admin.ask("EXISTS", "cache:0", "k1"), 1, "keys that are left")
         wait_until(lambda: site.attempt(health)[0] == 0, WAIT_S, "the cluster is healthy")
@@ -296,7 +299,7 @@ def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
         wait_until(lambda: site.voters() == [1, 4], WAIT_S, "the new server votes")
         with site.redis("127.0.0.14", "app", LEAKED) as app:
             expect_equal(app.ask("GET", "planet"), b"earth", "the key")
-            expect_equal(app.ask("SET", "planet", "mars"), "OK", "a write")
+            expect_equal(app.ask("SET", "planet", "mars"), b"OK", "a write")
 
 
 @case(timeout=120)

@@ -98,7 +98,7 @@ def a_password_with_a_likely_typo_works_and_is_reported(env: Environment) -> Non
     server = env.cluster(size=1, arguments=["--config", str(config)], start=False).servers[0]
     server.start()
     logged(server, READY)
-    expect_equal(resp.ask(server.client_address, "AUTH", "secret "), "OK", "the login")
+    expect_equal(resp.ask(server.client_address, "AUTH", "secret "), b"OK", "the login")
     server.process.send_signal(signal.SIGHUP)
     wait_until(lambda: server.log().count("--requirepass-file: the password") == 2, 20,
                "warnings at the start and after the reload")
