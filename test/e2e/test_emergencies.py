@@ -6,6 +6,7 @@ the port numbers are replaced. Also: what an operator sees without credentials, 
 import base64
 import contextlib
 import http.client
+import itertools
 import json
 import os
 import re
@@ -179,7 +180,8 @@ def a_leaked_password_locks_out_every_protocol(env: Environment) -> None:
         web.request("GET", "/metrics", headers={"Authorization": basic})
         expect(b"kvapp_" in web.getresponse().read(), "the metrics")
         Path("leaked").write_text(LEAKED, encoding="utf-8")
-        shell = stack.enter_context(site.background("kvapp client --user app --password-file leaked"))
+        shell = stack.enter_context(
+            site.background("kvapp client --user app --password-file leaked"))
         stack.enter_context(site.background(
             f"etcdctl --endpoints https://{HOSTS[0]}:{site.port + CLIENT_OFFSET} "
             f"--cacert certs/ca.pem --dial-timeout 30s --user app:{LEAKED} watch k"))
@@ -248,16 +250,18 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
             admin.ask("MSET", *[word for number in range(500) for word in (f"k{number}", 1)])
         usual = int(re.findall(rb"used_memory:(\d+)", admin.ask("INFO", "memory"))[0])
         site.paste(f"kvapp client config set memory-max {usual // 2**20 + 16}M")
-        numbers = iter(range(10_000))
+        numbers = itertools.count()
 
         def write() -> Any:
             return admin.ask("SET", f"cache:{next(numbers)}", value)
 
         def fill() -> None:
             def is_full() -> bool:
-                while write() == b"OK":
+                while (reply := write()) == b"OK":
                     pass
-                return "memory_full" in site.attempt(health)[1]
+                expect("OOM" in str(reply), "the error", reply)
+                status, output = site.attempt(health)
+                return status == 1 and "memory_full" in output and "memory-max" in output
             wait_until(is_full, WAIT_S, "the memory is full")
 
         def used(field: str) -> int:
@@ -266,8 +270,6 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
         health, info, delete, compact, trim, clients, limit = site.procedure(
             "MEMORY.md", "Writes fail with OOM")
         fill()
-        expect("OOM" in str(write()), "the error")
-        expect("memory-max" in site.paste(health, 1), "health names the limit")
         expect_equal(len(site.paste(info).splitlines()), 4, "fields")
         expect("tot-mem=" in site.paste(clients), "the list of clients")
         expect(admin.ask("XLEN", "changes") > 10_500, "the stream is long")
@@ -335,8 +337,8 @@ def client_kill_filters_apply_to_other_protocols(env: Environment) -> None:
             gateway = http.client.HTTPConnection("127.0.0.1", port, timeout=20)
             post(gateway, "kv/range", {"key": "aw=="}, log_in(gateway, user, "pw") if user else "")
             address = "addr=%s:%d " % gateway.sock.getsockname()
-            line, = [one for one in admin.ask("CLIENT", "LIST", "TYPE", "normal").decode().split("\n")
-                     if " " + address in one]
+            lines = admin.ask("CLIENT", "LIST", "TYPE", "normal").decode().splitlines()
+            line, = [one for one in lines if " " + address in one]
             return gateway, dict(field.split("=", 1) for field in line.split(" "))
 
         for name in ("id", "addr", "laddr"):
