@@ -581,8 +581,9 @@ def named_commands_exist(tree):
     rows = "".join(tree.get(path, "") for path in OPTION_ROWS)
     options = dict(re.findall(r'OPTION\(\s*\w+,\s+"([\w-]+)",\s+\w+,\s+(NULL|")', rows))
     valued = {name for name, placeholder in options.items() if placeholder != "NULL"}
-    calls = {name for path in sources(tree, "src/state/machine/*.c")
-             for name in re.findall(r'^ +\{\.name = "([a-z]+)', tree[path], re.MULTILINE)}
+    tables = [*sources(tree, "src/state/*.c"), "src/tools/shell/redis/commands_redis.c"]
+    calls = {name for path in tables for name in re.findall(
+        r'^ +\{(?:\.name = |ROW\()"([a-z]+)', tree.get(path, ""), re.MULTILINE)}
     levels = {"kvapp": names_in(tree, "src/config/subcommand_table.c") | {"help"},
               "client": names_in(tree, "src/tools/shell/commands.c") | calls,
               "member": names_in(tree, "src/tools/shell/commands_member.c"), "leader": {"transfer"}}
