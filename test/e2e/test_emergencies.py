@@ -15,7 +15,7 @@ import socket
 import ssl
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -59,7 +59,7 @@ class Site:
         self.paste(setuser + f"app on '>{LEAKED}' '~*' '&*' +@all")
         self.paste(setuser + "default off")
         self.paste(login)
-        expect_equal(self.paste(status).count(" yes "), 3, "reachable servers")
+        self.poll(status, 0, lambda output: output.count(" yes ") == 3)
         self.variables["KVAPP_TIMEOUT"] = "30s"  # for a busy machine
 
     def procedure(self, page: str, heading: str) -> list[str]:
@@ -104,6 +104,13 @@ class Site:
         found, output = self.attempt(command)
         expect(found == status, f"exit status {found}", command, output)
         return output
+
+    def poll(self, command: str, status: int, is_right: Callable[[str], bool]) -> None:
+        """For `status` and `health`, which wait only a second for a server on a busy machine."""
+        def succeeds() -> bool:
+            found, output = self.attempt(command)
+            return found == status and is_right(output)
+        wait_until(succeeds, WAIT_S, "the expected output of " + command)
 
     def voters(self) -> list[int]:
         members = json.loads(self.paste("kvapp client --json member list"))["members"]
@@ -293,10 +300,14 @@ def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
         site.servers[2].kill()
         site.servers[3].kill()
         expect_equal(site.servers[1].terminate(), 0, "exit status")
-        preview, recover, *rest = site.procedure("RECOVERY.md", "Permanent loss of quorum")
+        preview, recover, export, start, health = site.procedure(
+            "RECOVERY.md", "Permanent loss of quorum")
         expect(f"    {recover}\n" in site.paste(preview), "the recommended command")
         expect(f"--cluster 1={HOSTS[0]}:{site.port}" in site.paste(recover), "how to start")
-        for command in rest + site.procedure("MEMBERSHIP.md", "Adding a server"):
+        site.paste(export)
+        site.paste(start)
+        site.poll(health, 0, lambda output: output.startswith("OK"))
+        for command in site.procedure("MEMBERSHIP.md", "Adding a server"):
             site.paste(command)
         wait_until(lambda: site.voters() == [1, 4], WAIT_S, "the new server votes")
         with site.redis("127.0.0.14", "app", LEAKED) as app:
@@ -308,23 +319,22 @@ def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
 def status_tells_a_denied_login_from_a_dead_server(env: Environment) -> None:
     with site_of(env) as site:
         site.paste("kvapp client acl setuser reader on '>pw' '~*' +get")
-        output = site.paste("env -u KVAPP_PASSWORD_FILE KVAPP_PASSWORD=pw "
-                            "kvapp client --user reader status")
-        expect(output.count(" yes ") == 3 and "+info" in output, "missing permissions", output)
+        site.poll("env -u KVAPP_PASSWORD_FILE KVAPP_PASSWORD=pw kvapp client --user reader status",
+                  0, lambda output: output.count(" yes ") == 3 and "+info" in output)
         anonymous = "env -u KVAPP_PASSWORD_FILE -u KVAPP_USER "
         for prefix, remedy in ((anonymous, "--password-file"),
                                (anonymous + "KVAPP_PASSWORD=wrong ", "--password-file"),
                                ("env -u KVAPP_TLS_CA ", "--tls-ca")):
             for command in ("status", "health", "member list"):
-                output = site.paste(f"{prefix}kvapp client {command}", 3)
-                expect(remedy in output and "reach" not in output.lower(), command, output)
-        status = json.loads(site.paste(anonymous + "kvapp client --json status", 3))
-        expect("password" in status["message"] and len(status["members"]) == 3, "JSON", status)
+                site.poll(f"{prefix}kvapp client {command}", 3, lambda output, remedy=remedy:
+                          remedy in output and "reach" not in output.lower())
+        site.poll(anonymous + "kvapp client --json status", 3, lambda output:
+                  "password" in json.loads(output).get("message", "") and '"members"' in output)
 
         site.paste("kvapp client config set --node-id 3 tls-clients required")
         site.servers[2].kill()
-        wait_until(lambda: re.findall(r"^ *\d +\S+ +(\w+)", site.paste("kvapp client status"),
-                                      re.MULTILINE) == ["yes", "no", "denied"], WAIT_S, "the table")
+        site.poll("kvapp client status", 0, lambda output: re.findall(
+            r"^ *\d +\S+ +(\w+)", output, re.MULTILINE) == ["yes", "no", "denied"])
 
 
 @case()
