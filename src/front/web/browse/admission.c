@@ -160,6 +160,7 @@ static bool log_in_to_etcd(struct viewer *viewer, const struct items *auth,
     }
     set_name(viewer, name);
     connection->user = viewer->name;
+    client_note_user(connection, name);
     return true;
 }
 
