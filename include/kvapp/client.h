@@ -630,9 +630,10 @@ enum kvapp_activity_kind {
     KVAPP_ACTIVITY_PREFIX_MEMORY = 7, /* The prefix usually ends with : or /. Prefixes may nest. */
     KVAPP_ACTIVITY_TYPE_MEMORY = 8,   /* The name is a Redis type, "etcd" or "etcd history". */
     KVAPP_ACTIVITY_MEMORY_SCAN = 9,   /* the progress of the scan that produces kinds 5 to 8 */
+    KVAPP_ACTIVITY_OMITTED = 10,      /* a database with keys that the user may not access */
 };
 
-/* The database number of etcd's keyspace in kinds 6 to 8. */
+/* The database number of etcd's keyspace in kinds 6 and above. */
 enum { KVAPP_ACTIVITY_ETCD_DATABASE = 255 };
 
 struct kvapp_activity_entry {

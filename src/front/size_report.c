@@ -79,12 +79,17 @@ static bool has_equal_child(const struct breakdown *breakdown, size_t level,
     return false;
 }
 
+static uint32_t database_of(unsigned keyspace)
+{
+    return keyspace == KEYSPACE_ETCD ? ACTIVITY_ETCD_DATABASE : keyspace;
+}
+
 /* The entries borrow their names from the scan. */
 static void list_scan(struct entry_list *list, const struct memory_scan *scan)
 {
     const struct breakdown *breakdown = &scan->breakdown;
     const bool is_etcd = scan->keyspace == KEYSPACE_ETCD;
-    const uint32_t database = is_etcd ? ACTIVITY_ETCD_DATABASE : scan->keyspace;
+    const uint32_t database = database_of(scan->keyspace);
     for (size_t i = 0; i < breakdown->largest_keys.count; i++) {
         const struct key_group *key = &breakdown->largest_keys.at[i];
         list_add(list, &(struct activity_entry){
@@ -162,10 +167,14 @@ void size_report_put(struct size_report *report, uint32_t keyspaces,
         node_wake(front->node);
     }
     for (unsigned i = 0; i < KEYSPACES; i++) {
+        const uint64_t stored = stored_records(view_keys(front->node), i);
         if ((keyspaces >> i & 1) == 0) {
+            if (stored > 0) {
+                list_add(&list, &(struct activity_entry){.kind = ACTIVITY_OMITTED,
+                                                         .database = database_of(i)});
+            }
             continue;
         }
-        const uint64_t stored = stored_records(view_keys(front->node), i);
         const uint64_t visited = list_keyspace(&list, report, i);
         const bool is_complete = report->results[i].is_known || stored == 0;
         progress.numbers[0] += visited;

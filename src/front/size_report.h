@@ -3,8 +3,8 @@
  * types. A request starts a pass over all keyspaces, and gets the results of the last pass, or what
  * the first pass has found so far.
  *
- * All users share the passes. Results are kept for each keyspace, so that nothing in a response
- * depends on the keyspaces that its user may not enter.
+ * All users share the passes. Results are kept for each keyspace, so that a response reveals
+ * nothing about the keyspaces that its user may not enter, except which are in use. So does INFO.
  */
 #ifndef FRONT_SIZE_REPORT_H
 #define FRONT_SIZE_REPORT_H

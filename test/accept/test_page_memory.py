@@ -122,4 +122,27 @@ def a_restricted_user_logs_in_and_uses_the_keyboard(env: Environment):
         browser.wait(HAS_TEXT, "#value", "app:b:1")
 
 
+@case(timeout=120)
+def an_etcd_user_finds_the_keys_that_the_status_page_omits(env: Environment):
+    server = etcd.cluster(env, size=1).servers[0]
+    for key in b"/app/one", b"/app/two", b"/secret":
+        etcd.post(server, "kv/put", {"key": key, "value": b"value of " + key})
+    for words in ("user add root:pw", "user grant-role root root", "role add app",
+                  "role grant-permission app read --prefix /app/", "user add app:pw",
+                  "user grant-role app app", "auth enable"):
+        etcd.ctl(server, *words.split())
+    with opened(env, "http://%s/" % server.http_address, may_fail=True) as browser:
+        browser.run("document.querySelector('#activity').open = true")
+        browser.wait(HAS_TEXT, "#activity", "Keys in etcd are omitted")
+        browser.open("http://%s/memory.html" % server.http_address)
+        browser.wait(HAS_TEXT, "#progress", "only on the etcd tab")
+        click_link(browser, "#keyspaces", "etcd")
+        log_in(browser, "app", "pw")
+        wait_for_scan(browser, "etcd")
+        text = browser.text("main")
+        expect("2 keys" in text and "secret" not in text, "its keys", text)
+        click_link(browser, "#groups", "/app/two")
+        browser.wait(HAS_TEXT, "#value", "value of /app/two")
+
+
 run()

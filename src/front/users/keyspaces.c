@@ -25,20 +25,26 @@ bool keyspaces_may_select(const struct client_connection *connection, unsigned d
                       &place) == USER_MAY;
 }
 
-/* While a command is suspended, only the number of records of users and roles is known. */
-static bool may_have_etcd_users(const struct kv *kv)
+static bool may_have_etcd_users(const struct kvapp_node *node)
 {
-    const struct map *map = kv_map(kv);
-    return map != NULL ? auth_facts(auth_items(map)).enabled != 0
-                       : kv_database_counts(kv, ETCD_AUTH_DATABASE).stored > 0;
+    const struct map *map = view_map(node);
+    if (map != NULL) {
+        return auth_facts(auth_items(map)).enabled != 0;
+    }
+    /* A suspended command leaves only the number of records of users and roles, and a snapshot
+     * that is being loaded leaves nothing. */
+    const struct kv *kv = view_keys(node);
+    return kv_map(kv) != NULL || kv_database_counts(kv, ETCD_AUTH_DATABASE).stored > 0;
 }
 
 uint32_t keyspaces_of(const struct client_connection *connection)
 {
-    struct front *front = connection->front;
+    const struct acl_rights rights =
+        acl_rights_of_account(login_accounts(connection), connection->account);
+    /* A backup has all etcd keys, but a visitor of the HTTP port may not reach the client port. */
+    const bool ignores_roles = rights.may_back_up && !connection->port->is_http;
     const bool may_use_etcd =
-        !may_have_etcd_users(view_keys(front->node)) &&
-        acl_rights_of(front, slice_of_string(connection->account->name)).may_use_etcd;
+        rights.may_use_etcd && (ignores_roles || !may_have_etcd_users(connection->front->node));
     uint32_t keyspaces = (uint32_t)may_use_etcd << KEYSPACE_ETCD;
     for (unsigned i = 0; i < DATABASES; i++) {
         keyspaces |= (uint32_t)keyspaces_may_select(connection, i) << i;

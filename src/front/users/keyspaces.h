@@ -6,8 +6,8 @@
 
 bool keyspaces_may_select(const struct client_connection *connection, unsigned database);
 
-/* Returns a bit for each keyspace of state/machine/memory_scan.h. etcd's needs +kv.etcd, and is
- * closed to all ACL users after `auth enable`. The server must have loaded its data. */
+/* Returns a bit for each keyspace of state/machine/memory_scan.h. etcd's needs +kv.etcd, and after
+ * `auth enable` also the ability to take a backup. The server must have loaded its data. */
 uint32_t keyspaces_of(const struct client_connection *connection);
 
 #endif

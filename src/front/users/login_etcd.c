@@ -19,22 +19,28 @@ static bool may_run(const struct accounts *accounts, const struct account *accou
 
 struct acl_rights acl_rights_of(struct front *front, struct slice name)
 {
+    const struct accounts *accounts = login_present_accounts(front);
+    return acl_rights_of_account(accounts, accounts_find(accounts, name));
+}
+
+struct acl_rights acl_rights_of_account(const struct accounts *accounts,
+                                        const struct account *account)
+{
     static const struct command_row etcd = {.name = "kv.etcd"};
     static const struct command_row sync = {.name = "sync"};
     static const struct command_row config = {.name = "config|set"};
     static const struct command_row info = {.name = "info"};
-    const struct accounts *accounts = login_present_accounts(front);
-    const struct account *account = accounts_find(accounts, name);
     if (account == NULL || (account->user->flags & USER_ON) == 0) {
         return (struct acl_rights){0};
     }
     const struct buf *passwords = &account->user->passwords;
+    const bool may_back_up = may_run(accounts, account, &sync, true);
     return (struct acl_rights){
         .is_on = true,
         .is_open = user_is_open(account->user),
         .may_use_etcd = may_run(accounts, account, &etcd, false),
-        .may_administer =
-            may_run(accounts, account, &sync, true) && may_run(accounts, account, &config, false),
+        .may_back_up = may_back_up,
+        .may_administer = may_back_up && may_run(accounts, account, &config, false),
         .may_monitor = may_run(accounts, account, &info, false),
         .stamp = hash_bytes_seeded(passwords->data, passwords->size,
                                    2 * account->create + user_is_open(account->user)),

@@ -9,12 +9,16 @@ struct acl_rights {
     bool is_on;
     bool is_open;        /* Any password is right. */
     bool may_use_etcd;   /* +kv.etcd */
+    bool may_back_up;    /* +sync %R~* */
     bool may_administer; /* what backups and changes of members need */
     bool may_monitor;    /* +info */
     uint64_t stamp;      /* changes with the passwords */
 };
 
 struct acl_rights acl_rights_of(struct front *front, struct slice name);
+/* The same without updating the users, which could replace a connection's account. */
+struct acl_rights acl_rights_of_account(const struct accounts *accounts,
+                                        const struct account *account);
 
 /* Whether etcd's own authentication has this user, or the state cannot be read at the moment. */
 bool etcd_user_may_exist(const struct front *front, struct slice name);

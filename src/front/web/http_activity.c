@@ -17,6 +17,7 @@ static const char *const kinds[] = {
     [ACTIVITY_PREFIX_MEMORY] = "prefix memory",
     [ACTIVITY_TYPE_MEMORY] = "type memory",
     [ACTIVITY_MEMORY_SCAN] = "memory scan",
+    [ACTIVITY_OMITTED] = "omitted",
 };
 
 STATIC_CHECK(sizeof kinds / sizeof kinds[0] == ACTIVITY_KINDS, "each kind has a name");

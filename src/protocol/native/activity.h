@@ -20,6 +20,7 @@ enum activity_kind {
     ACTIVITY_PREFIX_MEMORY,  /* bytes and number of the keys with this prefix */
     ACTIVITY_TYPE_MEMORY,    /* the same for the keys of the type with this name */
     ACTIVITY_MEMORY_SCAN,    /* records that the last four kinds cover, and all records */
+    ACTIVITY_OMITTED,        /* none; the database has keys, but the user may not enter it */
     ACTIVITY_KINDS,
 };
 

@@ -28,6 +28,10 @@ def sum_of(pages: list[dict], name: bytes, member: str = "bytes") -> int:
                if raw(group.get("prefix", group.get("key"))) == name)
 
 
+def basic(user: str) -> dict:
+    return {"Authorization": "Basic " + base64.b64encode(user.encode() + b":pw").decode()}
+
+
 def top(env: Environment, cluster: Cluster, user: str = "default") -> dict:
     done = env.run("client", "--cluster", cluster.text, "--user", user, "--timeout", "60000",
                    "--json", "top", environment={"KVAPP_PASSWORD": "pw"})
@@ -151,7 +155,7 @@ def top_omits_the_keyspaces_that_a_user_may_not_enter(env: Environment):
 
     def look(user: str) -> str:
         """Uses the secret keys, and returns the report of that window."""
-        login = {"Authorization": "Basic " + base64.b64encode(user.encode() + b":pw").decode()}
+        login = basic(user)
         get(server.port + HTTP_OFFSET, "/activity", login)
         send(server, "SELECT 1", "SET secret:one v")
         put(server, b"/secret/a", 10)
@@ -168,7 +172,18 @@ def top_omits_the_keyspaces_that_a_user_may_not_enter(env: Environment):
                  {"app:", "secret:", "/secret/"})
     for words in "user add root:pw", "user grant-role root root", "auth enable":
         etcd.ctl(server, *words.split())
-    expect("/secret" not in json.dumps(top(env, cluster, "wider")), "an ACL user has no etcd role")
+    report = top(env, cluster, "wider")
+    expect("/secret" not in json.dumps(report), "an ACL user has no etcd role")
+    expect_equal([one["omitted"] for one in (before, after, report)],
+                 [{"databases": False, "etcd": False}, {"databases": True, "etcd": True},
+                  {"databases": False, "etcd": True}])
+    send(server, "ACL SETUSER wider +sync")
+    report = top(env, cluster, "wider")
+    expect("/secret/" in {row["prefix"] for row in report["memory_by_prefix"]} and
+           not report["omitted"]["etcd"], "a user who can read them from a backup", report)
+    text = get(server.port + HTTP_OFFSET, "/activity", basic("wider"))[2].decode()
+    expect("/secret" not in text and '"omitted","name":"","database":255' in text,
+           "the HTTP port offers no backups", text)
 
 
 run()

@@ -174,6 +174,26 @@ static void memory_comes_from_the_server_that_has_scanned_most(void **state)
     top_report_done(&report);
 }
 
+static void omitted_keyspaces_are_reported(void **state)
+{
+    (void)state;
+    struct top_report report = {0};
+    const struct kvapp_activity_entry entries[] = {
+        {.kind = KVAPP_ACTIVITY_OMITTED, .database = 3},
+        {.kind = KVAPP_ACTIVITY_OMITTED, .database = KVAPP_ACTIVITY_ETCD_DATABASE},
+    };
+    add(&report, 1, 100, 1, entries, 2);
+    expect_text(&report, SIZE_MAX,
+                "1 of 1 servers, 30 reads/s, 10 writes/s, 5 keys\n"
+                "Some databases are omitted: they need +select.\n"
+                "etcd keys are omitted: they need +kv.etcd, and +sync after `auth enable`.\n"
+                "etcd users can see their keys on the console's Memory tab.\n");
+    top_report_clear(&report);
+    add(&report, 1, 101, 1, entries, 0);
+    expect_text(&report, SIZE_MAX, "1 of 1 servers, 30 reads/s, 10 writes/s, 5 keys\n");
+    top_report_done(&report);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -182,6 +202,7 @@ int main(void)
         cmocka_unit_test(commands_show_what_has_changed_since_the_last_answer),
         cmocka_unit_test(tables_share_the_lines_of_the_terminal),
         cmocka_unit_test(memory_comes_from_the_server_that_has_scanned_most),
+        cmocka_unit_test(omitted_keyspaces_are_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

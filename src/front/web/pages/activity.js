@@ -4,6 +4,7 @@ import { element, fetchData, formatBytes, formatCount, show, sleep } from './com
 
 const PERIOD_MS = 1000;
 const ROWS_MAX = 10;
+const ETCD_DATABASE = 255;
 const TYPES = ['string', 'hash', 'set', 'zset', 'list', 'stream'];
 
 function makeTable(title, heads, rows) {
@@ -75,11 +76,20 @@ function makeCommands(answer, before) {
         ({ name, count }, at) => [name, formatCount(count / seconds), `${shares[at]} %`]));
 }
 
+function makeOmissions({ entries }) {
+    const names = entries.filter(({ kind }) => kind === 'omitted')
+        .map(({ database }) => (database === ETCD_DATABASE ? 'etcd' : `database ${database}`));
+    return names.length === 0 ? null : element('p', { class: 'quiet' },
+        `Keys in ${names.join(', ')} are omitted here. A user who may read them can see them on `,
+        'the ', element('a', { href: 'memory.html' }, 'Memory'), ' tab.');
+}
+
 function showActivity(place, answer, before) {
     show(place,
         element('p', { class: 'quiet' }, `Sampled client activity on node ${answer.id}. `,
             'Each member reports its own clients, and ', element('code', {},
                 'kvapp client top'), ' covers all members.'),
+        makeOmissions(answer),
         element('div', { class: 'grid' },
             makeRates('Busiest keys', 'key', answer), makeRates('Prefixes', 'prefix', answer),
             makeSizes(answer), makeRates('Clients', 'client', answer),

@@ -71,7 +71,7 @@ function drawProgress(tree) {
         scans.some(({ total }) => total === undefined)
             ? 'Only the keys that you may read are counted. ' : null,
         state.db === undefined && overview.etcd_has_users
-            ? 'etcd has its own users, so it is only on its own tab.' : null];
+            ? 'etcd keys need an etcd login, and appear only on the etcd tab.' : null];
 }
 
 // After a step up, the focus goes to the row that the user came from.

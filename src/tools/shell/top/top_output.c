@@ -167,12 +167,30 @@ static void print_types(FILE *out, const struct top_table *types)
     buf_done(&line);
 }
 
+/* Returns the number of lines, which fit 80 columns. */
+static size_t print_omissions(FILE *out, const struct top_report *report)
+{
+    size_t lines = 0;
+    if (report->omits_databases) {
+        (void)fputs("Some databases are omitted: they need +select.\n", out);
+        lines++;
+    }
+    if (report->omits_etcd) {
+        (void)fputs("etcd keys are omitted: they need +kv.etcd, and +sync after `auth enable`.\n"
+                    "etcd users can see their keys on the console's Memory tab.\n",
+                    out);
+        lines += 2;
+    }
+    return lines;
+}
+
 void top_output_text(FILE *out, const struct top_report *report, size_t lines)
 {
     const struct top_table *types = &report->tables[TOP_TYPE_MEMORY];
     size_t rows[TABLES];
-    share_lines(report, types->count > 0 ? 2 : 1, lines, rows);
     print_summary(out, report);
+    const size_t used = print_omissions(out, report) + (types->count > 0 ? 2 : 1);
+    share_lines(report, used, lines, rows);
     if (types->count > 0) {
         print_types(out, types);
     }
@@ -291,6 +309,9 @@ json_t *top_output_json(struct output *output, const struct top_report *report)
     output_set_number(object, "key_count", report->keys);
     output_set_number(object, "keys_looked_at", report->visited);
     output_set(object, "memory_scan", scan_json(report));
+    output_set(
+        object, "omitted",
+        json_pack("{s:b, s:b}", "databases", report->omits_databases, "etcd", report->omits_etcd));
     for (size_t i = 0; i < TOP_KINDS; i++) {
         json_t *rows = json_array();
         for (size_t j = 0; j < report->tables[i].count; j++) {

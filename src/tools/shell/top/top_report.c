@@ -25,6 +25,8 @@ void top_report_clear(struct top_report *report)
     report->writes = 0;
     report->keys = 0;
     report->visited = 0;
+    report->omits_databases = false;
+    report->omits_etcd = false;
 }
 
 void top_report_done(struct top_report *report)
@@ -196,6 +198,13 @@ static void add_entry(struct top_report *report, const struct kvapp_activity *ac
     case KVAPP_ACTIVITY_LARGE_KEY:
     case KVAPP_ACTIVITY_LARGE_ETCD_KEY:
         add_sizes(&report->tables[TOP_LARGE_KEYS], entry);
+        break;
+    case KVAPP_ACTIVITY_OMITTED:
+        if (entry->database == KVAPP_ACTIVITY_ETCD_DATABASE) {
+            report->omits_etcd = true;
+        } else {
+            report->omits_databases = true;
+        }
         break;
     default:
         break; /* for add_memory, or of a newer server */

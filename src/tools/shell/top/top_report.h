@@ -74,6 +74,8 @@ struct top_report {
     uint64_t keys;
     uint64_t visited;     /* keys that the server which has seen most has looked at */
     struct top_scan scan; /* of the server that is furthest, which fills the tables of memory */
+    bool omits_databases; /* Some have keys, but the user may not select them. */
+    bool omits_etcd;
 
     /* These stay from one report to the next. */
     struct overview overview;
