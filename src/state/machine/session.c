@@ -422,8 +422,9 @@ void sessions_store(struct sessions *sessions, const struct command *command,
                                   .status = reply->status,
                                   .more = reply->more};
     if (stored.sequence > session->low_water_mark) {
-        if (reply->data.size > 0 && command->operation == OPERATION_BATCH) {
-            /* The replies of reads, such as a key's memory, may differ from server to server. */
+        if (reply->status == 0 && (command->options & OPTION_RETURN) != 0) {
+            /* A batch. The replies of its reads, such as a key's memory, may differ from server to
+             * server. */
             stored.status = KV_ERR_RESULT_GONE;
         } else if (reply->data.size > 0) {
             store_data(sessions, session, reply->data, &stored);

@@ -419,6 +419,41 @@ static void a_retried_batch_in_a_session_gets_the_same_reply(void **state)
     batch_done(&batch);
 }
 
+static void a_batch_in_a_session_returns_its_replies_only_once(void **state)
+{
+    (void)state;
+    struct batch batch = batch_new();
+    struct command increment = of(OPERATION_ADD, "a");
+    increment.number = 1;
+    add(&batch, guard_of("a", 0, 2));
+    add(&batch, increment);
+    add(&batch, of(OPERATION_GET, "a"));
+    struct command once = take(&batch, OPERATION_BATCH);
+    once.options = OPTION_RETURN;
+    once.session = open_session(&batch.driver);
+    once.sequence = 1;
+    const struct reply first = apply(&batch.driver, once);
+    assert_int_equal(first.status, 0);
+    assert_int_equal(first.count, 3);
+    batch.replies = reader_of(first.data);
+    assert_int_equal(next(&batch).status, 0);
+    assert_int_equal(next(&batch).status, 0);
+    assert_text(next(&batch).data, "1");
+
+    const struct reply retried = apply(&batch.driver, once);
+    assert_int_equal(retried.status, KV_ERR_RESULT_GONE);
+    assert_int_equal(retried.revision, first.revision);
+    assert_int_equal(retried.data.size, 0);
+
+    /* Now the guard fails. A retry must not report that the batch was applied. */
+    once.sequence = 2;
+    for (unsigned i = 0; i < 2; i++) {
+        assert_int_equal(apply(&batch.driver, once).status, KV_ERR_CONDITION);
+    }
+    assert_text(get(&batch.driver, "a").data, "1");
+    batch_done(&batch);
+}
+
 /* Applies the added commands twice as the same write of a session. The replies must be equal. */
 static struct reply run_once(struct batch *batch, uint64_t session, uint64_t sequence)
 {
@@ -655,6 +690,7 @@ int main(void)
         cmocka_unit_test(replies_may_use_the_last_byte_of_their_room),
         cmocka_unit_test(a_read_batch_keeps_to_the_caller_s_limit),
         cmocka_unit_test(a_retried_batch_in_a_session_gets_the_same_reply),
+        cmocka_unit_test(a_batch_in_a_session_returns_its_replies_only_once),
         cmocka_unit_test(a_batch_in_a_session_reports_a_guard_that_skipped_everything),
         cmocka_unit_test(a_batch_in_a_session_counts_successful_commands),
         cmocka_unit_test(a_batch_in_a_session_has_no_limit_on_its_replies),
