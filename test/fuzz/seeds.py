@@ -137,6 +137,12 @@ def times() -> Iterator[bytes]:
                 b"yesterday 2:05pm Europe/Berlin", b"14:05 CET")
 
 
+def shell_words() -> Iterator[bytes]:
+    """Lines of the shell, with each kind of quote and escape."""
+    yield b'set "a\\x00\\n\\"" \'b c\' it\'s ""'
+    yield b"rpush\tname=\"x y\" 'it\\'s' \"\\a\\xg\" a\vb"
+
+
 def streams() -> Iterator[bytes]:
     """Frames of a WebSocket, and gzip."""
     yield b"\x01\x81mask\x16" + b"\x89\x82maskab" + b"\x80\x81mask\x10" + b"\x88\x80mask"
@@ -172,7 +178,8 @@ def write(target, folder):
     seeds = {"fuzz_config": config, "fuzz_http": http, "fuzz_native": native, "fuzz_resp": resp,
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
              "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply,
-             "fuzz_migrate": migrate, "fuzz_time": times, "fuzz_archive": archive}
+             "fuzz_migrate": migrate, "fuzz_time": times, "fuzz_archive": archive,
+             "fuzz_shell_words": shell_words}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)
