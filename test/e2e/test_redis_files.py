@@ -100,6 +100,9 @@ def a_transaction_with_a_mistake_applies_nothing(env: Environment) -> None:
     for text in texts:
         lines = shell.run(text)
         expect(shell.status != 0 and "applied" in lines[-1], text, lines)
+    shell.run("MUTLI | SET a 1 | EXEC")
+    expect("line 1: Warning: this counts as a failed MULTI" in shell.warnings, shell.warnings)
+    expect("does not repeat" in shell.run("3 INCR a")[0], "redis-cli's repeat count")
     shell.ask("ACL", "SETUSER", "app", "on", ">secret", "~a", "+set", "+eval")
     for text in "MULTI | SET a 1 | SET b 1 | EXEC", "MULTI | SET a 1 | " + SCRIPT + " | EXEC":
         lines = shell.run(text, "--user", "app", KVAPP_PASSWORD="secret")
@@ -202,6 +205,9 @@ def released_meanings_stay_and_warn_even_with_quiet(env: Environment) -> None:
     expect_equal([line.split(": ")[:2] for line in shell.warnings.splitlines()],
                  [["line %d" % number, "Warning"] for number in (1, 3, 9, 10)], "warnings")
     expect("86400 milliseconds" in shell.warnings, "the unit", shell.warnings)
+    lines = shell.run('append log name="A B" | append log and x="y z" | get log')
+    expect_equal(lines[-1], 'name="A B"and x="y z"', "append joins its words")
+    expect_equal(shell.warnings.count("quotes inside a word are kept"), 2, "warnings of append")
 
 
 @case()

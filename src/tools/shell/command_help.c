@@ -1,6 +1,7 @@
 #include "tools/shell/command_help.h"
 
 #include "base/escape.h"
+#include "base/number.h"
 #include "config/other_tools.h"
 #include "config/wrap.h"
 #include "tools/shell/commands_member.h"
@@ -197,7 +198,10 @@ enum exit_status command_help_reject(struct cli *cli, struct slice name)
     } else {
         buf_print(&sentence, ". '%shelp' lists the commands.", program);
     }
-    if (likely != NULL) {
+    uint64_t count = 0;
+    if (number_parse_digits(name, &count)) {
+        buf_print(&sentence, " Unlike in redis-cli, a number does not repeat a command.");
+    } else if (likely != NULL) {
         buf_print(&sentence, " Did you mean '%s%s'?", program, likely);
     } else if (word != NULL) {
         buf_print(&sentence, " %s", word->sentence);

@@ -265,7 +265,8 @@ static const struct cli_command own_commands[] = {
         .has_namesake = true,
         .arguments = "<keyspace>",
         .help = "Use a Redis database from 0 to 15, or etcd's keyspace: select etcd",
-        .details = KEYSPACE_ETCD_COMMANDS ". Outside the shell, use --keyspace.",
+        .details =
+            "Outside the shell, use --keyspace. Unlike a database, " KEYSPACE_ETCD_COMMANDS ".",
         .arguments_min = 1,
         .arguments_max = 1,
         .run = keyspace_run_select,

@@ -55,25 +55,28 @@ static bool is_redis_command(struct slice name)
 /*
  * Splits a Redis command by the rules of both the shell and redis-cli. If both accept the line,
  * they can only disagree about a quote inside a word. The shell's rule is released, so it wins
- * unless it would cut a quoted text into several arguments. Sets *ret_warning if they disagree.
+ * unless it would cut a quoted text into several arguments; `append` joins those again. Sets
+ * *ret_warning if they disagree.
  */
 static int split(struct slice line, struct shell_words *words, char error[SENTENCE_SIZE],
                  const char **ret_warning)
 {
     int err = shell_words_split(words, line, error, SENTENCE_SIZE);
-    if (!is_redis_command(line_name(line))) {
+    const struct slice name = line_name(line);
+    if (!is_redis_command(name)) {
         return err;
     }
     struct shell_words redis = {0};
     char redis_error[SENTENCE_SIZE];
     const int redis_err = shell_words_split_redis(&redis, line, redis_error, sizeof redis_error);
-    if (err == 0 && redis_err == 0 && !shell_words_equal(words, &redis)) {
-        *ret_warning = words->count == redis.count
-                           ? "quotes inside a word are kept, whereas redis-cli removes them; quote "
-                             "the whole argument"
-                           : "a quoted text with spaces is read as one argument, as in redis-cli";
+    const bool disagree = err == 0 && redis_err == 0 && !shell_words_equal(words, &redis);
+    const bool cuts = disagree && words->count != redis.count && !slice_is_word(name, "append");
+    if (disagree) {
+        *ret_warning = cuts ? "a quoted text with spaces is read as one argument, as in redis-cli"
+                            : "quotes inside a word are kept, whereas redis-cli removes them; "
+                              "quote the whole argument";
     }
-    if (err != 0 || (redis_err == 0 && words->count != redis.count)) {
+    if (err != 0 || cuts) {
         const struct shell_words own = *words;
         *words = redis;
         redis = own;
@@ -169,6 +172,10 @@ static bool changes_login(struct slice name, struct slice line)
 
 static void note_failure(struct cli *cli, struct slice name, struct slice line)
 {
+    if (!cli->multi.is_open && slice_is_word(name, "multi")) {
+        notes_warn(cli, "this counts as a failed MULTI, so no command is run until after the next "
+                        "EXEC or DISCARD");
+    }
     if (cli->multi.is_open || slice_is_word(name, "multi")) {
         multi_abort(cli);
     }

@@ -412,9 +412,10 @@ enum exit_status commands_watch_run(struct cli *cli, const struct cli_call *call
     if (call->count > 1) {
         return cli_show_usage(cli, call->command);
     }
-    if (may_be_redis && call->has_capitals) {
-        notes_warn(cli, "watch prints changes; for Redis's WATCH of one key, name the key twice");
-        cli->multi.has_failed_watch = true;
+    if (may_be_redis && (call->has_capitals || notes_are_watched(cli))) {
+        (call->has_capitals ? notes_warn : notes_print)(
+            cli, "watch prints changes; for Redis's WATCH of one key, name the key twice");
+        cli->multi.has_failed_watch |= call->has_capitals;
     } else if (call->has_capitals) {
         notes_print(cli, "watch prints changes; Redis's WATCH works only in the shell");
     }
