@@ -492,7 +492,7 @@ static void a_leader_keeps_its_role_during_a_long_command(void **state)
     scene_done(&scene);
 }
 
-static bool anserving_leader_is_settled(struct scene *scene)
+static bool another_leads(struct scene *scene)
 {
     const struct server *leader = leader_of(scene);
     return leader != NULL && !state_machine_lacks_memory(&leader->node->machine);
@@ -512,7 +512,7 @@ static void a_leader_without_memory_transfers_leadership_and_applies_later(void 
     assert_int_equal(kvapp_node_propose(full->node, bytes.data, bytes.size, &proposal), 0);
     sim_host_wake(full->host);
     assert_true(run_until(&scene, put_is_answered));
-    assert_true(run_until(&scene, anserving_leader_is_settled));
+    assert_true(run_until(&scene, another_leads));
     assert_ptr_not_equal(leader_of(&scene), full);
     put_something(&scene);
     assert_true(state_machine_lacks_memory(&full->node->machine));
