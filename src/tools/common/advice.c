@@ -53,6 +53,22 @@ bool advice_is_leader_out_of_reach(const char *detail)
     return strstr(detail, "which this client cannot reach") != NULL; /* src/client/endpoints.c */
 }
 
+#define OFFSET_ADVICE "the client itself adds 1000, or --client-port-offset, to the ports"
+
+/* The phrases are those of src/client/connection.c. */
+static const char *connection_advice(const char *detail)
+{
+    if (strstr(detail, "--cluster takes") != NULL) {
+        return OFFSET_ADVICE; /* The detail already contains the remedy. */
+    }
+    if (strstr(detail, "the server closed the connection") != NULL) {
+        return "check the servers' logs for a cause such as too many connections, and that "
+               "--cluster lists their --bind addresses: " OFFSET_ADVICE;
+    }
+    return "check that the servers are running, and that --cluster lists their --bind "
+           "addresses: " OFFSET_ADVICE;
+}
+
 const char *advice_for(int status, const char *detail, bool in_shell)
 {
     /* TLS with a bucket fails in the same words, and has other cures. */
@@ -82,8 +98,7 @@ const char *advice_for(int status, const char *detail, bool in_shell)
                    : "check with 'kvapp client status' that a majority of the servers is running";
     case KV_ERR_CONNECTION:
     case KV_ERR_ADDRESS:
-        return "check that the servers are running, and that --cluster lists their --bind "
-               "addresses: the client itself adds 1000, or --client-port-offset, to the ports";
+        return connection_advice(detail);
     case KV_ERR_OUTCOME_UNKNOWN:
         return "read the key to find out";
     case KV_ERR_REFUSED:

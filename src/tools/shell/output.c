@@ -83,7 +83,8 @@ static bool states_cause(int status, const char *detail)
     case KV_ERR_FORBIDDEN:
         return true;
     default:
-        return strstr(detail, kvapp_err_sentence(status)) != NULL;
+        return strstr(detail, kvapp_err_sentence(status)) != NULL ||
+               strstr(detail, "cannot log in: ") == detail; /* src/client/endpoints.c */
     }
 }
 

@@ -471,7 +471,8 @@ def the_port_for_clients_in_place_of_the_servers_own_one_is_noticed(env):
         done = env.run(words[0], "--cluster", server.client_address, *words[1:],
                        stdin=BEGIN + strings(0, 1) + END)
         expect(done.returncode != 0 and
-               b"takes the servers' --bind port, probably %d" % server.port in done.stderr,
+               b"takes the servers' --bind port, probably %d" % server.port in done.stderr and
+               done.stderr.count(b"--bind") == 1,
                "advice", done)
 
 
