@@ -307,7 +307,7 @@ static int open_default_http_port(struct kvapp_node *node)
     }
     const uint32_t port = default_http_port(config);
     if (port > UINT16_MAX) {
-        warn_of_missing_port(node, "the raft port plus 2000 is above 65535");
+        warn_of_missing_port(node, "the --bind port plus 2000 is above 65535");
         return 0;
     }
     const int err =

@@ -49,7 +49,7 @@ bool login_is_certain(const struct client_connection *connection)
 }
 
 const char login_unlearned_sentence[] =
-    "this server has not learned the cluster's users since it started";
+    "this server cannot check permissions until it has caught up with a leader";
 
 bool login_discovery_is_late(const struct front *front)
 {

@@ -48,7 +48,7 @@ static bool set_subject(X509 *certificate, const char *name)
     if (name != NULL) {
         (void)snprintf(text, sizeof text, "%s", name);
     } else if (X509_pubkey_digest(certificate, EVP_sha256(), digest, &size) == 1) {
-        (void)snprintf(text, sizeof text, "kvapp authority %02x%02x%02x%02x", digest[0], digest[1],
+        (void)snprintf(text, sizeof text, "kvapp CA %02x%02x%02x%02x", digest[0], digest[1],
                        digest[2], digest[3]);
     } else {
         return false;

@@ -79,8 +79,7 @@ static bool parse_signed(struct cli *cli, struct slice word, int64_t *ret_number
     char sentence[OPTIONS_ERROR_SIZE];
     uint64_t number = 0;
     if (option_check(&magnitude, "", digits, &number, sentence, sizeof sentence) != 0) {
-        (void)output_usage(&cli->output,
-                           "Error: the number: \"%.*s\" is not a number in %lld..%lld",
+        (void)output_usage(&cli->output, "Error: \"%.*s\" is not an integer in %lld..%lld",
                            word.size > 200 ? 200 : (int)word.size, (const char *)word.data,
                            (long long)INT64_MIN, (long long)INT64_MAX);
         return false;

@@ -190,7 +190,7 @@ void member_output_finished(struct output *output, const struct kvapp_levels *le
 
 /* ---- the effect of a change ---- */
 
-/* "Now: 3 voters (1, 2, 3 not connected), of which 2 must answer" */
+/* "Now: 3 voters (1, 2, 3 not connected), of which 2 must be up" */
 static void print_voters(FILE *out, const char *when, const struct kvapp_voters *voters,
                          const struct kvapp_peers *peers)
 {
@@ -204,7 +204,7 @@ static void print_voters(FILE *out, const char *when, const struct kvapp_voters 
             comma = ", ";
         }
     }
-    (void)fprintf(out, "), of which %" PRIu32 " must answer", voters->quorum);
+    (void)fprintf(out, "), of which %" PRIu32 " must be up", voters->quorum);
 }
 
 static uint32_t spare(const struct kvapp_voters *voters)
@@ -250,7 +250,7 @@ static void print_later(FILE *out, const struct kvapp_plan *plan)
     if (voters > plan->after.count) {
         (void)fprintf(out,
                       "Later:      %" PRIu32 " voters, of which %" PRIu32
-                      " must answer, once the learners have "
+                      " must be up, once the learners have "
                       "caught up\n",
                       voters, voters / 2 + 1);
     }

@@ -143,11 +143,10 @@ static void wrong_usage_is_explained(void **state)
          "Error: unknown option --loud; put -- before arguments that begin with a dash\n"},
         {"cas a 1 b --if-absent", "Error: --if-absent is not an option of this command\n"},
         {"incr", "Usage: incr <key> [number]\n"},
-        {"incr a 1.5", "Error: the number: \"1.5\" is not a number in "
+        {"incr a 1.5", "Error: \"1.5\" is not an integer in "
                        "-9223372036854775808..9223372036854775807\n"},
-        {"incr a -9223372036854775809",
-         "Error: the number: \"-9223372036854775809\" is not a number in "
-         "-9223372036854775808..9223372036854775807\n"},
+        {"incr a -9223372036854775809", "Error: \"-9223372036854775809\" is not an integer in "
+                                        "-9223372036854775808..9223372036854775807\n"},
         {"append", "Usage: append <key> <value>\n"},
         {"expire a", "Usage: expire <key> <ms>\n"
                      "The time is in milliseconds unless it has a unit: 250ms, 60s, 5m, 2h, 1d.\n"},

@@ -124,7 +124,7 @@ static void changes_are_sent_and_their_result_is_printed(void **state)
 {
     struct fixture *fixture = *state;
     assert_string_equal(run(fixture, "member add 4=h:4"),
-                        "OK, 3 voters (1, 2, 3 not connected), of which 2 must answer\n"
+                        "OK, 3 voters (1, 2, 3 not connected), of which 2 must be up\n"
                         "node 4 is not connected yet; start it with an empty directory:\n"
                         "    kvapp server --node-id 4 --bind h:4 --join h:1 --data-dir data4\n"
                         "As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n"
@@ -133,9 +133,9 @@ static void changes_are_sent_and_their_result_is_printed(void **state)
                         "    join = h:1\n");
     assert_string_equal(
         run(fixture, "member promote 4"),
-        "OK, 4 voters (1, 2, 3 not connected, 4 not connected), of which 3 must answer\n");
+        "OK, 4 voters (1, 2, 3 not connected, 4 not connected), of which 3 must be up\n");
     assert_string_equal(run(fixture, "member remove 3"),
-                        "OK, 3 voters (1, 2, 4 not connected), of which 2 must answer\n");
+                        "OK, 3 voters (1, 2, 4 not connected), of which 2 must be up\n");
     (void)run(fixture, "member move 2 x:9");
     (void)run(fixture, "member add 5=h:5 --learner");
     (void)run(fixture, "member remove 2 --force");
@@ -148,19 +148,19 @@ static void a_dry_run_shows_how_many_members_may_fail(void **state)
     struct fixture *fixture = *state;
     assert_string_equal(
         run(fixture, "member remove 3 --dry-run"),
-        "Now:        3 voters (1, 2, 3 not connected), of which 2 must answer; 2 are ready, so 0 "
+        "Now:        3 voters (1, 2, 3 not connected), of which 2 must be up; 2 are ready, so 0 "
         "may fail\n"
         "Meanwhile:  both the old and the new voters need a quorum; 0 may fail\n"
-        "Afterwards: 2 voters (1, 2), of which 2 must answer; 2 are ready, so 0 "
+        "Afterwards: 2 voters (1, 2), of which 2 must be up; 2 are ready, so 0 "
         "may fail\n");
     assert_string_equal(
         run(fixture, "member add 4=h:4 --dry-run"),
-        "Now:        3 voters (1, 2, 3 not connected), of which 2 must answer; 2 are ready, so 0 "
+        "Now:        3 voters (1, 2, 3 not connected), of which 2 must be up; 2 are ready, so 0 "
         "may fail\n"
         "Meanwhile:  no different, since the change is a single log entry\n"
-        "Afterwards: 3 voters (1, 2, 3 not connected), of which 2 must answer; 2 are ready, so 0 "
+        "Afterwards: 3 voters (1, 2, 3 not connected), of which 2 must be up; 2 are ready, so 0 "
         "may fail\n"
-        "Later:      4 voters, of which 3 must answer, once the learners have "
+        "Later:      4 voters, of which 3 must be up, once the learners have "
         "caught up\n");
     expect_changes(fixture, "?r3 ?a4");
     fixture->cli.output.json = true;
@@ -177,7 +177,7 @@ static void a_rejected_change_shows_the_reason_and_the_cure(void **state)
     const char *text = run(fixture, "member remove 2");
     assert_int_equal(fixture->exit_status, EXIT_NOT);
     assert_non_null(strstr(
-        text, "Afterwards: 2 voters (1, 3 not connected), of which 2 must answer; 1 is ready, 1 "
+        text, "Afterwards: 2 voters (1, 3 not connected), of which 2 must be up; 1 is ready, 1 "
               "too few\n"));
     assert_non_null(strstr(text, "Error: the change was refused (h:1 answered: not node 3); "
                                  "use --force to override\n"));
@@ -196,7 +196,7 @@ static void a_replacement_waits_until_the_new_member_has_caught_up(void **state)
     expect_changes(fixture, "k4 p4r3");
     /* The same command again has nothing left to do. */
     assert_string_equal(run(fixture, "member replace 3 4=h:4"),
-                        "OK, 3 voters (1, 2, 4), of which 2 must answer\n");
+                        "OK, 3 voters (1, 2, 4), of which 2 must be up\n");
     expect_changes(fixture, "k4 p4r3");
 }
 
@@ -251,7 +251,7 @@ static void a_replacement_has_a_dry_run(void **state)
     struct fixture *fixture = *state;
     const char *text = run(fixture, "member replace 3 4=h:4 --dry-run");
     assert_non_null(strstr(
-        text, "Afterwards: 3 voters (1, 2, 4 not connected), of which 2 must answer; 2 are ready"));
+        text, "Afterwards: 3 voters (1, 2, 4 not connected), of which 2 must be up; 2 are ready"));
     expect_changes(fixture, "?!k4p4r3");
     assert_string_equal(run(fixture, "member replace 3 2=h:9"),
                         "Error: node 2 is already a member, at h:2\n");
