@@ -53,7 +53,7 @@ bool level_explain(const struct kvapp_node *node, const struct raft_member *memb
     if (known == 0) {
         (void)snprintf(sentence, sentence_size,
                        "node %" PRIu64 " at %s has not connected since the leader started, so its "
-                                       "version is unknown: start it, or remove it",
+                       "version is unknown: start it, or remove it",
                        member->id, member->address);
         return true;
     }

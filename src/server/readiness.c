@@ -71,7 +71,7 @@ static struct client_address connectable(const char *address)
             host = hosts[i][1];
         }
     }
-    struct client_address result;
+    struct client_address result = {0};
     struct buf text = {0};
     buf_print(&text, "%s%s", host, address);
     text_copy(result.text, sizeof result.text, buf_slice(&text));

@@ -5,6 +5,7 @@
  */
 #include "tools/connection/transaction.h"
 
+#include "base/assert.h"
 #include "base/memory.h"
 #include "client/client.h"
 #include "state/commands/call.h"
@@ -30,6 +31,7 @@ struct queued_command transaction_next_command(struct reader *reader, struct buf
         buf_append(scratch, &word, sizeof word);
     }
     command.words = (const struct slice *)(const void *)scratch->data;
+    CHECK(command.count > 0 && command.words != NULL);
     return command;
 }
 
