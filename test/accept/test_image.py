@@ -103,7 +103,7 @@ def a_server_refuses_writes_before_its_container_has_no_memory(env):
         if server.group is None:
             # No control group can be made here: an option takes its place.
             server.environment["KVAPP_MEMORY_MAX"] = "64M"
-            cause = "of the 64 MiB of its --memory-max"
+            cause = "out of 64 MiB (--memory-max or maxmemory)"
         server.start().wait_for("kvapp", "server", "--probe", "ready")
         puts = "".join("put k%03d %s\n" % (number, VALUE) for number in range(1000))
         output = server.run("kvapp", "client", "--quiet", stdin=puts.encode())[1]
