@@ -43,6 +43,7 @@ struct activity {
     struct prng chance;
     struct buf name;
     struct size_report sizes;
+    uint64_t refreshed_id; /* of the newest connection when `sizes` was last restarted */
 };
 
 /* ---- counting ---- */
@@ -260,6 +261,15 @@ struct activity_response activity_look(const struct client_connection *connectio
     }
     size_report_put(&activity->sizes, keyspaces, &response, entries);
     return response;
+}
+
+void activity_refresh_sizes(const struct client_connection *connection)
+{
+    const struct front *front = connection->front;
+    if (connection->id > front->activity->refreshed_id) {
+        front->activity->refreshed_id = front->client_index.last_id;
+        size_report_restart(&front->activity->sizes);
+    }
 }
 
 /* ---- turns ---- */

@@ -36,6 +36,10 @@ void activity_note_script(const struct client_connection *connection, struct sli
 struct activity_response activity_look(const struct client_connection *connection,
                                        struct buf *entries);
 
+/* Call it after activity_look. Restarts the memory scan unless it was restarted since the client
+ * connected, so that the client's later reports do not show keys that it deleted before. */
+void activity_refresh_sizes(const struct client_connection *connection);
+
 /* Scans some more keys, and ends the counting if nobody looks. Call it
  * in each turn. */
 void activity_step(struct kvapp_node *node);

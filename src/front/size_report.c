@@ -11,6 +11,9 @@ enum {
     /* The pause after a pass grows with the number of records. */
     PASS_PAUSE_US_PER_RECORD = 5,
     PASS_PAUSE_US_MAX = 5 * 1000 * 1000,
+    /* A follower may learn of a commit only from the next heartbeat, so a restart waits for it. */
+    RESTART_PAUSE_HEARTBEATS = 2,
+    RESTART_PAUSE_MS_MAX = 500,
     RANKED_ENTRIES_MAX = LARGEST_KEYS_MAX, /* of each kind of keys and prefixes */
 };
 
@@ -189,6 +192,22 @@ void size_report_put(struct size_report *report, uint32_t keyspaces,
 }
 
 /* ---- steps ---- */
+
+void size_report_restart(struct size_report *report)
+{
+    const struct front *front = report->front;
+    for (size_t i = 0; i < KEYSPACES; i++) {
+        report->results[i].is_known = false;
+        report->results[i].visited = 0;
+        buf_clear(&report->results[i].entries);
+    }
+    memory_scan_free(report->scan);
+    begin_scan(report, 0);
+    const uint64_t pause_ms =
+        RESTART_PAUSE_HEARTBEATS * (uint64_t)front->config->timing.heartbeat_ms;
+    report->due_us = io_now_us(front->io) + 1000 * least(pause_ms, RESTART_PAUSE_MS_MAX);
+    io_timer_set(front->io, &report->timer, report->due_us);
+}
 
 /* Keeps the results of the scan, and continues with the next keyspace. */
 static void end_scan(struct size_report *report, uint64_t now_us)

@@ -37,6 +37,9 @@ void size_report_done(struct size_report *report);
 void size_report_put(struct size_report *report, uint32_t keyspaces,
                      struct activity_response *response, struct buf *entries);
 
+/* Discards all results, and starts a new pass that sees the writes acknowledged so far. */
+void size_report_restart(struct size_report *report);
+
 /* Call it in each turn. */
 void size_report_step(struct size_report *report);
 

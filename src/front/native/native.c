@@ -329,6 +329,7 @@ static int take_activity(struct client_connection *connection, struct slice payl
     if (err == 0) {
         struct buf entries = {0};
         struct activity_response response = activity_look(connection, &entries);
+        activity_refresh_sizes(connection);
         response.request_id = request_id;
         response.entries = buf_slice(&entries);
         activity_response_encode(&response, send_buffer_begin(&connection->out));

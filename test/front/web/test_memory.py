@@ -83,7 +83,21 @@ def both_keyspaces_add_up_to_what_info_reports(env: Environment):
     body = get(server.port + HTTP_OFFSET, "/activity", {})[2]
     expect(b'"large etcd key","name":"/config/' in body, "the status page's data", body[:300])
     send(server, "FLUSHALL")
-    wait_until(lambda: top(env, cluster)["memory_scan"]["total"] == 6, 30, "a new scan")
+    expect_equal(top(env, cluster)["memory_scan"]["total"], 6, "a new scan")
+
+
+@case(timeout=120)
+def top_does_not_show_keys_that_were_deleted_since_its_last_run(env: Environment):
+    cluster = env.cluster(size=1)
+    server = cluster.wait_leader()
+    with resp.Connection(server.client_address) as client:
+        add_sessions(client, 52_000)  # The more keys, the longer the pause between two scans.
+    send(server, ["SET", "large:a", "v" * 900_000], ["SET", "large:b", "v" * 900_000])
+    expect_equal(top(env, cluster)["largest_keys"][0]["key"], "large:a")
+    send(server, "DEL large:a large:b")
+    report = top(env, cluster)
+    expect_equal(report["memory_scan"], {"complete": True, "scanned": 52_000, "total": 52_000})
+    expect("large:" not in json.dumps([report[name] for name in SIZES]), "deleted keys", report)
 
 
 def fill(server: Server, secrets: int) -> None:

@@ -164,8 +164,7 @@ static enum exit_status report_once(struct cli *cli, struct kvapp_activity_view 
     update_overview(cli, report);
     print_once(cli, report);
     if (is_scanning && !cli->output.json && !cli->output.quiet) {
-        (void)fputs("The memory scan is incomplete. Run top again within 15 seconds to continue "
-                    "it, or raise --timeout.\n",
+        (void)fputs("The memory scan is incomplete. Raise --timeout to wait for it.\n",
                     cli->remarks);
     }
     return EXIT_DONE;
@@ -177,7 +176,7 @@ enum exit_status top_run(struct cli *cli, const struct cli_call *call)
                          isatty(fileno(cli->output.out)) == 0;
     struct kvapp_activity_view *view = kvapp_activity_new(cli->client);
     struct top_report report = {0};
-    /* The servers begin to count with the first look. */
+    /* The servers begin to count, and start a new memory scan, with the first look. */
     enum exit_status exit_status = try_look(cli, view, &report);
     if (exit_status == EXIT_DONE && !is_once) {
         show(cli, view, &report);
