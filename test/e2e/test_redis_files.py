@@ -89,13 +89,23 @@ def transactions_exceed_the_limits_of_a_native_batch(env: Environment) -> None:
 
 
 @case()
+def asking_select_for_help_in_a_file_counts_as_a_failed_select(env: Environment) -> None:
+    shell = Shell(env)
+    shell.ask("SET", "a", 1)
+    for line in "SELECT -h", "select --help", "SELECT 3 --help", 'SELECT 3 "-h"':
+        lines = shell.run(line + " | FLUSHDB")
+        expect(shell.status != 0 and shell.ask("DBSIZE") == 1, line, lines)
+
+
+@case()
 def a_transaction_with_a_mistake_applies_nothing(env: Environment) -> None:
     shell = Shell(env)
     texts = ["MULTI | SET a 1 | %s | SET b 1 | EXEC" % mistake for mistake in (
         "FROB", "SET k", 'SET k "open', "put k v", "status", "SELECT 99", "SELECT etcd", "MULTI",
         "WATCH k", "SUBSCRIBE c", "XGROUP FROB", "INCR k 5", "AUTH x", "EXEC now", "RESET")]
     texts += ["%s | SET a 1 | EXEC" % start for start in (
-        "MULTI;", "MULTI # now", "MUTLI", '"MULTI', "PING | \ufeffMULTI", "1 MULTI")]
+        "MULTI;", "MULTI # now", "MUTLI", '"MULTI', "PING | \ufeffMULTI", "1 MULTI",
+        "MULTI --help", "multi -h")]
     texts += ["MULTI | SET a 1", "MULTI | SET a 1 | quit", "MULTI | SET a 1 | EXEC;"]
     for text in texts:
         lines = shell.run(text)

@@ -8,6 +8,7 @@
 #include "tools/shell/shell_words.h"
 
 #include <stdio.h>
+#include <unistd.h>
 
 enum { SENTENCE_SIZE = 128 };
 
@@ -124,8 +125,29 @@ static void remove_separator(struct cli *cli, const struct cli_command *command,
     }
 }
 
+/* Whether a script asks MULTI or SELECT for help. That must fail, or the following lines would run
+ * outside the transaction or in the wrong keyspace. */
+static bool is_unsafe_help(const struct shell_words *words)
+{
+    for (size_t i = 1; i < words->count; i++) {
+        if (slice_equal(words->at[i], slice_of_string("--help")) ||
+            slice_equal(words->at[i], slice_of_string("-h"))) {
+            return (slice_is_word(words->at[0], "multi") ||
+                    slice_is_word(words->at[0], "select")) &&
+                   !isatty(STDIN_FILENO);
+        }
+    }
+    return false;
+}
+
 static enum exit_status run_words(struct cli *cli, struct shell_words *words)
 {
+    if (is_unsafe_help(words)) {
+        return output_usage(&cli->output,
+                            "Error: a script cannot pass --help or -h to this command; use "
+                            "'help %.*s'",
+                            (int)words->at[0].size, (const char *)words->at[0].data);
+    }
     struct cli_row_command scratch;
     const struct cli_command *command =
         words->count == 0 ? NULL : cli_command_find(words->at[0], &scratch);
