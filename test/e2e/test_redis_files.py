@@ -89,10 +89,10 @@ def transactions_exceed_the_limits_of_a_native_batch(env: Environment) -> None:
 
 
 @case()
-def asking_select_for_help_in_a_file_counts_as_a_failed_select(env: Environment) -> None:
+def asking_for_help_in_a_file_counts_as_a_failed_select_or_login(env: Environment) -> None:
     shell = Shell(env)
     shell.ask("SET", "a", 1)
-    for line in "SELECT -h", "select --help", "SELECT 3 --help", 'SELECT 3 "-h"':
+    for line in "SELECT -h", "select --help", "SELECT 3 --help", 'SELECT 3 "-h"', "AUTH -h":
         lines = shell.run(line + " | FLUSHDB")
         expect(shell.status != 0 and shell.ask("DBSIZE") == 1, line, lines)
 
@@ -259,6 +259,9 @@ def an_etcd_user_opens_the_shell(env: Environment) -> None:
         expect_equal((shell.status, lines[-1]), (0, "earth"), text)
         lines = shell.run(text, "--user", "root", *options, KVAPP_PASSWORD="wrong")
         expect(shell.status == 3 and "password" in lines[-1], "a wrong password", lines)
+    done = env.run("client", "--cluster", shell.cluster.text, "--user", "root", "--keyspace",
+                   "etcd", "top", environment={"KVAPP_PASSWORD": "secret"})
+    expect(b"needs an ACL user" in done.stderr, "why top is refused", done.stderr)
     expect_equal(shell.run("AUTH root secret | select etcd | get planet")[-1], "earth", "AUTH")
     with Terminal(env, shell.cluster, env.folder, "--user", "root",
                   KVAPP_PASSWORD="secret") as terminal:

@@ -12,6 +12,7 @@
 #include "tools/shell/range/commands_range.h"
 #include "tools/shell/range/commands_watch.h"
 #include "tools/shell/redis/commands_types.h"
+#include "tools/shell/redis/notes.h"
 #include "tools/shell/status/commands_health.h"
 #include "tools/shell/status/status.h"
 #include "tools/shell/top/top.h"
@@ -58,7 +59,12 @@ enum exit_status cli_show_failure(struct cli *cli, const char *group, struct sli
 
 enum exit_status cli_show_error(struct cli *cli, int status)
 {
-    return output_error(&cli->output, status, kvapp_client_error(cli->client));
+    const enum exit_status exit_status =
+        output_error(&cli->output, status, kvapp_client_error(cli->client));
+    if (status == KV_ERR_LOGIN && cli->keyspace == KEYSPACE_ETCD && cli->etcd == NULL) {
+        notes_warn(cli, "this command needs an ACL user; etcd users can run only key commands");
+    }
+    return exit_status;
 }
 
 enum exit_status cli_show_usage_with(struct cli *cli, const struct cli_command *command,

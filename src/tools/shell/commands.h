@@ -33,6 +33,7 @@ struct cli {
     unsigned notes_used;      /* of the limit in redis/notes.c */
     unsigned warnings_used;   /* of the same limit */
     struct cli_multi multi;
+    bool is_script;        /* The lines come from a file or a pipe. */
     bool is_multi_ahead;   /* During `watch`: a later line of the input begins a transaction. */
     bool has_failed_login; /* Commands are refused until `auth` succeeds. */
     uint32_t timeout_ms;

@@ -8,7 +8,6 @@
 #include "tools/shell/shell_words.h"
 
 #include <stdio.h>
-#include <unistd.h>
 
 enum { SENTENCE_SIZE = 128 };
 
@@ -125,29 +124,22 @@ static void remove_separator(struct cli *cli, const struct cli_command *command,
     }
 }
 
-/* Whether a script asks MULTI or SELECT for help. That must fail, or the following lines would run
- * outside the transaction or in the wrong keyspace. */
+/* Whether the line asks for the help of a command on which the following lines depend. In a script
+ * that counts as a failure, or they would run outside their transaction, keyspace or login. */
 static bool is_unsafe_help(const struct shell_words *words)
 {
+    bool has_help = false;
     for (size_t i = 1; i < words->count; i++) {
-        if (slice_equal(words->at[i], slice_of_string("--help")) ||
-            slice_equal(words->at[i], slice_of_string("-h"))) {
-            return (slice_is_word(words->at[0], "multi") ||
-                    slice_is_word(words->at[0], "select")) &&
-                   !isatty(STDIN_FILENO);
-        }
+        has_help = has_help || slice_equal(words->at[i], slice_of_string("--help")) ||
+                   slice_equal(words->at[i], slice_of_string("-h"));
     }
-    return false;
+    return has_help &&
+           (slice_is_word(words->at[0], "multi") || slice_is_word(words->at[0], "select") ||
+            slice_is_word(words->at[0], "watch") || slice_is_word(words->at[0], "auth"));
 }
 
 static enum exit_status run_words(struct cli *cli, struct shell_words *words)
 {
-    if (is_unsafe_help(words)) {
-        return output_usage(&cli->output,
-                            "Error: a script cannot pass --help or -h to this command; use "
-                            "'help %.*s'",
-                            (int)words->at[0].size, (const char *)words->at[0].data);
-    }
     struct cli_row_command scratch;
     const struct cli_command *command =
         words->count == 0 ? NULL : cli_command_find(words->at[0], &scratch);
@@ -219,11 +211,12 @@ enum exit_status line_run(struct cli *cli, struct slice line)
     const enum exit_status exit_status = split(line, &words, error, &warning) != 0
                                              ? output_usage(&cli->output, "Error: %s", error)
                                              : run_words(cli, &words);
+    const bool counts_as_failure = cli->is_script && is_unsafe_help(&words);
     shell_words_done(&words);
     if (warning != NULL) {
         notes_warn(cli, "%s", warning);
     }
-    if (exit_status == EXIT_DONE) {
+    if (exit_status == EXIT_DONE && !counts_as_failure) {
         return EXIT_DONE;
     }
     const struct slice name = intended_command(line_name(line));

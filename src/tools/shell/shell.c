@@ -366,6 +366,7 @@ enum exit_status shell_run(struct cli *cli)
         editor = editor_new(path, offer_keys, cli);
         free(path);
     }
+    cli->is_script = editor == NULL;
     const bool is_started = start(&shell, editor != NULL);
     enum exit_status exit_status = is_started ? EXIT_DONE : EXIT_NO_ANSWER;
     if (is_started && !shell.needs_login) {
