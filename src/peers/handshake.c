@@ -93,8 +93,7 @@ static int check_hello(const struct inbound *inbound, const struct peer_hello *h
     if (hello->protocol_max < level) {
         return EXPLAINED(KV_ERR_VERSION, ret_text, REFUSAL_TEXT_SIZE,
                          "node %" PRIu64 " runs an older version of kvapp, which supports feature "
-                                         "level %u, but the cluster is at level %" PRIu32
-                         ": upgrade that server",
+                         "level %u, but the cluster is at level %" PRIu32 ": upgrade that server",
                          hello->from, hello->protocol_max, level);
     }
     int err = inbound_check_tls(inbound, hello, ret_text);

@@ -213,7 +213,7 @@ void membership_end(struct kvapp_node *node)
     node->ended_err = KV_ERR_REMOVED;
     (void)snprintf(node->error, sizeof node->error,
                    "node %" PRIu64 " was removed from the cluster and is shutting down; its data "
-                                   "directory %.300s is no longer needed",
+                   "directory %.300s is no longer needed",
                    node->config.id, node->config.data_dir);
     TRACE(&node->trace, TRACE_WARN, "%s", node->error);
 }

@@ -50,8 +50,8 @@ static void explain_list(const struct node_config *config, const char *verdict,
     (void)snprintf(
         ret_text, HEALTH_SENTENCE_SIZE,
         "node %" PRIu64 " is a cluster of its own%s: its data directory was created without the "
-                        "other servers in --cluster. To keep its keys, add each of them with "
-                        "`kvapp client --cluster %.100s member add %" PRIu64
+        "other servers in --cluster. To keep its keys, add each of them with "
+        "`kvapp client --cluster %.100s member add %" PRIu64
         "=%.100s`, which prints how to start it. To discard its keys, stop all servers and start "
         "this one with an empty data directory. To run it alone, remove the others from --cluster",
         config->id, verdict, config->address, missing->id, missing->address);

@@ -72,7 +72,7 @@ struct result starved_reads_error(struct kvapp_node *node, size_t room, char *se
     node->reads.starved.refused++;
     (void)snprintf(sentence, size,
                    "node %" PRIu64 " has %s of memory left for a reply, and its clients use %s: "
-                                   "read less at a time, or add memory",
+                   "read less at a time, or add memory",
                    node->config.id, number_describe_size(room, fits),
                    number_describe_size(node->memory.clients.buffers, held));
     TRACE(&node->trace, TRACE_WARN, "a read was refused: %s", sentence);

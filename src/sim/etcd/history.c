@@ -141,7 +141,7 @@ static void check_read(struct etcd_history *history, const struct etcd_note *not
     answer_at(history, note, note->known);
     simulation_fail(history->simulation, "etcd",
                     "request %" PRIu64 ", %s, gets %.*s, which was never correct while it was in "
-                                       "flight; when it was sent, the model expected %.*s",
+                    "flight; when it was sent, the model expected %.*s",
                     note->number, api_path(note->request.call), TEXT(history->found),
                     TEXT(history->expected));
 }
