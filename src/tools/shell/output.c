@@ -83,8 +83,7 @@ static bool states_cause(int status, const char *detail)
     case KV_ERR_FORBIDDEN:
         return true;
     default:
-        return strstr(detail, kvapp_err_sentence(status)) != NULL ||
-               strstr(detail, "cannot log in: ") == detail; /* src/client/endpoints.c */
+        return strstr(detail, kvapp_err_sentence(status)) != NULL;
     }
 }
 
