@@ -8,8 +8,9 @@
  *     bytes that Lua uses u64 │ code begin u32 │ code end u32 │ padding │ used arena │ padding
  *
  * The code is the part of the arena with the script's bytecode and constants: most of the image of
- * a long script. Only the collector and the growth of the string table write to it. Short runs need
- * neither, so the next run of the same script does not copy the code again.
+ * a long script. Only the collector and the growth of the string table write to it, because scripts
+ * have no setfenv, which could change the function in place. Short runs need neither, so the next
+ * run of the same script does not copy the code again.
  */
 #include "state/scripts/lua_internal.h"
 
@@ -161,7 +162,7 @@ static bool load_bytecode(lua_State *lua, struct reader bytecode)
         return false;
     }
     /* Runs write to the stack and to the string table, which may have grown into the code. Only
-     * code within the first step is sure to keep its pages, and to load without a collection. */
+     * code below ARENA_STEP is sure to keep its pages, and to load without a collection. */
     const size_t end = run->memory.top;
     if (thread->base == stack && end <= ARENA_STEP && seal_code(run)) {
         run->interpreter->code =

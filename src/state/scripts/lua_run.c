@@ -152,11 +152,17 @@ void run_end_request(lua_State *lua)
     }
 }
 
-/* Does so if it is time. The call only sets a number, on which Lua acts when it is safe. */
+/* The collector marks the script's code, so the next run must restore it from the image. */
+static void invalidate_code(struct run *run)
+{
+    run->interpreter->code = (struct resident_code){0};
+}
+
+/* Requests a collection if one is due. Lua starts it at its next safe point. */
 static void ask_for_collection(struct run *run)
 {
     if (lua_memory_take_due(&run->memory)) {
-        run->interpreter->code = (struct resident_code){0}; /* The collector writes to it. */
+        invalidate_code(run);
         (void)lua_gc(run->interpreter->lua, LUA_GCRESTART, 0);
     }
 }
@@ -202,7 +208,7 @@ void run_collect(lua_State *lua)
 {
     struct run *run = run_of(lua);
     run->steps += run->memory.used / COLLECTED_PER_STEP;
-    run->interpreter->code = (struct resident_code){0};
+    invalidate_code(run);
     (void)lua_gc(lua, LUA_GCSTEP, 0); /* a whole cycle, which can pause: lua_hooks.c */
 }
 

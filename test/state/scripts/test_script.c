@@ -853,6 +853,7 @@ static void scripts_cannot_leave_their_environment(void **state)
         "return dofile('/etc/passwd')",
         "return require('os')",
         "return debug.getinfo(1)",
+        "setfenv(1, {})",
         "return loadstring(string.dump(function() end))()",
         "KEYS = nil",
         "redis.call('shutdown')",
