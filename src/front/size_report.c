@@ -7,7 +7,6 @@
 #include <stdlib.h>
 
 enum {
-    STEP_PAUSE_US = 1000, /* while clients are sending requests */
     /* The pause after a pass grows with the number of records. */
     PASS_PAUSE_US_PER_RECORD = 5,
     PASS_PAUSE_US_MAX = 5 * 1000 * 1000,
@@ -66,7 +65,7 @@ static uint32_t list_finish(struct entry_list *list, struct buf *out)
     return count;
 }
 
-/* Whether a longer prefix has the same keys, and so says more. */
+/* Whether a longer prefix covers the same keys. The report then lists only that one. */
 static bool has_equal_child(const struct breakdown *breakdown, size_t level,
                             const struct key_group *group)
 {
@@ -240,9 +239,8 @@ void size_report_step(struct size_report *report)
         return;
     }
     const struct map *map = view_map(front->node); /* NULL: a command is changing the keys */
-    const bool is_idle = report->client_bytes == front->clients->counts.received_bytes;
-    report->client_bytes = front->clients->counts.received_bytes;
-    report->due_us = now_us + (is_idle && map != NULL ? 0 : STEP_PAUSE_US);
+    report->due_us =
+        now_us + (map != NULL ? scan_pace_pause_us(&report->pace, front) : SCAN_PAUSE_US);
     if (map != NULL && memory_scan_step(report->scan, map)) {
         end_scan(report, now_us);
     }

@@ -9,11 +9,10 @@
 #ifndef FRONT_SIZE_REPORT_H
 #define FRONT_SIZE_REPORT_H
 
+#include "front/scan_pace.h"
 #include "io/io.h"
 #include "protocol/native/activity.h"
 #include "state/machine/memory_scan.h"
-
-struct front;
 
 struct size_report {
     struct front *front;
@@ -25,7 +24,7 @@ struct size_report {
     } results[KEYSPACES];
     struct memory_scan *scan; /* NULL between passes */
     uint64_t due_us;          /* of the next step, or the earliest start of the next pass */
-    uint64_t client_bytes;    /* that the client port had received at the last step */
+    struct scan_pace pace;
 };
 
 /* `report` must be zeroed. */

@@ -17,6 +17,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "front/front.h"
+#include "front/scan_pace.h"
 #include "front/users/login.h"
 #include "front/web/browse/admission.h"
 #include "front/web/browse/read_log.h"
@@ -29,10 +30,7 @@
 
 #include <stdlib.h>
 
-enum {
-    PAUSE_US = 1000,               /* between steps, while clients are sending requests */
-    PATIENCE_US = 5 * 1000 * 1000, /* for the leader, or for the end of a suspended command */
-};
+enum { PATIENCE_US = 5 * 1000 * 1000 }; /* for the leader, or for a suspended command to end */
 
 enum phase { PHASE_IDLE, PHASE_READING, PHASE_LOGIN, PHASE_STEPS, PHASE_FAILED };
 
@@ -42,7 +40,7 @@ struct browse {
     const struct route *route; /* NULL: the request is for access_path */
     uint64_t read_id;          /* of the newest linearizable read; older ones have timed out */
     uint64_t deadline_us;
-    uint64_t client_bytes; /* that the client port had received at the last step */
+    struct scan_pace pace;
     struct io_timer timer; /* set while the request waits */
     struct query query;
 };
@@ -135,15 +133,6 @@ static enum route_step wait_until(struct browse *browse, uint64_t time_us)
 {
     io_timer_set(browse->connection->front->io, &browse->timer, time_us);
     return ROUTE_AGAIN;
-}
-
-/* A search gets a small share of a busy server, and all of an idle one. */
-static enum route_step pause_after_step(struct browse *browse)
-{
-    const struct front *front = browse->connection->front;
-    const bool is_idle = browse->client_bytes == front->clients->counts.received_bytes;
-    browse->client_bytes = front->clients->counts.received_bytes;
-    return wait_until(browse, io_now_us(front->io) + (is_idle ? 0 : PAUSE_US));
 }
 
 bool browse_is_waiting(const struct browse *browse)
@@ -271,7 +260,7 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     query->map = readable_map(front);
     if (query->map == NULL) {
         return now_us < browse->deadline_us
-                   ? wait_until(browse, now_us + PAUSE_US)
+                   ? wait_until(browse, now_us + SCAN_PAUSE_US)
                    : reply_fail(query, 503, "this server is busy with a long command; try again");
     }
     struct http_refusal refusal;
@@ -291,7 +280,7 @@ static enum route_step step(struct browse *browse, const struct http_request *re
     if (!may_enter(query) || run(query) == ROUTE_DONE) {
         return ROUTE_DONE;
     }
-    return pause_after_step(browse);
+    return wait_until(browse, io_now_us(front->io) + scan_pace_pause_us(&browse->pace, front));
 }
 
 static void forget_query(struct query *query)
