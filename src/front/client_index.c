@@ -5,7 +5,9 @@
 #include "state/access/user.h"
 #include "state/redis/accounts.h"
 
-enum { USERS_SIZE_MAX = 4096 }; /* bytes of names that a connection remembers */
+/* Bytes of user names that a connection remembers. A proxy's connection may carry more users. It
+ * then matches every CLIENT KILL USER, since missing a revoked user is worse than a reconnect. */
+enum { USERS_SIZE_MAX = 4096 };
 
 void client_index_init(struct client_index *index)
 {

@@ -34,7 +34,7 @@ struct command_counts {
 
 /* How a protocol turns bytes into requests, and results into bytes. */
 struct protocol {
-    const char *name; /* of a protocol of the client port, for /cluster; NULL: HTTP/1.1 */
+    const char *name; /* for CLIENT LIST and /cluster */
     /* A protocol is known by its first byte, or by a longer preface. Prefaces differ in their
      * first byte. */
     bool (*begins_with)(uint8_t byte);

@@ -347,6 +347,7 @@ static size_t partial_size(const struct client_connection *connection)
 }
 
 static const struct protocol http_protocol = {
+    .name = "http",
     .open = open_state,
     .close = close_state,
     .take = take,

@@ -345,6 +345,7 @@ static void flush(struct client_connection *connection)
 }
 
 const struct protocol gateway_protocol = {
+    .name = "http",
     .has_probes = true,
     .open = open_state,
     .close = close_state,

@@ -170,7 +170,7 @@ void client_describe(const struct client_connection *connection, struct buf *out
     };
     list_init(&plain.monitor);
     if (protocol != NULL) {
-        buf_print(&plain.library, "%s", protocol->name != NULL ? protocol->name : "http");
+        buf_print(&plain.library, "%s", protocol->name);
     }
     describe(connection, &plain, out);
     buf_done(&plain.library);

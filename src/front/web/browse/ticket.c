@@ -147,6 +147,7 @@ static size_t partial_size(const struct client_connection *connection)
 }
 
 static const struct protocol ticket_protocol = {
+    .name = "http",
     .preface = "GET /browse/ticket HTTP/1.1",
     .has_probes = true, /* The page must work when the server accepts no more clients. */
     .takes_plaintext = takes_plaintext,
