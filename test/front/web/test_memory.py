@@ -3,7 +3,9 @@
 import base64
 import json
 import os
+import re
 import sys
+import time
 
 TESTS = os.path.abspath(os.path.join(os.path.dirname(__file__), "../.."))
 sys.path[:0] = [os.path.join(TESTS, path) for path in ("lib", "front/etcd")]
@@ -198,6 +200,33 @@ def top_omits_the_keyspaces_that_a_user_may_not_enter(env: Environment):
     text = get(server.port + HTTP_OFFSET, "/activity", basic("wider"))[2].decode()
     expect("/secret" not in text and '"omitted","name":"","database":255' in text,
            "the HTTP port offers no backups", text)
+
+
+@case(timeout=120)
+def etcd_keys_stay_hidden_while_a_follower_loads_a_snapshot(env: Environment):
+    """During the load, the follower has no record of etcd's users."""
+    cluster = etcd.cluster(env, arguments=["--snapshot-entries", "20"])
+    leader, follower = cluster.wait_leader(), cluster.followers()[0]
+
+    def look() -> bytes:
+        return get(follower.port + HTTP_OFFSET, "/activity", {})[2]
+
+    put(leader, b"/secret/a", 10)
+    wait_until(lambda: b"/secret/a" in look(), 30, "the name, without etcd authentication")
+    for words in "user add root:pw", "user grant-role root root", "auth enable":
+        etcd.ctl(leader, *words.split())
+    wait_until(lambda: b"/secret" not in look(), 30, "etcd authentication at the follower")
+    follower.pause()
+    with resp.Connection(leader.client_address) as client:
+        add_sessions(client, 50_000)
+        # Compact more of the log than the follower's socket can buffer.
+        while not re.search(r"the log begins at [2-9]\d\d", leader.log()):
+            client.ask("SET", "filler", os.urandom(100_000))
+    follower.resume()
+    deadline = time.monotonic() + 60
+    while "keys loaded from the snapshot" not in follower.log():
+        expect(time.monotonic() < deadline, "a snapshot", follower.log()[-500:])
+        expect(b"/secret" not in look(), "no etcd key is named")
 
 
 run()
