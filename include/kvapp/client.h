@@ -290,9 +290,9 @@ struct kvapp_range {
 KVAPP_PUBLIC int kvapp_list(struct kvapp_client *client, const struct kvapp_range *range,
                             struct kvapp_reply *ret_reply);
 /* Deletes all keys of a range. A large range takes several writes, each with its own timeout, and
- * is not atomic. The reply's count is the total, also if one of them
- * failed and left the rest. KV_ERR_INVALID: the range is not restricted. To delete all keys, start
- * at a zero byte. */
+ * is not atomic. The reply's count is the number of deleted keys, even if a write failed and some
+ * keys remain. KV_ERR_INVALID: the range is not restricted. To delete all keys, start at a zero
+ * byte. */
 KVAPP_PUBLIC int kvapp_delete_range(struct kvapp_client *client, const struct kvapp_range *range,
                                     struct kvapp_reply *ret_reply);
 

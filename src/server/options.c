@@ -189,7 +189,7 @@ static int check_ports(const struct address_list *members, uint32_t offset, char
         if (address_add_port(members->at[i].address, offset, client_address) != 0) {
             return EXPLAINED(
                 KV_ERR_ADDRESS, error, error_size,
-                "the client port of %s would be beyond 65535 with a client port offset of %u",
+                "the client port of %s would exceed 65535 with a client port offset of %u",
                 members->at[i].address, offset);
         }
     }
@@ -211,8 +211,7 @@ int node_check_run_time_options(const struct kvapp_node_options *options, char *
 {
     if ((size_t)options->redis_writes > KVAPP_REDIS_REFUSE) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "writes of Redis clients can be forwarded, moved or refused; there is no "
-                         "choice %d",
+                         "redis_writes must be forward, moved or refuse, not %d",
                          (int)options->redis_writes);
     }
     if (options->redis_role != KVAPP_REDIS_ACTUAL && options->redis_writes != KVAPP_REDIS_FORWARD) {
@@ -354,7 +353,7 @@ static int take_listen(const struct kvapp_node_options *options, struct node_con
         address_add_port(listen, options->client_port_offset, config->client_listen) != 0) {
         return EXPLAINED(KV_ERR_ADDRESS, error, error_size,
                          "the listen address \"%.200s\" is not a host:port such as 0.0.0.0:8080, "
-                         "or its port plus the client port offset of %u is beyond 65535",
+                         "or its port plus the client port offset of %u exceeds 65535",
                          listen, options->client_port_offset);
     }
     return 0;
@@ -412,7 +411,7 @@ static int check_etcd(const struct kvapp_node_options *options, char *error, siz
     }
     if (options->etcd_history_percent > 100) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
-                         "etcd's history cannot take %u percent of the memory",
+                         "--etcd-history-percent must be at most 100, not %u",
                          options->etcd_history_percent);
     }
     if (options->etcd_progress_interval_ms < 100) {

@@ -88,9 +88,9 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(TIMEOUT, "a request that timed out")                                                         \
     X(CONDITION, "a condition that was not met")                                                   \
     X(NO_LEADER, "a cluster without a leader for a second")                                        \
-    X(TWO_LEADERS, "two leaders of different terms at once")                                       \
+    X(TWO_LEADERS, "two simultaneous leaders of different terms")                                  \
     X(LEADER_PAUSED, "a paused leader that wakes up replaced")                                     \
-    X(ALL_DOWN, "all servers down at once")                                                        \
+    X(ALL_DOWN, "all servers down at the same time")                                               \
     X(LEASE, "a leader with a lease")                                                              \
     X(OLD_ANSWER, "a stale read that returned old data")                                           \
     X(JOINT_LEFT, "a joint membership entered and left")                                           \

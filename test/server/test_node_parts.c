@@ -171,7 +171,7 @@ static void contradicting_options_are_refused_with_a_sentence(void **state)
     expect_refusal(&options, KV_ERR_INVALID, "bind address is needed");
     options = sound_options();
     options.client_port_offset = 60000;
-    expect_refusal(&options, KV_ERR_ADDRESS, "beyond 65535");
+    expect_refusal(&options, KV_ERR_ADDRESS, "exceed 65535");
     options = sound_options();
     options.timing.election_min_ms = 300;
     expect_refusal(&options, KV_ERR_INVALID, "minimum (300 ms) must be less than its maximum (300");
@@ -239,7 +239,7 @@ static void wrong_options_are_also_refused_while_the_node_runs(void **state)
     assert_int_equal(node_check_run_time_options(&options, error, sizeof error), 0);
     options.redis_writes = (enum kvapp_redis_writes)3;
     assert_int_equal(node_check_run_time_options(&options, error, sizeof error), KV_ERR_INVALID);
-    assert_non_null(strstr(error, "no choice 3"));
+    assert_non_null(strstr(error, "or refuse, not 3"));
     options = sound_options();
     options.snapshot_rate = 0;
     assert_int_equal(node_check_run_time_options(&options, error, sizeof error), KV_ERR_INVALID);

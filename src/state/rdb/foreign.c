@@ -49,7 +49,7 @@ const struct rdb_foreign *rdb_foreign_of(const struct rdb_input *input, uint8_t 
     static const struct rdb_foreign rows[] = {
         {RDB_VALKEY_PATH_HASH, true, "a Valkey path hash", skip_path_hash},
         {RDB_VALKEY_SET_EXPIRING, true, "a Valkey set with expiring members", skip_expiring_set},
-        {RDB_ARRAY, false, "an array of Redis", skip_array},
+        {RDB_ARRAY, false, "a Redis array", skip_array},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (rows[i].type == type && rows[i].is_valkey == input->is_valkey) {

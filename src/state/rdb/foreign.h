@@ -7,7 +7,7 @@
 struct rdb_foreign {
     uint8_t type;
     bool is_valkey;
-    const char *name; /* for users: "an array of Redis" */
+    const char *name; /* for users: "a Redis array" */
     void (*skip)(struct rdb_input *input);
 };
 

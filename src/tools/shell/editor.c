@@ -132,8 +132,8 @@ static void open_history(struct editor *editor, const char *path)
 static void bind_keys(EditLine *line)
 {
     (void)el_wset(line, EL_ADDFN, L"kvapp-complete", L"Complete a command", complete);
-    (void)el_wset(line, EL_ADDFN, L"kvapp-cancel", L"Drop the line", cancel);
-    (void)el_wset(line, EL_ADDFN, L"kvapp-suspend", L"Leave for a while", suspend);
+    (void)el_wset(line, EL_ADDFN, L"kvapp-cancel", L"Discard the line", cancel);
+    (void)el_wset(line, EL_ADDFN, L"kvapp-suspend", L"Suspend the shell", suspend);
     (void)el_source(line, NULL);
     (void)el_set(line, EL_BIND, "^I", "kvapp-complete", NULL);
     (void)el_set(line, EL_BIND, "^C", "kvapp-cancel", NULL);
