@@ -404,7 +404,7 @@ int client_call(struct kvapp_client *client, const struct command *command,
         buf_done(&last);
         return ret_reply->status;
     }
-    if (client->no_session && admin == NULL && operation_is_write(command->operation)) {
+    if (admin == NULL && operation_is_write(command->operation)) {
         client_process_received(client);
     }
     if (admin != NULL) {

@@ -121,7 +121,7 @@ struct buf client_take_last_reply(struct kvapp_client *client);
 void client_wait(struct kvapp_client *client);
 
 /* Handles everything that arrived since the last turn. The client then notices closed connections
- * before it sends a request that must not be repeated. */
+ * before it sends a write, whose outcome would be unknown if it could not be sent again. */
 void client_process_received(struct kvapp_client *client);
 
 /* Queues a read with this consistency. `done` is called in a later turn; until then, what `command`
