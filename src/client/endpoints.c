@@ -139,8 +139,9 @@ void endpoint_explain_unreachable(struct kvapp_client *client)
                             is_shared ? "" : reason, is_shared ? "" : ")");
         size += more > 0 ? (size_t)more : 0;
     }
-    client_explain(client, "%s: %s", is_denied ? "cannot log in" : "no server could be reached",
-                   text);
+    const char *user = is_denied ? client->access->user : "";
+    client_explain(client, "%s%s%s: %s", is_denied ? "cannot log in" : "no server could be reached",
+                   user[0] == '\0' ? "" : " as ", user, text);
 }
 
 /* Returns why the client has no connection to the leader that a server has named last, or NULL. An

@@ -33,6 +33,7 @@ void login_begin(struct endpoint *endpoint)
 static void refused(struct endpoint *endpoint, int status, struct slice text)
 {
     endpoint->connection.was_denied = true;
+    endpoint->status_refusal = text.size == 0 ? status : 0;
     struct kvapp_client *client = endpoint->client;
     const char *user = client->access->user;
     char reason[sizeof endpoint->connection.close_reason];

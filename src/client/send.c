@@ -266,6 +266,7 @@ void client_send(struct loop_user *user)
             send_requests(endpoint);
         } else {
             endpoint->closed_by_client = false;
+            endpoint->status_refusal = 0;
             connection_open(&endpoint->connection, client->access->tls);
         }
     }

@@ -106,7 +106,8 @@ static int greet(struct channel *channel)
     if (outcome == GRPC_CALL_OK && (has_user || access->password[0] != '\0')) {
         outcome = grpc_log_in(grpc, has_user ? access->user : "default", access->password);
     }
-    return finish(grpc, outcome, false);
+    const int status = finish(grpc, outcome, false);
+    return status == KV_ERR_LOGIN ? link_fail_login(channel) : status;
 }
 
 int grpc_link_open(struct grpc_link *link)

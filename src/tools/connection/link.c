@@ -65,6 +65,19 @@ int link_fail_malformed(struct channel *channel)
     return fail(channel, KV_ERR_MALFORMED, "sent an invalid reply");
 }
 
+int link_fail_login(struct channel *channel)
+{
+    struct kvapp_client *client = link_client(channel);
+    const struct access *access = client->access;
+    if (access->user[0] == '\0' && access->password[0] == '\0') {
+        client_explain(client, "%s requires a login", channel->address);
+    } else {
+        client_explain(client, "%s refuses the login as %s", channel->address,
+                       access->user[0] == '\0' ? "default" : access->user);
+    }
+    return KV_ERR_LOGIN;
+}
+
 static int try_server(struct channel *channel, const char *address, bool is_last,
                       int (*greet)(struct channel *channel))
 {
@@ -81,8 +94,9 @@ static int try_server(struct channel *channel, const char *address, bool is_last
 int link_open(struct channel *channel, const char *server, int (*greet)(struct channel *channel))
 {
     struct kvapp_client *client = link_client(channel);
-    client_process_received(client); /* The server may have closed an idle connection. */
-    if (channel_is_up(channel)) {
+    /* The server may have closed an idle connection, or announced that, as with a GOAWAY. */
+    client_process_received(client);
+    if (channel_is_up(channel) && channel->in.size == 0) {
         return 0;
     }
     if (server[0] != '\0') {

@@ -22,4 +22,7 @@ int link_open(struct channel *channel, const char *server, int (*greet)(struct c
 int link_fail(struct channel *channel);
 int link_fail_malformed(struct channel *channel);
 
+/* Explains a refused login in the words of the native client, and returns KV_ERR_LOGIN. */
+int link_fail_login(struct channel *channel);
+
 #endif

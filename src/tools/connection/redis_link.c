@@ -149,8 +149,8 @@ static int greet(struct channel *channel)
     redis->database = 0;
     const bool has_login = has_user || access->password[0] != '\0';
     const int status = prepare(redis, words, has_login ? 5 : 2);
-    if (status == KV_ERR_LOGIN && !has_login) { /* The server's text explains HELLO's syntax. */
-        client_explain(link_client(channel), "%s requires a login", channel->address);
+    if (status == KV_ERR_LOGIN) {
+        return link_fail_login(channel);
     }
     return status == KV_ERR_INVALID ? KV_ERR_CONNECTION : status; /* The server refuses it. */
 }
