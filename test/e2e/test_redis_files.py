@@ -18,7 +18,7 @@ import etcd
 import resp
 from cluster import HOST, Cluster, Environment
 from migrating import Redis
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, run, wait_until
 from terminal import PROMPT, Terminal
 
 SCRIPT = "EVAL 'return 7' 0"  # Makes a transaction use a Redis connection.
@@ -104,15 +104,14 @@ def a_transaction_with_a_mistake_applies_nothing(env: Environment) -> None:
         "FROB", "SET k", 'SET k "open', "put k v", "status", "SELECT 99", "SELECT etcd", "MULTI",
         "WATCH k", "SUBSCRIBE c", "XGROUP FROB", "INCR k 5", "AUTH x", "EXEC now", "RESET")]
     texts += ["%s | SET a 1 | EXEC" % start for start in (
-        "MULTI;", "MULTI # now", "MUTLI", '"MULTI', "PING | \ufeffMULTI", "1 MULTI",
-        "MULTI --help", "multi -h")]
+        "MULTI;", "MULTI # now", "MUTLI", '"MULTI', "PING | \ufeffMULTI", "0 MULTI",
+        'M"ULTI"', "MULTI --help", "multi -h")]
     texts += ["MULTI | SET a 1", "MULTI | SET a 1 | quit", "MULTI | SET a 1 | EXEC;"]
     for text in texts:
         lines = shell.run(text)
         expect(shell.status != 0 and "applied" in lines[-1], text, lines)
     shell.run("MUTLI | SET a 1 | EXEC")
     expect("line 1: Warning: this counts as a failed MULTI" in shell.warnings, shell.warnings)
-    expect("does not repeat" in shell.run("3 INCR a")[0], "redis-cli's repeat count")
     shell.ask("ACL", "SETUSER", "app", "on", ">secret", "~a", "+set", "+eval")
     for text in "MULTI | SET a 1 | SET b 1 | EXEC", "MULTI | SET a 1 | " + SCRIPT + " | EXEC":
         lines = shell.run(text, "--user", "app", KVAPP_PASSWORD="secret")
@@ -227,7 +226,8 @@ def nothing_runs_in_the_wrong_keyspace_or_as_the_wrong_user(env: Environment) ->
     for mistake in ("SELECT 16", "SELECT", "SELECT -1", "SELECT 1;", "SELECT 1 2", 'SELECT "1',
                     "SELECT\u00a01", "SELCT 1", "use 1", "RESET", "AUTH nobody secret",
                     "HELLO 3 AUTH nobody secret", "connect elsewhere 6379",
-                    "MULTI | SELECT 1 | FROB | EXEC"):
+                    "MULTI | SELECT 1 | FROB | EXEC", 'S"ELECT" 1', "SEL3CT 1", "0 SELECT 1",
+                    "2 SELECT 16"):
         lines = shell.run(mistake + " | FLUSHDB | delete precious | MULTI | FLUSHDB | EXEC")
         expect(shell.status >= 2 and "secret" not in "".join(lines), mistake, lines)
         expect_equal(shell.ask("DBSIZE"), 1, "keys after " + mistake)
@@ -282,6 +282,107 @@ def stop_on_error_stops_at_errors_but_not_at_missing_keys(env: Environment) -> N
         shell.run(mistake + " | DEL a", "--stop-on-error")
         expect(shell.status != 0 and "Stopped at line" in shell.warnings, mistake, shell.warnings)
         expect_equal(shell.ask("GET", "a"), b"1", "after " + mistake)
+
+
+@case()
+def a_number_repeats_a_command(env: Environment) -> None:
+    shell = Shell(env)
+    lines = shell.run('3 INCR n | \t2 RPUSH l "a b" -c | MULTI | 2 INCR n | EXEC')
+    expect_equal((shell.status, lines),
+                 (0, ["1", "2", "3", "2", "4", "OK", "QUEUED", "QUEUED", "4", "5"]), "replies")
+    for mistake in "0 INCR n", "-1 INCR n", "9" * 30 + " INCR n", "3", "3 # INCR n", "2 2 INCR n":
+        lines = shell.run("MULTI | INCR n | %s | EXEC" % mistake)
+        expect("Unknown command" in lines[2] and "EXECABORT" in lines[-1], mistake, lines)
+    lines = shell.run("3 LPUSH n x | GET n")
+    expect_equal((shell.status, lines[3:]), (1, ["5"]), "after three errors")
+    lines = shell.run("3 LPUSH n x | GET n", "--stop-on-error")
+    expect(len(lines) == 1 and "Stopped at line 1" in shell.warnings, "--stop-on-error", lines)
+    expect_equal(shell.run("6 LPOP l | GET n", "--stop-on-error")[4:], ["5"], "after an empty list")
+    shell.ask("ACL", "SETUSER", "reader", "on", ">secret", "~*", "+get")
+    lines = shell.run("AUTH reader secret | 3 INCR n | GET n")
+    expect(lines[2:] == ["5"] and "(2) were not run" in shell.warnings, "exit status 3", lines)
+
+
+@case()
+def ctrl_c_stops_repetitions_and_aborts_their_transaction(env: Environment) -> None:
+    shell = Shell(env)
+    with Terminal(env, shell.cluster, env.folder) as terminal:
+        for prompt, keys in ((PROMPT, "1 AUTH default secret\n"), ("OK", ""),
+                             (PROMPT, "1000000000 INCR a\n"), ("\n2\r", "\x03"),
+                             ("were not run", ""), (PROMPT, "MULTI\n"),
+                             ("kvapp(TX)> ", "1000000000 INCR b\n"), ("QUEUED", "\x03"),
+                             ("EXEC will apply nothing", ""), ("kvapp(TX)> ", "EXEC\n")):
+            terminal.wait_for(prompt)
+            terminal.type(keys)
+        terminal.wait_for("EXECABORT")
+    expect_equal(shell.ask("GET", "b"), None, "the key of the transaction")
+    with open(os.path.join(env.folder, ".kvapp_history"), encoding="utf-8") as file:
+        history = file.read()
+    expect("INCR" in history and "secret" not in history, "the history", history)
+
+
+def is_connected_to(address: str) -> bool:
+    """Whether a client still has an established connection to the address."""
+    port = ":%04X" % int(address.rsplit(":", 1)[1])
+    with open("/proc/net/tcp", encoding="ascii") as file:
+        return any(row[2].endswith(port) and row[3] == "01" for row in map(str.split, file))
+
+
+@case(timeout=60)
+def nothing_is_sent_on_a_connection_that_the_server_has_closed(env: Environment) -> None:
+    shell = Shell(env)
+    server = shell.cluster.servers[0]
+    shell.ask("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@all")
+
+    def answer(line: str, prompt: str = PROMPT) -> str:
+        terminal.type(line + "\n")
+        terminal.wait_for("\n")
+        return terminal.wait_for(prompt)
+
+    def disconnect() -> None:
+        shell.ask("CLIENT", "KILL", "USER", "app")
+        wait_until(lambda: not is_connected_to(shell.address), 20, "the connections are closed")
+
+    with Terminal(env, shell.cluster, env.folder, "--user", "app",
+                  KVAPP_PASSWORD="secret") as terminal:
+        terminal.wait_for(PROMPT)
+        answer("INCR n")
+        answer("WATCH n k")
+        disconnect()
+        expect("Error" not in answer("INCR n"), "a write after CLIENT KILL")
+        for line in "MULTI", "INCR n":
+            answer(line, "kvapp(TX)> ")
+        expect("watched key has changed" in answer("EXEC"), "WATCH outlives its connection")
+
+        shell.ask("ACL", "SETUSER", "app", "resetpass", ">other")
+        disconnect()
+        text = answer("INCR n")
+        expect("password is wrong" in text and "unknown" not in text, "a revoked password", text)
+        expect_equal(shell.ask("GET", "n"), b"2", "the counter")
+
+        shell.ask("ACL", "SETUSER", "app", ">secret")
+        answer("INCR n")
+        expect_equal(shell.ask("GET", "n"), b"3", "the counter with the restored password")
+        answer("select etcd", "kvapp[etcd]> ")
+        expect("OK" in answer("put k v", "kvapp[etcd]> "), "an etcd write")
+        server.terminate()
+        wait_until(lambda: not is_connected_to(shell.address), 20, "the connections are closed")
+        texts = [answer("put k v", "kvapp[etcd]> "), answer("select 0") + answer("INCR n")]
+        for text in texts:
+            expect("refused" in text and "unknown" not in text, "without a server", text)
+
+
+@case()
+def a_wrong_password_is_reported_once_in_every_protocol(env: Environment) -> None:
+    shell = Shell(env)
+    shell.ask("CONFIG", "SET", "requirepass", "secret")
+    for words in (), ("status",), ("get", "k"), ("ping",), ("--keyspace", "etcd", "get", "k"):
+        done = env.run("client", "--cluster", shell.cluster.text, *words,
+                       environment={"KVAPP_PASSWORD": "secret "})
+        cause, rest = (done.stdout + done.stderr).decode().split("; ", 1)
+        expect(cause.count("password") == 1 and cause.count("(") == 1 and "as default" in cause,
+               "the cause", cause)
+        expect("--password-file" in rest and "whitespace" in rest, "the remedy", rest)
 
 
 @case()

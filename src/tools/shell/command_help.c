@@ -200,7 +200,10 @@ enum exit_status command_help_reject(struct cli *cli, struct slice name)
     }
     uint64_t count = 0;
     if (number_parse_digits(name, &count)) {
-        buf_print(&sentence, " Unlike in redis-cli, a number does not repeat a command.");
+        buf_print(&sentence,
+                  cli->output.program == NULL
+                      ? " A repeat count must be at least 1, and a command must follow it."
+                      : " A repeat count works only in the shell and in command files.");
     } else if (likely != NULL) {
         buf_print(&sentence, " Did you mean '%s%s'?", program, likely);
     } else if (word != NULL) {

@@ -199,7 +199,7 @@ void editor_free(struct editor *editor)
 static bool may_have_password(const char *line)
 {
     static const char blanks[] = " \t";
-    const char *command = line + strspn(line, blanks);
+    const char *command = line + strspn(line, " \t0123456789"); /* after a repeat count */
     const char *subcommand = command + strcspn(command, blanks);
     subcommand += strspn(subcommand, blanks);
     if (strncasecmp(command, "acl", 3) == 0) {

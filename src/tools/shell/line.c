@@ -1,5 +1,7 @@
 #include "tools/shell/line.h"
 
+#include "base/number.h"
+#include "base/utf8.h"
 #include "config/lookalike.h"
 #include "tools/shell/command_help.h"
 #include "tools/shell/keyspace/keyspace.h"
@@ -41,6 +43,29 @@ struct slice line_name(struct slice line)
         end++;
     }
     return slice_of(line.data + start, end - start);
+}
+
+uint64_t line_take_repeat_count(struct slice *line)
+{
+    size_t start = 0;
+    while (start < line->size && ascii_is_space(line->data[start])) {
+        start++;
+    }
+    size_t end = start;
+    while (end < line->size && !ascii_is_space(line->data[end])) {
+        end++;
+    }
+    uint64_t count = 0;
+    if (end == line->size ||
+        !number_parse_digits(slice_of(line->data + start, end - start), &count) || count == 0) {
+        return 1;
+    }
+    const struct slice command = slice_of(line->data + end, line->size - end);
+    if (line_name(command).size == 0) {
+        return 1;
+    }
+    *line = command;
+    return count;
 }
 
 /* ---- words ---- */
@@ -212,6 +237,10 @@ enum exit_status line_run(struct cli *cli, struct slice line)
                                              ? output_usage(&cli->output, "Error: %s", error)
                                              : run_words(cli, &words);
     const bool counts_as_failure = cli->is_script && is_unsafe_help(&words);
+    if (exit_status != EXIT_DONE && words.count > 0 && !slice_equal(words.at[0], line_name(line))) {
+        /* A quote, an escape or a digit inside the name hides it from line_name. */
+        note_failure(cli, intended_command(words.at[0]), line);
+    }
     shell_words_done(&words);
     if (warning != NULL) {
         notes_warn(cli, "%s", warning);

@@ -12,6 +12,10 @@
 
 enum exit_status line_run(struct cli *cli, struct slice line);
 
+/* Removes redis-cli's repeat count from a line such as `3 INCR n`, and returns it. Returns 1 and
+ * leaves the line unchanged if it has no valid count. */
+uint64_t line_take_repeat_count(struct slice *line);
+
 /* Whether the line is empty or a comment. */
 bool line_is_blank(struct slice line);
 

@@ -36,6 +36,8 @@ struct shell {
     struct cli *cli;
     bool connected;   /* the shell has printed that it is connected */
     bool needs_login; /* The login was refused, but the first command may supply one. */
+    bool stops_on_error;
+    bool is_stopped; /* by --stop-on-error */
 };
 
 /* Prints a line for people. With --json and --quiet, standard output contains only replies. */
@@ -108,15 +110,43 @@ static void report_unconnected(struct shell *shell, bool any)
     (void)fflush(shell->cli->output.complaints);
 }
 
-static enum exit_status run_line(struct shell *shell, struct slice line)
+static enum exit_status run_command(struct shell *shell, struct slice line)
 {
     struct cli *cli = shell->cli;
+    cli->output.has_missed = false;
     const enum exit_status exit_status = line_run(cli, line);
+    shell->is_stopped =
+        shell->stops_on_error && exit_status != EXIT_DONE && !cli->output.has_missed;
     if (!shell->connected && kvapp_client_leader(cli->client) != 0) {
         say_connected(shell);
     }
     (void)fflush(cli->output.out);
     return exit_status;
+}
+
+/* Runs a line as often as its repeat count says, and returns the worst exit status. */
+static enum exit_status run_line(struct shell *shell, struct slice line)
+{
+    struct cli *cli = shell->cli;
+    uint64_t left = line_take_repeat_count(&line) - 1;
+    if (slice_is_word(line_name(line), "top") || slice_is_word(line_name(line), "watch")) {
+        left = 0; /* These run until Ctrl-C, and must not start again then. */
+    }
+    enum exit_status worst = run_command(shell, line);
+    for (; left > 0 && !cli->quit && !shell->is_stopped && !ferror(cli->output.out); left--) {
+        if (worst == EXIT_NO_ANSWER || cli_is_interrupted(cli)) {
+            notes_warn(cli, "the remaining repetitions (%llu) were not run%s",
+                       (unsigned long long)left,
+                       cli->multi.is_open ? ", so EXEC will apply nothing" : "");
+            if (cli->multi.is_open) {
+                multi_abort(cli);
+            }
+            return EXIT_NO_ANSWER;
+        }
+        const enum exit_status exit_status = run_command(shell, line);
+        worst = exit_status > worst ? exit_status : worst;
+    }
+    return worst;
 }
 
 /* Returns the path of the history file: $KVAPP_HISTORY, or a file in the home directory. NULL:
@@ -283,8 +313,9 @@ static enum exit_status run_pipe(struct shell *shell)
     struct line_input input = {.file = STDIN_FILENO};
     struct slice line;
     const bool has_numbers = reads_file();
-    const bool stops = options_number(shell->cli->connection->given, OPTION_STOP_ON_ERROR) != 0;
     bool is_utf8 = true;
+    shell->stops_on_error =
+        options_number(shell->cli->connection->given, OPTION_STOP_ON_ERROR) != 0;
     while (!shell->cli->quit && !ferror(output->out)) {
         interrupt_release();
         const bool has_line = line_input_next(&input, &line);
@@ -303,10 +334,9 @@ static enum exit_status run_pipe(struct shell *shell)
             is_utf8 = false;
             say_bytes(shell, input.number);
         }
-        output->has_missed = false;
         const enum exit_status exit_status = run_input_line(shell, &input, line);
         worst = exit_status > worst ? exit_status : worst;
-        if (stops && exit_status != EXIT_DONE && !output->has_missed) {
+        if (shell->is_stopped) {
             (void)fprintf(shell->cli->remarks, "Stopped at line %zu because of --stop-on-error\n",
                           input.number);
             break;
