@@ -40,7 +40,7 @@ const struct cli_command commands_redis[] = {
      .is_local = true},
     {OF_TRANSACTION("discard", "Discards the queued commands", multi_run_discard),
      .is_local = true},
-    {OF_TRANSACTION("unwatch", "Forgets the keys of WATCH", multi_run_unwatch)},
+    {OF_TRANSACTION("unwatch", "Stops watching all keys", multi_run_unwatch)},
     {ROW("info", "server", 0, "[<section>...]", "Returns the state and statistics of a server"),
      ON_ONE_SERVER},
     {ROW("time", "server", 0, "", "Returns the time of a server"), ON_ONE_SERVER},
