@@ -237,4 +237,17 @@ def a_password_comes_from_a_file_or_is_typed_without_an_echo(env):
         expect("secret" not in terminal.wait_for("OK"), "nobody sees the password")
 
 
+@case()
+def a_password_file_may_begin_with_empty_lines(env) -> None:
+    cluster = env.cluster(size=1, arguments=["--requirepass", "secret"], wait=False)
+    path = os.path.join(env.folder, "password")
+    for content, status, text in ((b"\r\n\nsecret\nmore\n", 0, b"OK"),
+                                  (b"other\nsecret\n", 3, b"password is wrong"),
+                                  ("secret\n".encode("utf-16-le"), 2, b"the text is in UTF-16")):
+        with open(path, "wb") as file:
+            file.write(content)
+        done = env.client(cluster, "--timeout", "15s", "--password-file", path, "put", "k", "v")
+        expect(done.returncode == status and text in done.stdout + done.stderr, content, done)
+
+
 run()

@@ -14,8 +14,9 @@ static bool read_password(const struct options *options, char password[PASSWORD_
         return false;
     }
     if (password[0] == '\0') {
-        (void)snprintf(error, error_size,
-                       "--requirepass-file: the first line is empty; write the password there");
+        (void)snprintf(
+            error, error_size,
+            "--requirepass-file: the file has only empty lines; write the password there");
     }
     return password[0] != '\0';
 }

@@ -73,9 +73,8 @@ static void decode(struct line_input *input)
     }
     const struct slice rest = slice_of(raw->data + used, raw->size - used);
     if (input->encoding == TEXT_UNKNOWN) {
-        input->mistake =
-            "the commands are in UTF-16 or UTF-32 without a byte order mark; save them "
-            "as UTF-8, or convert them: iconv -f UTF-16 -t UTF-8";
+        input->mistake = "the text is in UTF-16 or UTF-32 without a byte order mark; save it "
+                         "as UTF-8, or convert it: iconv -f UTF-16 -t UTF-8";
         input->has_ended = true;
     } else if (input->encoding == TEXT_UTF8) {
         buf_append_slice(&input->text, rest);

@@ -26,11 +26,16 @@ bool password_read_file(const char *option, const char *path, char password[PASS
     struct line_input input = {.file = open(path, O_RDONLY | O_CLOEXEC)};
     struct slice line;
     const int number = errno;
-    const bool is_read = input.file >= 0 && line_input_next(&input, &line);
-    if (is_read) {
+    bool is_read = false;
+    while (input.file >= 0 && line_input_next(&input, &line)) {
         text_copy(password, PASSWORD_SIZE, line);
         cut_line(password);
-    } else {
+        is_read = true;
+        if (line.size > 0) {
+            break;
+        }
+    }
+    if (!is_read) {
         /* A word without a slash may be the password itself, which no log may have. */
         const bool is_path = strchr(path, '/') != NULL;
         const char *why = input.file < 0 ? strerror(number) : input.mistake;
@@ -46,9 +51,7 @@ bool password_read_file(const char *option, const char *path, char password[PASS
     return is_read;
 }
 
-/* Secrets are often made from a file or with echo, and then end with a line break that does not
- * belong to the password. */
-static void read_variable(const char *given, char password[PASSWORD_SIZE])
+void password_from_variable(const char *given, char password[PASSWORD_SIZE])
 {
     struct buf text = {0};
     if (text_decode(slice_of_string(given), &text) != NULL) {
@@ -150,7 +153,7 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
         return password_read_file("password-file", path, ret_password, error, error_size);
     }
     if (given != NULL) {
-        read_variable(given, ret_password);
+        password_from_variable(given, ret_password);
         return true;
     }
     if (user != NULL && !ask(user, ret_password)) {

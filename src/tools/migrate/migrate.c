@@ -90,7 +90,7 @@ static bool read_source(struct migration *migration)
         (void)snprintf(url->user, sizeof url->user, "%s", user);
     }
     if (url->password[0] == '\0' && password != NULL) {
-        (void)snprintf(url->password, sizeof url->password, "%s", password);
+        password_from_variable(password, url->password);
     }
     if (path != NULL &&
         !password_read_file("source-password-file", path, url->password, error, sizeof error)) {

@@ -345,7 +345,7 @@ def it_logs_in_over_tls_and_never_prints_the_password(env: Environment) -> None:
         Migrate(env, cluster, f"rediss://:hunter@{HOST}:{port}").expect_exit(1, "certificate"),
         Migrate(env, cluster, f"redis://:hunter@{HOST}:{port}/3").expect_exit(2, "all databases"),
         Migrate(env, cluster, f"rediss://mover@{HOST}:{port}", *tls,
-                KVAPP_SOURCE_PASSWORD="hunter@2").wait_for("caught up").output(),
+                KVAPP_SOURCE_PASSWORD="hunter@2\n").wait_for("caught up").output(),
         str(resp.ask(cluster.servers[0].client_address, "KV.FOLLOWING")),
     ]
     expect("hunter" not in "".join(outputs), "a password was printed", outputs)
