@@ -219,7 +219,7 @@ static void note_name(struct inspection *inspection, const char *name)
     case DATA_FILE_SEGMENT:
         if (file.number < inspection->dir.vote.first_segment) {
             inspection_note(inspection,
-                            "%s: precedes the log's first segment; the next start removes it",
+                            "%s: lies below the log's first segment; the next start removes it",
                             name);
         }
         break;

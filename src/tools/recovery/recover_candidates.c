@@ -106,7 +106,7 @@ static void print_members(const struct recover_candidate *candidate)
     buf_done(&encoded);
     buf_done(&line);
     if (raft_find_member(&candidate->membership, candidate->identity.node_id) == NULL) {
-        printf("  warning    server %" PRIu64
+        printf("  no member  server %" PRIu64
                " was removed or never added, so its log may be far out of date\n",
                candidate->identity.node_id);
     }

@@ -204,7 +204,7 @@ static int finish(struct restoring *restoring)
            restoring->directory, identity.node_id, identity.cluster_id, restoring->header.index);
     if (restoring->file.chosen != NULL) {
         /* A newer backup may arrive before the next member is restored. */
-        printf("Restored from: %s\n", restoring->file.chosen);
+        printf("Its file: %s\n", restoring->file.chosen);
     }
     print_members(&restoring->config.members);
     if (restoring->config.members.count > 1) {

@@ -59,7 +59,7 @@ def the_newest_backup_is_restored_verified_and_exported_over_tls(env):
         copy = env.cluster(size=1, start=False)
         done = env.run("restore", url, "--cluster", copy.text, "--node-id", "1", "--data-dir",
                        copy.servers[0].data, environment=variables)
-        expect("Restored from: " + newest in done.stdout.decode(), "restore names the file", done)
+        expect("Its file: " + newest in done.stdout.decode(), "restore names the file", done)
     copy.start()
     check_all_there(copy, written)
 

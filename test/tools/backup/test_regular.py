@@ -215,7 +215,7 @@ def a_restore_from_a_folder_takes_its_newest_backup(env):
         newest = succeed(env, cluster, "backup", "--keep", "2", folder).split(": OK")[0]
     done = env.run(*restore)
     expect_equal(done.returncode, 0, "exit status of %r" % (done,))
-    expect("Restored from: %s\n" % newest in done.stdout.decode(), "which file", done)
+    expect("Its file: %s\n" % newest in done.stdout.decode(), "which file", done)
 
 
 @case()
