@@ -3,7 +3,6 @@
 import base64
 import json
 import os
-import re
 import sys
 import time
 
@@ -205,7 +204,7 @@ def top_omits_the_keyspaces_that_a_user_may_not_enter(env: Environment):
 @case(timeout=120)
 def etcd_keys_stay_hidden_while_a_follower_loads_a_snapshot(env: Environment):
     """During the load, the follower has no record of etcd's users."""
-    cluster = etcd.cluster(env, arguments=["--snapshot-entries", "20"])
+    cluster = etcd.cluster(env, arguments=["--snapshot-bytes", "1M"])
     leader, follower = cluster.wait_leader(), cluster.followers()[0]
 
     def look() -> bytes:
@@ -219,9 +218,10 @@ def etcd_keys_stay_hidden_while_a_follower_loads_a_snapshot(env: Environment):
     follower.pause()
     with resp.Connection(leader.client_address) as client:
         add_sessions(client, 50_000)
-        # Compact more of the log than the follower's socket can buffer.
-        while not re.search(r"the log begins at [2-9]\d\d", leader.log()):
+        for _ in range(300):  # More than a socket buffers, and a leader keeps for a member.
             client.ask("SET", "filler", os.urandom(100_000))
+    # The log is kept back to the older of two snapshots.
+    send(leader, "SAVE", "SET filler v", "SAVE")
     follower.resume()
     deadline = time.monotonic() + 60
     while "keys loaded from the snapshot" not in follower.log():
