@@ -13,6 +13,7 @@ enum {
     /* The system takes about 50 ms to take back so much, and that cannot be done in steps. */
     HOLES_MAX = 512 * 1024 * 1024,
     FREED_PER_STEP = 512,
+    HOLE_PARTS = 10, /* A run is due when deletions have shrunk the state by a tenth. */
 };
 
 /* Waits until writes are calm: otherwise the next snapshot would soon need the memory again, and
@@ -28,7 +29,7 @@ static bool is_due(struct defragment *defragment, const struct kvapp_node *node)
     const uint64_t peak = state > defragment->state_peak ? state : defragment->state_peak;
     defragment->state_peak = peak;
     const bool has_holes =
-        node->snapshot.taken_count != defragment->snapshots || state < peak / 4 * 3;
+        node->snapshot.taken_count != defragment->snapshots || state < peak - peak / HOLE_PARTS;
     return has_holes && peak >= STATE_MIN && written < peak / CALM_CHECKS &&
            node->snapshot.state == SNAPSHOT_IDLE && node->snapshot.releasing == NULL &&
            node->load.kv == NULL && node->memory.own.available >= state / 4;

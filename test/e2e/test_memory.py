@@ -197,7 +197,10 @@ def memory_comes_back_after_a_snapshot_and_after_deletions(env):
         expect_equal(redis.ask("SAVE"), b"OK", "SAVE")
         wait_until(lambda: resident(server) < most + keys * (size + 30), 20,
                    "a key takes less than 30 bytes beside its own")
-        for_all(redis, b"DEL key:%011d\r\n", numbers[keys // 3:])
+        for_all(redis, b"DEL key:%011d\r\n", numbers[135000:])
+        wait_until(lambda: resident(server) < most + 135000 * (size + 30), 20,
+                   "the same during a pause in the deletions")
+        for_all(redis, b"DEL key:%011d\r\n", numbers[keys // 3:135000])
         wait_until(lambda: resident(server) < most + keys // 3 * (size + 30), 20,
                    "the same for the remaining keys")
         names = ["key:%011d" % number for number in numbers[:keys // 3:10]]
