@@ -51,7 +51,9 @@ bool password_read_file(const char *option, const char *path, char password[PASS
     return is_read;
 }
 
-void password_from_variable(const char *given, char password[PASSWORD_SIZE])
+/* Copies the value of an environment variable without trailing line breaks, which secrets often
+ * have because they were made from a file or with echo. */
+static void read_variable(const char *given, char password[PASSWORD_SIZE])
 {
     struct buf text = {0};
     if (text_decode(slice_of_string(given), &text) != NULL) {
@@ -153,7 +155,7 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
         return password_read_file("password-file", path, ret_password, error, error_size);
     }
     if (given != NULL) {
-        password_from_variable(given, ret_password);
+        read_variable(given, ret_password);
         return true;
     }
     if (user != NULL && !ask(user, ret_password)) {

@@ -20,10 +20,6 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
 bool password_read_file(const char *option, const char *path, char password[PASSWORD_SIZE],
                         char *error, size_t error_size);
 
-/* Copies the value of an environment variable without trailing line breaks, which secrets often
- * have because they were made from a file or with echo. */
-void password_from_variable(const char *given, char password[PASSWORD_SIZE]);
-
 /* Returns what may be wrong with a password that a server has refused, or NULL. */
 const char *password_suspicion(const char *password);
 

@@ -90,7 +90,8 @@ static bool read_source(struct migration *migration)
         (void)snprintf(url->user, sizeof url->user, "%s", user);
     }
     if (url->password[0] == '\0' && password != NULL) {
-        password_from_variable(password, url->password);
+        /* Released versions use it verbatim, so a line break only gets a warning. */
+        (void)snprintf(url->password, sizeof url->password, "%s", password);
     }
     if (path != NULL &&
         !password_read_file("source-password-file", path, url->password, error, sizeof error)) {

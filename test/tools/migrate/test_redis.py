@@ -335,7 +335,8 @@ def it_logs_in_over_tls_and_never_prints_the_password(env: Environment) -> None:
     certificate = authority.sign("redis")
     redis = Redis(env, "--tls-port", str(port), "--tls-cert-file", certificate, "--tls-key-file",
                   certificate, "--tls-ca-cert-file", authority.path)
-    redis.send(("ACL", "SETUSER", "mover", "on", ">hunter@2", "+@all", "~*"), ("SET", "a", 1))
+    redis.send(("ACL", "SETUSER", "mover", "on", ">hunter@2", ">hunter@3\n", "+@all", "~*"),
+               ("SET", "a", 1))
     tls = ["--source-tls-ca", authority.path, "--source-tls-cert", authority.sign("mover")]
     outputs = [
         Migrate(env, cluster, f"rediss://mover:hunter@{HOST}:{port}", *tls).expect_exit(
@@ -345,7 +346,11 @@ def it_logs_in_over_tls_and_never_prints_the_password(env: Environment) -> None:
         Migrate(env, cluster, f"rediss://:hunter@{HOST}:{port}").expect_exit(1, "certificate"),
         Migrate(env, cluster, f"redis://:hunter@{HOST}:{port}/3").expect_exit(2, "all databases"),
         Migrate(env, cluster, f"rediss://mover@{HOST}:{port}", *tls,
-                KVAPP_SOURCE_PASSWORD="hunter@2\n").wait_for("caught up").output(),
+                KVAPP_SOURCE_PASSWORD="hunter@2\n").expect_exit(1, "WRONGPASS", "a line break"),
+        Migrate(env, cluster, f"rediss://mover@{HOST}:{port}", "--check", *tls,
+                KVAPP_SOURCE_PASSWORD="hunter@3\n").expect_exit(0),
+        Migrate(env, cluster, f"rediss://mover@{HOST}:{port}", *tls,
+                KVAPP_SOURCE_PASSWORD="hunter@2").wait_for("caught up").output(),
         str(resp.ask(cluster.servers[0].client_address, "KV.FOLLOWING")),
     ]
     expect("hunter" not in "".join(outputs), "a password was printed", outputs)
