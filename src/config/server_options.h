@@ -279,7 +279,7 @@ SERVER_OPTION(REQUIREPASS, "requirepass", OPTION_TEXT, "PASSWORD", GROUP_SECURIT
 
 SERVER_OPTION(REQUIREPASS_FILE, "requirepass-file", OPTION_PATH, "FILE", GROUP_COMMON,
     .at_run_time = true,
-    .help = "Read --requirepass from the first line of this file.")
+    .help = "Read --requirepass from the first non-empty line of this file.")
 
 SERVER_OPTION(HOLD_FEATURE_LEVEL, "hold-feature-level", OPTION_FLAG, NULL, GROUP_CLUSTER,
     FIELD(hold_feature_level), .at_run_time = true,

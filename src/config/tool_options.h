@@ -142,7 +142,7 @@ OPTION(USER, "user", OPTION_TEXT, "NAME", OWNERS_CONNECTED | OWNER_CERT,
 
 OPTION(PASSWORD_FILE, "password-file", OPTION_PATH, "FILE", OWNERS_CONNECTED,
     .environment = "KVAPP_PASSWORD_FILE",
-    .help = "Read the password from the first line of this file.")
+    .help = "Read the password from the first non-empty line of this file.")
 
 OPTION(REPLACE_KEYS, "replace", OPTION_FLAG, NULL, OWNER_IMPORT | OWNER_MIGRATE | OWNER_UNDO,
     .help = "Overwrite existing keys, even newer ones. Import also overwrites function libraries. "
@@ -177,8 +177,8 @@ OPTION(SOURCE_USER, "source-user", OPTION_TEXT, "NAME", OWNER_MIGRATE,
 
 OPTION(SOURCE_PASSWORD_FILE, "source-password-file", OPTION_PATH, "FILE", OWNER_MIGRATE,
     .environment = "KVAPP_SOURCE_PASSWORD_FILE",
-    .help = "Read the source's password from the first line of this file, instead of the URL or "
-            "$KVAPP_SOURCE_PASSWORD.")
+    .help = "Read the source's password from the first non-empty line of this file, instead of "
+            "the URL or $KVAPP_SOURCE_PASSWORD.")
 
 OPTION(SOURCE_TLS_CA, "source-tls-ca", OPTION_PATH, "FILE", OWNER_MIGRATE,
     .environment = "KVAPP_SOURCE_TLS_CA",
