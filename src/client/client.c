@@ -1,5 +1,5 @@
 /*
- * Creating and freeing a client, requests that return at once, and calls that wait. A waiting call
+ * Creating and freeing a client, requests that return at once, and blocking calls. A blocking call
  * submits its request and runs turns of the loop until `done` was called.
  */
 #include "client/client.h"
@@ -15,7 +15,7 @@ enum {
     BACKOFF_MS_DEFAULT = 100,
     PORT_OFFSET_DEFAULT = 1000,
     CLOSE_SESSION_MS = 200,      /* how long kvapp_client_free waits for the session to be closed */
-    TURN_WAIT_MS = 1000,         /* the longest wait in one turn of a waiting call */
+    TURN_WAIT_MS = 1000,         /* the longest wait in one turn of a blocking call */
     INTERRUPTIBLE_WAIT_MS = 100, /* the same for a call that the program can interrupt */
 };
 
@@ -351,7 +351,7 @@ void kvapp_submit(struct kvapp_client *client, struct kvapp_request *request)
     }
 }
 
-/* ---- calls that wait ---- */
+/* ---- blocking calls ---- */
 
 struct call {
     struct kvapp_client *client;

@@ -41,7 +41,7 @@ struct endpoint {
     int status_refusal; /* why the server did not tell its status; 0: it was not refused */
 };
 
-/* A waiting call of kvapp_status. */
+/* A blocking call of kvapp_status. */
 struct status_call {
     struct kvapp_member *members;
     bool waiting[MEMBERS_MAX];
@@ -55,12 +55,12 @@ struct kvapp_client {
     uint64_t timer_us;     /* UINT64_MAX: not set */
     uint64_t timeout_us;
     uint32_t port_offset;
-    uint8_t database; /* of the waiting calls for keys: client_select */
+    uint8_t database; /* of the blocking calls for keys: client_select */
     bool no_session;
     bool stopping;
     kvapp_step_fn on_step; /* gets the steps of each request; NULL: nothing is traced */
     void *step_context;
-    bool (*interrupted)(void *context); /* NULL: a waiting call cannot be interrupted */
+    bool (*interrupted)(void *context); /* NULL: a blocking call cannot be interrupted */
     void *interrupted_context;
     struct address_list members;
     struct endpoint endpoints[ENDPOINTS_MAX]; /* `members` in their order, then learned servers */
@@ -80,7 +80,7 @@ struct kvapp_client {
     struct status_call *status_call;
 
     char user_name[257]; /* as a server has told it; empty: none has */
-    struct buf reply;    /* the data that the last waiting call returned */
+    struct buf reply;    /* the data that the last blocking call returned */
     char error[1024];
     char last_problem[512];              /* why the last request got no final reply yet */
     const struct endpoint *named_leader; /* if `last_problem` is a redirect: its target, or NULL */
@@ -116,7 +116,7 @@ int client_upload(struct kvapp_client *client, const struct command *command,
  * them, for example to put a value under another key, so the caller frees them after that call. */
 struct buf client_take_last_reply(struct kvapp_client *client);
 
-/* Runs one turn for a call that waits. If the turn fails or the program interrupts the call, all
+/* Runs one turn for a blocking call. If the turn fails or the program interrupts the call, all
  * requests fail. */
 void client_wait(struct kvapp_client *client);
 
@@ -260,6 +260,9 @@ void login_begin(struct endpoint *endpoint);
 int login_received(struct endpoint *endpoint, const struct client_response *response);
 /* Call it when the server has refused a request for lack of a login. */
 void login_was_missing(struct endpoint *endpoint);
+/* Writes "refuses the login as USER: CAUSE", to follow a server's address. `cause` may be empty. */
+void login_describe_refusal(const struct access *access, struct slice cause, char *text,
+                            size_t text_size);
 
 /* ---- trace.c ---- */
 

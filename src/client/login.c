@@ -11,22 +11,36 @@
 
 enum { LOGIN_ID = 1 }; /* No other request is open then. */
 
+/* Returns the name that the login sends. An empty name is no name: see access.c. */
+static const char *login_name(const struct access *access)
+{
+    return access->user[0] == '\0' && access->password[0] != '\0' ? "default" : access->user;
+}
+
 void login_begin(struct endpoint *endpoint)
 {
     const struct access *access = endpoint->client->access;
-    const bool has_password = access->password[0] != '\0';
-    endpoint->is_logging_in = access->tls != NULL || access->user[0] != '\0' || has_password;
+    endpoint->is_logging_in = access->tls != NULL || login_name(access)[0] != '\0';
     if (!endpoint->is_logging_in) {
         return;
     }
     const struct login_request login = {
         .request_id = LOGIN_ID,
-        /* An empty name is no name: see access.c. */
-        .user = slice_of_string(access->user[0] == '\0' && has_password ? "default" : access->user),
+        .user = slice_of_string(login_name(access)),
         .password = slice_of_string(access->password),
     };
     login_request_encode(&login, &endpoint->connection.out);
     connection_send(&endpoint->connection);
+}
+
+void login_describe_refusal(const struct access *access, struct slice cause, char *text,
+                            size_t text_size)
+{
+    const char *user = login_name(access);
+    (void)snprintf(text, text_size, "refuses the login%s%.100s%s%.*s",
+                   user[0] == '\0' ? "" : " as ", user, cause.size == 0 ? "" : ": ",
+                   (int)(cause.size < 200 ? cause.size : 200),
+                   cause.size == 0 ? "" : (const char *)cause.data);
 }
 
 /* No other server would accept the login either, so the waiting requests fail at once. */
@@ -35,12 +49,8 @@ static void refused(struct endpoint *endpoint, int status, struct slice text)
     endpoint->connection.was_denied = true;
     endpoint->status_refusal = text.size == 0 ? status : 0;
     struct kvapp_client *client = endpoint->client;
-    const char *user = client->access->user;
     char reason[sizeof endpoint->connection.close_reason];
-    (void)snprintf(reason, sizeof reason, "refuses the login%s%.100s%s%.*s",
-                   user[0] == '\0' ? "" : " as ", user, text.size == 0 ? "" : ": ",
-                   (int)(text.size < 200 ? text.size : 200),
-                   text.size == 0 ? "" : (const char *)text.data);
+    login_describe_refusal(client->access, text, reason, sizeof reason);
     for (enum route_kind route = ROUTE_LEADER; route < ROUTES; route++) {
         client_explain(client, "%s %s", endpoint->connection.address, reason);
         client_fail_waiting(client, route, status);

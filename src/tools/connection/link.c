@@ -69,12 +69,11 @@ int link_fail_login(struct channel *channel)
 {
     struct kvapp_client *client = link_client(channel);
     const struct access *access = client->access;
-    if (access->user[0] == '\0' && access->password[0] == '\0') {
-        client_explain(client, "%s requires a login", channel->address);
-    } else {
-        client_explain(client, "%s refuses the login as %s", channel->address,
-                       access->user[0] == '\0' ? "default" : access->user);
+    char reason[128] = "requires a login";
+    if (access->user[0] != '\0' || access->password[0] != '\0') {
+        login_describe_refusal(access, slice_of(NULL, 0), reason, sizeof reason);
     }
+    client_explain(client, "%s %s", channel->address, reason);
     return KV_ERR_LOGIN;
 }
 

@@ -17,7 +17,7 @@
 struct redis_link;
 struct grpc_link;
 
-/* Selects the database for kvapp_call and for the waiting calls for keys and ranges. */
+/* Selects the database for kvapp_call and for the blocking calls for keys and ranges. */
 void client_select(struct kvapp_client *client, uint8_t database);
 
 /* Returns "host:port" of the client port of the server that the client would use for a write. */
