@@ -19,6 +19,7 @@ import resp
 from cluster import HOST, Cluster, Environment
 from migrating import Redis
 from tap import case, expect, expect_equal, run, wait_until
+from tcp_table import has_client
 from terminal import PROMPT, Terminal
 
 SCRIPT = "EVAL 'return 7' 0"  # Makes a transaction use a Redis connection.
@@ -308,6 +309,7 @@ def ctrl_c_stops_repetitions_and_aborts_their_transaction(env: Environment) -> N
     shell = Shell(env)
     with Terminal(env, shell.cluster, env.folder) as terminal:
         for prompt, keys in ((PROMPT, "1 AUTH default secret\n"), ("OK", ""),
+                             (PROMPT, '"AUTH" default secret\n'), ("OK", ""),
                              (PROMPT, "1000000000 INCR a\n"), ("\n2\r", "\x03"),
                              ("were not run", ""), (PROMPT, "MULTI\n"),
                              ("kvapp(TX)> ", "1000000000 INCR b\n"), ("QUEUED", "\x03"),
@@ -319,13 +321,6 @@ def ctrl_c_stops_repetitions_and_aborts_their_transaction(env: Environment) -> N
     with open(os.path.join(env.folder, ".kvapp_history"), encoding="utf-8") as file:
         history = file.read()
     expect("INCR" in history and "secret" not in history, "the history", history)
-
-
-def is_connected_to(address: str) -> bool:
-    """Whether a client still has an established connection to the address."""
-    port = ":%04X" % int(address.rsplit(":", 1)[1])
-    with open("/proc/net/tcp", encoding="ascii") as file:
-        return any(row[2].endswith(port) and row[3] == "01" for row in map(str.split, file))
 
 
 @case(timeout=60)
@@ -341,7 +336,7 @@ def nothing_is_sent_on_a_connection_that_the_server_has_closed(env: Environment)
 
     def disconnect() -> None:
         shell.ask("CLIENT", "KILL", "USER", "app")
-        wait_until(lambda: not is_connected_to(shell.address), 20, "the connections are closed")
+        wait_until(lambda: not has_client(shell.address), 20, "the connections are closed")
 
     with Terminal(env, shell.cluster, env.folder, "--user", "app",
                   KVAPP_PASSWORD="secret") as terminal:
@@ -366,7 +361,7 @@ def nothing_is_sent_on_a_connection_that_the_server_has_closed(env: Environment)
         answer("select etcd", "kvapp[etcd]> ")
         expect("OK" in answer("put k v", "kvapp[etcd]> "), "an etcd write")
         server.terminate()
-        wait_until(lambda: not is_connected_to(shell.address), 20, "the connections are closed")
+        wait_until(lambda: not has_client(shell.address), 20, "the connections are closed")
         texts = [answer("put k v", "kvapp[etcd]> "), answer("select 0") + answer("INCR n")]
         for text in texts:
             expect("refused" in text and "unknown" not in text, "without a server", text)

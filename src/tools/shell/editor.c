@@ -8,6 +8,7 @@
 #include "tools/common/destination.h"
 #include "tools/common/interrupt.h"
 #include "tools/shell/completion.h"
+#include "tools/shell/line.h"
 
 #include "base/memory.h"
 
@@ -199,7 +200,8 @@ void editor_free(struct editor *editor)
 static bool may_have_password(const char *line)
 {
     static const char blanks[] = " \t";
-    const char *command = line + strspn(line, " \t0123456789"); /* after a repeat count */
+    const struct slice name = line_name(slice_of_string(line));
+    const char *command = name.size == 0 ? "" : (const char *)name.data;
     const char *subcommand = command + strcspn(command, blanks);
     subcommand += strspn(subcommand, blanks);
     if (strncasecmp(command, "acl", 3) == 0) {

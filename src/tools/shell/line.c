@@ -225,6 +225,23 @@ static void note_failure(struct cli *cli, struct slice name, struct slice line)
     cli->has_failed_login |= changes_login(name, line);
 }
 
+/* line_name skips stray bytes before the name, but stops at a quote, an escape or a digit inside
+ * it; the first word does the opposite. Either may be what the user meant, so both count. */
+static void handle_failure(struct cli *cli, enum exit_status exit_status, struct slice line,
+                           const struct shell_words *words)
+{
+    const struct slice name = intended_command(line_name(line));
+    const struct slice word = words->count > 0 ? intended_command(words->at[0]) : name;
+    note_failure(cli, name, line);
+    note_failure(cli, word, line);
+    char clause[LOOKALIKE_SENTENCE_SIZE];
+    /* The explanation quotes a part of the line, which must not be a password. */
+    if (exit_status == EXIT_USAGE && !cli->output.json && !changes_login(name, line) &&
+        !changes_login(word, line) && lookalike_explain(line, clause)) {
+        (void)fprintf(cli->output.complaints, "In this command, %s\n", clause);
+    }
+}
+
 enum exit_status line_run(struct cli *cli, struct slice line)
 {
     if (line_is_blank(line)) {
@@ -236,25 +253,12 @@ enum exit_status line_run(struct cli *cli, struct slice line)
     const enum exit_status exit_status = split(line, &words, error, &warning) != 0
                                              ? output_usage(&cli->output, "Error: %s", error)
                                              : run_words(cli, &words);
-    const bool counts_as_failure = cli->is_script && is_unsafe_help(&words);
-    if (exit_status != EXIT_DONE && words.count > 0 && !slice_equal(words.at[0], line_name(line))) {
-        /* A quote, an escape or a digit inside the name hides it from line_name. */
-        note_failure(cli, intended_command(words.at[0]), line);
-    }
-    shell_words_done(&words);
     if (warning != NULL) {
         notes_warn(cli, "%s", warning);
     }
-    if (exit_status == EXIT_DONE && !counts_as_failure) {
-        return EXIT_DONE;
+    if (exit_status != EXIT_DONE || (cli->is_script && is_unsafe_help(&words))) {
+        handle_failure(cli, exit_status, line, &words);
     }
-    const struct slice name = intended_command(line_name(line));
-    note_failure(cli, name, line);
-    char clause[LOOKALIKE_SENTENCE_SIZE];
-    /* The explanation quotes a part of the line, which must not be a password. */
-    if (exit_status == EXIT_USAGE && !cli->output.json && !changes_login(name, line) &&
-        lookalike_explain(line, clause)) {
-        (void)fprintf(cli->output.complaints, "In this command, %s\n", clause);
-    }
+    shell_words_done(&words);
     return exit_status;
 }

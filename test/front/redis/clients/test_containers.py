@@ -20,6 +20,7 @@ from cluster import HOST, Cluster, Environment, Server  # pylint: disable=wrong-
 from control_group import containers  # pylint: disable=wrong-import-position
 from tap import (  # pylint: disable=wrong-import-position
     case, expect, expect_equal, release_of, run, wait_until)
+from tcp_table import bytes_queued_by  # pylint: disable=wrong-import-position
 import etcd  # pylint: disable=wrong-import-position
 
 CONTAINER_MIB = 128
@@ -479,10 +480,7 @@ def the_kernel_keeps_little_for_stalled_clients(env: Environment) -> None:
     with full_cache(env, 1, False) as cache:
         key = cache.store(1)[0]
         cache.flood(10, resp.encode("GET", key) * 100, 1)
-        port = ":%04X" % int(cache.server.client_address.rpartition(":")[2])
-        with open("/proc/net/tcp", encoding="ascii") as table:
-            queued = sum(int(row[4].partition(":")[0], 16)
-                         for row in map(str.split, table) if row[1].endswith(port))
+        queued = bytes_queued_by(cache.server.client_address)
         expect(0 < queued < 2 * MB, "the bytes in the send queues", queued)
         expect(cache.ask("MGET", *[key] * 100) == [PAGE] * 100, "a client that reads gets all")
 
