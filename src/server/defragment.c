@@ -13,7 +13,7 @@ enum {
     /* The system takes about 50 ms to take back so much, and that cannot be done in steps. */
     HOLES_MAX = 512 * 1024 * 1024,
     FREED_PER_STEP = 512,
-    HOLE_PARTS = 10, /* A run is due when deletions have shrunk the state by a tenth. */
+    SHRINK_PERCENT_MIN = 10, /* A run is due when deletions have shrunk the state by this much. */
 };
 
 /* Waits until writes are calm: otherwise the next snapshot would soon need the memory again, and
@@ -28,8 +28,8 @@ static bool is_due(struct defragment *defragment, const struct kvapp_node *node)
     const uint64_t state = kv_memory(node->machine.kv);
     const uint64_t peak = state > defragment->state_peak ? state : defragment->state_peak;
     defragment->state_peak = peak;
-    const bool has_holes =
-        node->snapshot.taken_count != defragment->snapshots || state < peak - peak / HOLE_PARTS;
+    const bool has_shrunk = peak - state > peak / 100 * SHRINK_PERCENT_MIN;
+    const bool has_holes = has_shrunk || node->snapshot.taken_count != defragment->snapshots;
     return has_holes && peak >= STATE_MIN && written < peak / CALM_CHECKS &&
            node->snapshot.state == SNAPSHOT_IDLE && node->snapshot.releasing == NULL &&
            node->load.kv == NULL && node->memory.own.available >= state / 4;

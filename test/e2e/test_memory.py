@@ -184,6 +184,9 @@ def for_all(redis, request, numbers):
 def memory_comes_back_after_a_snapshot_and_after_deletions(env):
     """Writes during a snapshot copy their leaves, and leave holes behind."""
     keys, size = 300000, 15 + 100
+    # The deletions pause here, so the rest shrinks the data only a little since the last
+    # defragmentation. That must start another one.
+    at_pause = 135000
     cluster = env.cluster(size=1, binary=release_of(env),
                           arguments=["--cache-size", "1M", "--snapshot-rate", "20M"])
     server = cluster.wait_leader()
@@ -197,10 +200,10 @@ def memory_comes_back_after_a_snapshot_and_after_deletions(env):
         expect_equal(redis.ask("SAVE"), b"OK", "SAVE")
         wait_until(lambda: resident(server) < most + keys * (size + 30), 20,
                    "a key takes less than 30 bytes beside its own")
-        for_all(redis, b"DEL key:%011d\r\n", numbers[135000:])
-        wait_until(lambda: resident(server) < most + 135000 * (size + 30), 20,
+        for_all(redis, b"DEL key:%011d\r\n", numbers[at_pause:])
+        wait_until(lambda: resident(server) < most + at_pause * (size + 30), 20,
                    "the same during a pause in the deletions")
-        for_all(redis, b"DEL key:%011d\r\n", numbers[keys // 3:135000])
+        for_all(redis, b"DEL key:%011d\r\n", numbers[keys // 3:at_pause])
         wait_until(lambda: resident(server) < most + keys // 3 * (size + 30), 20,
                    "the same for the remaining keys")
         names = ["key:%011d" % number for number in numbers[:keys // 3:10]]

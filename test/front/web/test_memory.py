@@ -218,7 +218,8 @@ def etcd_keys_stay_hidden_while_a_follower_loads_a_snapshot(env: Environment):
     follower.pause()
     with resp.Connection(leader.client_address) as client:
         add_sessions(client, 50_000)
-        for _ in range(300):  # More than a socket buffers, and a leader keeps for a member.
+        # 30 MB overflow both the socket's buffers and the leader's queue for the follower.
+        for _ in range(300):
             client.ask("SET", "filler", os.urandom(100_000))
     # The log is kept back to the older of two snapshots.
     send(leader, "SAVE", "SET filler v", "SAVE")
