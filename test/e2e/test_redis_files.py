@@ -310,6 +310,7 @@ def ctrl_c_stops_repetitions_and_aborts_their_transaction(env: Environment) -> N
     with Terminal(env, shell.cluster, env.folder) as terminal:
         for prompt, keys in ((PROMPT, "1 AUTH default secret\n"), ("OK", ""),
                              (PROMPT, '"AUTH" default secret\n'), ("OK", ""),
+                             (PROMPT, 'ACL "SETUSER" app >secret\n'), ("OK", ""),
                              (PROMPT, "1000000000 INCR a\n"), ("\n2\r", "\x03"),
                              ("were not run", ""), (PROMPT, "MULTI\n"),
                              ("kvapp(TX)> ", "1000000000 INCR b\n"), ("QUEUED", "\x03"),

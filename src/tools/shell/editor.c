@@ -199,13 +199,10 @@ void editor_free(struct editor *editor)
 /* The file must not keep passwords, not even those of commands that only Redis clients have. */
 static bool may_have_password(const char *line)
 {
-    static const char blanks[] = " \t";
     const struct slice name = line_name(slice_of_string(line));
     const char *command = name.size == 0 ? "" : (const char *)name.data;
-    const char *subcommand = command + strcspn(command, blanks);
-    subcommand += strspn(subcommand, blanks);
     if (strncasecmp(command, "acl", 3) == 0) {
-        return strncasecmp(subcommand, "setuser", 7) == 0;
+        return strcasestr(command, "setuser") != NULL;
     }
     const bool has_options =
         strncasecmp(command, "config", 6) == 0 || strncasecmp(command, "hello", 5) == 0;
