@@ -431,6 +431,7 @@ void io_read(struct io *io, struct io_file_op *op, struct io_file *file, uint64_
 
 enum io_write_flags {
     IO_WRITE_DURABLE = 1 << 0, /* completes when the data is on the disk, like RWF_DSYNC */
+    IO_WRITE_CACHED = 1 << 1,  /* never bypasses the page cache (uring_direct.h) */
 };
 
 /*

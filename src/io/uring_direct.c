@@ -96,7 +96,7 @@ static bool copy_parts(struct uring_direct *direct, const struct io_file_request
 bool uring_direct_take(struct uring_direct *direct, int fd, const struct io_file_request *request,
                        struct iovec *ret_part)
 {
-    if (direct->refused || direct->busy) {
+    if (direct->refused || direct->busy || (request->flags & IO_WRITE_CACHED) != 0) {
         return false;
     }
     size_t size = 0;

@@ -6,8 +6,7 @@
 #include <inttypes.h>
 
 static const char spare_name[] = "spare.tmp";
-/* Aligned, so that they bypass the page cache (io/uring_direct.h). */
-static _Alignas(DISK_SECTOR_SIZE_MIN) const uint8_t zeros[PREALLOC_ZEROS_SIZE];
+static const uint8_t zeros[PREALLOC_ZEROS_SIZE];
 
 static void on_op_done(struct io_file_op *op, int64_t result);
 static void created(struct segment_prealloc *prealloc);
@@ -166,8 +165,10 @@ static void fill(struct segment_prealloc *prealloc)
             (struct iovec){.iov_base = (void *)(uintptr_t)zeros, .iov_len = size};
         left -= size;
     }
+    /* A direct write of these repeated pages can reach the disk in hundreds of pieces, and a
+     * virtual disk is then much slower. */
     io_write(prealloc->storage->io, begin(prealloc, fill), prealloc->file, prealloc->filled,
-             prealloc->parts, count, IO_WRITE_DURABLE);
+             prealloc->parts, count, IO_WRITE_DURABLE | IO_WRITE_CACHED);
 }
 
 /* ---- a freed file ---- */

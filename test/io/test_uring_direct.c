@@ -1,6 +1,7 @@
 /* Whether durable writes go to the disk directly or through the cache: io/uring_direct.c. */
 #include "io/uring_direct.h"
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -56,6 +57,24 @@ static void a_single_slow_write_changes_nothing(void **state)
     }
 }
 
+static void a_write_can_insist_on_the_cache(void **state)
+{
+    (void)state;
+    static uint8_t bytes[URING_DIRECT_UNIT];
+    struct iovec part = {.iov_base = bytes, .iov_len = sizeof bytes};
+    struct iovec copy;
+    struct io_file_request request = {.kind = IO_FILE_WRITE, .parts = &part, .part_count = 1};
+    struct uring_direct direct;
+    uring_direct_init(&direct);
+    direct.fd = open("/dev/null", O_WRONLY | O_CLOEXEC); /* Not all file systems have O_DIRECT. */
+    request.flags = IO_WRITE_DURABLE | IO_WRITE_CACHED;
+    assert_false(uring_direct_take(&direct, -1, &request, &copy));
+    request.flags = IO_WRITE_DURABLE;
+    assert_true(uring_direct_take(&direct, -1, &request, &copy));
+    uring_direct_release(&direct);
+    uring_direct_done(&direct);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -63,6 +82,7 @@ int main(void)
         cmocka_unit_test(a_slow_disk_is_written_directly),
         cmocka_unit_test(busy_processors_lead_to_the_cache_and_back),
         cmocka_unit_test(a_single_slow_write_changes_nothing),
+        cmocka_unit_test(a_write_can_insist_on_the_cache),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
