@@ -45,6 +45,9 @@ CAUGHT_BY = {
         "messages_of_scripts_keep_their_order_after_a_pause_of_the_server"),
     "lease_ends_early": (
         "front/etcd/test_services.py", "a_lease_keeps_its_time_under_a_new_leader"),
+    "evict_changed_key": (
+        "front/redis/clients/test_cache.py",
+        "a_key_that_is_written_after_it_was_chosen_is_not_evicted"),
 }
 # A server asks only the leader of its own term for the read index, so whole servers never need the
 # core's check of that term. A lesson sends the request to a deposed leader.

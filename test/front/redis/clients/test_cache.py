@@ -118,6 +118,22 @@ def a_lower_limit_evicts_without_a_write_and_survives_restarts(env):
 
 
 @case()
+def a_key_that_is_written_after_it_was_chosen_is_not_evicted(env: Environment) -> None:
+    """KV.EVICT is what the leader logs for the key that it has chosen."""
+    leader = env.cluster(size=1).wait_leader()
+    with resp.Connection(leader.client_address) as connection:
+        connection.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
+        connection.ask("SET", "k", "old")
+        chosen = connection.ask("KV.REVISION", "k")
+        connection.ask("SET", "k", "new")
+        expect_equal(connection.pipeline([("KV.EVICT", "k", chosen), ("GET", "k")]), [0, b"new"],
+                     "an outdated choice")
+        chosen = connection.ask("KV.REVISION", "k")
+        expect_equal(connection.pipeline([("KV.EVICT", "k", chosen), ("GET", "k")]), [1, None],
+                     "a current choice")
+
+
+@case()
 def memory_max_is_the_servers_own_and_the_error_names_the_remedy(env):
     cluster = env.cluster()
     leader = cluster.wait_settled().client_address
