@@ -102,6 +102,11 @@ def a_file_that_is_replaced_keeps_its_links_and_readers(env):
     expect(os.path.islink(link), "the link is there")
 
 
+def flipped(content: bytes, offset: int) -> bytes:
+    """Flips a bit, because a random byte may already have any fixed value."""
+    return content[:offset] + bytes([content[offset] ^ 0x10]) + content[offset + 1:]
+
+
 @case()
 def commands_say_what_they_were_given(env):
     cluster = env.cluster(size=1)
@@ -111,8 +116,8 @@ def commands_say_what_they_were_given(env):
     for content, status, words in [
             (whole, 0, b"valid backup"),
             (whole[:-40], 1, b"the file is truncated"),
-            (whole[:700] + b"x" + whole[701:], 1, b"damaged at offset"),
-            (whole[:20] + b"x" + whole[21:], 1, b"the header is damaged"),
+            (flipped(whole, 700), 1, b"damaged at offset"),
+            (flipped(whole, 20), 1, b"the header is damaged"),
             (b"", 2, b"is empty"), (b"something else", 2, b"is not a kvapp backup"),
             (gzip.compress(whole), 2, b"is compressed with gzip")]:
         with open(path, "wb") as file:
