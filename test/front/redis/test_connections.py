@@ -302,6 +302,17 @@ def unblocked_clients_get_what_redis_gives_them(env):
     expect_alike(env, play)
 
 
+def answer_unless_blocked(client: resp.Connection, number: int,
+                          observer: resp.Connection) -> bytes | None:
+    """A slow answer is not a paused one, so only the client's flag counts as blocked."""
+    while True:
+        try:
+            return client.receive_raw(0.05)
+        except resp.NoAnswer:
+            if "b" in flags(observer, number):
+                return None
+
+
 def answers_in_a_pause(address):
     """Which requests wait, and what they get in the end."""
     heard = []
@@ -309,16 +320,14 @@ def answers_in_a_pause(address):
         for line in WRITES:
             with resp.Connection(address) as other:
                 *before, last = [shlex.split(request) for request in line.split(";")]
+                number = other.ask("CLIENT", "ID")
                 for words in before:
                     other.ask(*words)
                 one.ask("CLIENT", "PAUSE", PAUSE_MS, "WRITE")
                 other.send(resp.encode(*last))
-                try:
-                    answer, waited = other.receive_raw(0.05), False
-                except resp.NoAnswer:
-                    answer, waited = None, True
+                answer = answer_unless_blocked(other, number, one)
                 expect_equal(one.ask("CLIENT", "UNPAUSE"), b"OK", "unpause")
-                heard.append((line, waited, answer or other.receive_raw()))
+                heard.append((line, answer is None, answer or other.receive_raw()))
     return heard
 
 
