@@ -13,6 +13,7 @@ import threading
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from cluster import check_all_there, environment_of, fill
+from damage import flipped
 from tap import case, expect, expect_equal, run
 from terminal import PROMPT, Terminal
 
@@ -100,11 +101,6 @@ def a_file_that_is_replaced_keeps_its_links_and_readers(env):
     done = env.client(cluster, "backup", link, "--force")
     expect_equal(done.returncode, 2, "a link to nothing")
     expect(os.path.islink(link), "the link is there")
-
-
-def flipped(content: bytes, offset: int) -> bytes:
-    """Flips a bit, because a random byte may already have any fixed value."""
-    return content[:offset] + bytes([content[offset] ^ 0x10]) + content[offset + 1:]
 
 
 @case()

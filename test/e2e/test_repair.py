@@ -11,6 +11,7 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 from cluster import check_all_there, fill
+from damage import flip_in_file
 from tap import case, expect, expect_equal, run, wait_until
 
 REPAIRED = "has recovered its lost entries"
@@ -28,17 +29,9 @@ def flip_log(server):
         with open(path, "rb") as file:
             file.seek(offset)
             if file.read(8) != bytes(8):
-                flip(path, offset)
+                flip_in_file(path, offset)
                 return
     raise AssertionError("the log is too short")
-
-
-def flip(path, offset):
-    with open(path, "r+b") as file:
-        file.seek(offset)
-        byte = file.read(1)
-        file.seek(offset)
-        file.write(bytes([byte[0] ^ 0x10]))
 
 
 def repair(cluster, victim, written):

@@ -13,6 +13,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 
 import resp
 from cluster import check_all_there, fill
+from damage import flip_in_file
 from tap import case, expect, expect_equal, run, wait_until
 
 KILLS = 20
@@ -58,11 +59,7 @@ def start_again(server):
 def damage_newest(server):
     """Flips a bit in the middle of its newest snapshot, and gives the file's name."""
     newest = os.path.join(server.data, snapshots_of(server)[-1])
-    with open(newest, "r+b") as file:
-        file.seek(os.path.getsize(newest) // 2)
-        byte = file.read(1)
-        file.seek(-1, os.SEEK_CUR)
-        file.write(bytes([byte[0] ^ 0x10]))
+    flip_in_file(newest, os.path.getsize(newest) // 2)
     return os.path.basename(newest)
 
 
