@@ -150,14 +150,17 @@ def the_history_has_no_passwords(env):
     path = os.path.join(env.folder, "history")
     with Terminal(env, cluster, env.folder, KVAPP_HISTORY=path) as terminal:
         for line in ("get planet", "ACL  SetUser late >their-secret", "auth late",
-                     "config set requirepass late", "quit"):
+                     "config set requirepass late", 'A"UTH" late', "auht late", "authlate",
+                     'acl set"user" late >their-secret', "hello 3 auth default late",
+                     "acl whoami", "set author me", "quit"):
             terminal.wait_for(PROMPT)
             terminal.type(line + "\n")
         terminal.wait_for("Goodbye!")
         expect_equal(terminal.process.wait(10), 0, "exit status")
     with open(path, encoding="utf-8") as file:
         text = file.read()
-    expect("planet" in text and "late" not in text, "the history", text)
+    expect(all(word in text for word in ("planet", "whoami", "author")) and "late" not in text,
+           "the history", text)
 
 
 run()

@@ -196,20 +196,6 @@ void editor_free(struct editor *editor)
     free(editor);
 }
 
-/* The file must not keep passwords, not even those of commands that only Redis clients have. */
-static bool may_have_password(const char *line)
-{
-    const struct slice name = line_name(slice_of_string(line));
-    const char *command = name.size == 0 ? "" : (const char *)name.data;
-    if (strncasecmp(command, "acl", 3) == 0) {
-        return strcasestr(command, "setuser") != NULL;
-    }
-    const bool has_options =
-        strncasecmp(command, "config", 6) == 0 || strncasecmp(command, "hello", 5) == 0;
-    return strncasecmp(command, "auth", 4) == 0 ||
-           (has_options && (strcasestr(line, "pass") != NULL || strcasestr(line, "auth") != NULL));
-}
-
 enum editor_event editor_next(struct editor *editor, const char *prompt, struct slice *ret_line)
 {
     int count = 0;
@@ -230,7 +216,7 @@ enum editor_event editor_next(struct editor *editor, const char *prompt, struct 
     size_t size = strlen(text);
     struct slice line = slice_of(text, size > 0 && text[size - 1] == '\n' ? size - 1 : size);
     HistEvent event;
-    if (line.size > 0 && editor->history != NULL && !may_have_password(text)) {
+    if (line.size > 0 && editor->history != NULL && !line_may_have_password(line)) {
         (void)history(editor->history, &event, H_ENTER, text);
         if (editor->history_path != NULL) {
             save_line(editor->history_path, text);

@@ -186,7 +186,7 @@ static enum exit_status run_words(struct cli *cli, struct shell_words *words)
                        : cli_command_run(cli, words->at, words->count, NULL);
 }
 
-/* ---- the consequences of a failure ---- */
+/* ---- what the user meant ---- */
 
 /* Returns the command that a name means, even if it is a typo or a synonym; or the name itself. */
 static struct slice intended_command(struct slice name)
@@ -198,15 +198,59 @@ static struct slice intended_command(struct slice name)
     return likely == NULL ? name : slice_of(likely, strcspn(likely, " "));
 }
 
+static bool starts_with(struct slice text, const char *word)
+{
+    const size_t size = strlen(word);
+    return size <= text.size && slice_is_word(slice_of(text.data, size), word);
+}
+
+static bool mentions(struct slice line, const char *word)
+{
+    for (size_t at = 0; at < line.size; at++) {
+        if (starts_with(slice_of(line.data + at, line.size - at), word)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Prefixes count, because a space may be missing after the name. */
+static bool takes_password(struct slice name, struct slice line)
+{
+    if (starts_with(name, "config") || starts_with(name, "hello")) {
+        return mentions(line, "pass") || mentions(line, "auth");
+    }
+    return starts_with(name, "auth") || (starts_with(name, "acl") && mentions(line, "setuser"));
+}
+
+static bool shows_password(struct slice line)
+{
+    const struct slice name = line_name(line);
+    return takes_password(name, line) || takes_password(intended_command(name), line);
+}
+
+bool line_may_have_password(struct slice line)
+{
+    struct shell_words words = {0};
+    struct buf unquoted = {0};
+    char error[SENTENCE_SIZE];
+    if (shell_words_split_redis(&words, line, error, sizeof error) == 0) {
+        shell_words_join(words.at, 0, words.count, &unquoted);
+    }
+    const bool may_have = shows_password(line) || shows_password(buf_slice(&unquoted));
+    buf_done(&unquoted);
+    shell_words_done(&words);
+    return may_have;
+}
+
+/* ---- the consequences of a failure ---- */
+
 static bool changes_login(struct slice name, struct slice line)
 {
-    bool has_auth = false;
-    for (size_t at = 0; slice_is_word(name, "hello") && at + 4 <= line.size; at++) {
-        has_auth = has_auth || slice_is_word(slice_of(line.data + at, 4), "auth");
-    }
     /* redis-cli's `connect` switches to another server. */
-    return has_auth || slice_is_word(name, "auth") || slice_is_word(name, "reset") ||
-           slice_is_word(name, "connect");
+    return slice_is_word(name, "auth") || slice_is_word(name, "reset") ||
+           slice_is_word(name, "connect") ||
+           (slice_is_word(name, "hello") && mentions(line, "auth"));
 }
 
 static void note_failure(struct cli *cli, struct slice name, struct slice line)
@@ -225,19 +269,21 @@ static void note_failure(struct cli *cli, struct slice name, struct slice line)
     cli->has_failed_login |= changes_login(name, line);
 }
 
-/* line_name skips stray bytes before the name, but stops at a quote, an escape or a digit inside
- * it; the first word does the opposite. Either may be what the user meant, so both count. */
+/* The name is read in two ways. line_name skips stray bytes before it, but stops at a quote, an
+ * escape or a digit inside it. The first word includes all of these. Either may be what the user
+ * meant, so both count. */
 static void handle_failure(struct cli *cli, enum exit_status exit_status, struct slice line,
                            const struct shell_words *words)
 {
-    const struct slice name = intended_command(line_name(line));
-    const struct slice word = words->count > 0 ? intended_command(words->at[0]) : name;
-    note_failure(cli, name, line);
-    note_failure(cli, word, line);
+    const struct slice name = line_name(line);
+    note_failure(cli, intended_command(name), line);
+    if (words->count > 0 && !slice_equal(words->at[0], name)) {
+        note_failure(cli, intended_command(words->at[0]), line);
+    }
     char clause[LOOKALIKE_SENTENCE_SIZE];
     /* The explanation quotes a part of the line, which must not be a password. */
-    if (exit_status == EXIT_USAGE && !cli->output.json && !changes_login(name, line) &&
-        !changes_login(word, line) && lookalike_explain(line, clause)) {
+    if (exit_status == EXIT_USAGE && !cli->output.json && !line_may_have_password(line) &&
+        lookalike_explain(line, clause)) {
         (void)fprintf(cli->output.complaints, "In this command, %s\n", clause);
     }
 }
