@@ -260,9 +260,8 @@ void login_begin(struct endpoint *endpoint);
 int login_received(struct endpoint *endpoint, const struct client_response *response);
 /* Call it when the server has refused a request for lack of a login. */
 void login_was_missing(struct endpoint *endpoint);
-/* Writes "refuses the login as USER: CAUSE", to follow a server's address. `cause` may be empty. */
-void login_describe_refusal(const struct access *access, struct slice cause, char *text,
-                            size_t text_size);
+/* Writes "requires a login" or "refuses the login as USER", to follow a server's address. */
+void login_describe_denial(const struct access *access, char *text, size_t text_size);
 
 /* ---- trace.c ---- */
 

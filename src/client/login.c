@@ -11,7 +11,7 @@
 
 enum { LOGIN_ID = 1 }; /* No other request is open then. */
 
-/* Returns the name that the login sends. An empty name is no name: see access.c. */
+/* Returns the name that the login sends. A password with an empty name is that of `default`. */
 static const char *login_name(const struct access *access)
 {
     return access->user[0] == '\0' && access->password[0] != '\0' ? "default" : access->user;
@@ -33,14 +33,23 @@ void login_begin(struct endpoint *endpoint)
     connection_send(&endpoint->connection);
 }
 
-void login_describe_refusal(const struct access *access, struct slice cause, char *text,
-                            size_t text_size)
+static void describe_refusal(const struct access *access, struct slice cause, char *text,
+                             size_t text_size)
 {
     const char *user = login_name(access);
     (void)snprintf(text, text_size, "refuses the login%s%.100s%s%.*s",
                    user[0] == '\0' ? "" : " as ", user, cause.size == 0 ? "" : ": ",
                    (int)(cause.size < 200 ? cause.size : 200),
                    cause.size == 0 ? "" : (const char *)cause.data);
+}
+
+void login_describe_denial(const struct access *access, char *text, size_t text_size)
+{
+    if (login_name(access)[0] == '\0') {
+        text_copy(text, text_size, slice_of_string("requires a login"));
+    } else {
+        describe_refusal(access, slice_of(NULL, 0), text, text_size);
+    }
 }
 
 /* No other server would accept the login either, so the waiting requests fail at once. */
@@ -50,7 +59,7 @@ static void refused(struct endpoint *endpoint, int status, struct slice text)
     endpoint->status_refusal = text.size == 0 ? status : 0;
     struct kvapp_client *client = endpoint->client;
     char reason[sizeof endpoint->connection.close_reason];
-    login_describe_refusal(client->access, text, reason, sizeof reason);
+    describe_refusal(client->access, text, reason, sizeof reason);
     for (enum route_kind route = ROUTE_LEADER; route < ROUTES; route++) {
         client_explain(client, "%s %s", endpoint->connection.address, reason);
         client_fail_waiting(client, route, status);

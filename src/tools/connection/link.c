@@ -68,11 +68,8 @@ int link_fail_malformed(struct channel *channel)
 int link_fail_login(struct channel *channel)
 {
     struct kvapp_client *client = link_client(channel);
-    const struct access *access = client->access;
-    char reason[128] = "requires a login";
-    if (access->user[0] != '\0' || access->password[0] != '\0') {
-        login_describe_refusal(access, slice_of(NULL, 0), reason, sizeof reason);
-    }
+    char reason[128];
+    login_describe_denial(client->access, reason, sizeof reason);
     client_explain(client, "%s %s", channel->address, reason);
     return KV_ERR_LOGIN;
 }
