@@ -184,8 +184,8 @@ def for_all(redis, request, numbers):
 def memory_comes_back_after_a_snapshot_and_after_deletions(env):
     """Writes during a snapshot copy their leaves, and leave holes behind."""
     keys, size = 300000, 15 + 100
-    # The deletions pause here, so the rest shrinks the data only a little since the last
-    # defragmentation. That must start another one.
+    # The deletions pause here until a defragmentation has run. The remaining ones shrink the data
+    # only a little, but must still start a second defragmentation.
     at_pause = 135000
     cluster = env.cluster(size=1, binary=release_of(env),
                           arguments=["--cache-size", "1M", "--snapshot-rate", "20M"])

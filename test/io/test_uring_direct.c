@@ -66,7 +66,8 @@ static void a_write_can_insist_on_the_cache(void **state)
     struct io_file_request request = {.kind = IO_FILE_WRITE, .parts = &part, .part_count = 1};
     struct uring_direct direct;
     uring_direct_init(&direct);
-    direct.fd = open("/dev/null", O_WRONLY | O_CLOEXEC); /* Not all file systems have O_DIRECT. */
+    /* With a descriptor already in place, the test needs no file system that supports O_DIRECT. */
+    direct.fd = open("/dev/null", O_WRONLY | O_CLOEXEC);
     request.flags = IO_WRITE_DURABLE | IO_WRITE_CACHED;
     assert_false(uring_direct_take(&direct, -1, &request, &copy));
     request.flags = IO_WRITE_DURABLE;

@@ -98,8 +98,8 @@ def report(peer: str, found: dict[str, list[Results]]) -> None:
     print("|---" * 7 + "|")
     for title, pair in found.items():
         print_row(title, *(cell for one in pair for cell in (
-            f"{median(one.rate) / 2:,.0f}", f"{median(one.p99_ms):.0f}",
-            f"{median(one.p999_ms):.0f}")))
+            f"{median(one.rate) / 2:,.0f}", f"{median(one.p99_ms):,.0f}",
+            f"{median(one.p999_ms):,.0f}")))
 
 
 def positive(word: str) -> int:
