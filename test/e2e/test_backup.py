@@ -19,6 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import native
 from cluster import (
     Environment, check_all_there, environment_of, fill, voters)
+from damage import flipped
 from tap import Skip, case, expect, expect_equal, run, wait_until
 
 KILLS = 15
@@ -364,10 +365,8 @@ def a_backup_that_is_damaged_is_not_restored(env):
     with open(path, "rb") as file:
         whole = file.read()
     for offset in [0, 20, 600] + [random.randrange(len(whole)) for _ in range(20)]:
-        harmed = bytearray(whole)
-        harmed[offset] ^= 1 << random.randrange(8)
         with open(path, "wb") as file:
-            file.write(harmed)
+            file.write(flipped(whole, offset, 1 << random.randrange(8)))
         done = env.run("restore", path, *words)
         if 56 <= offset < 512 and done.returncode == 0:
             shutil.rmtree(data)  # The rest of the header's sector is in no use.

@@ -16,6 +16,7 @@ import xxhash
 
 import native
 from cluster import CLIENT_OFFSET, environment_of
+from damage import flip_in_file
 from tap import case, expect, expect_equal, run, wait_until
 
 SMALL = ["--segment-size", "4M"]
@@ -95,13 +96,8 @@ def written(env, kill=False):
     return cluster, server.data
 
 
-def change(data, name, offset, flip=0xFF, size=1):
-    """Flips the bits of `flip` in `size` bytes."""
-    with open(os.path.join(data, name), "r+b") as file:
-        file.seek(offset)
-        old = file.read(size)
-        file.seek(offset)
-        file.write(bytes(byte ^ flip for byte in old))
+def change(data, name, offset, flip=0xFF):
+    flip_in_file(os.path.join(data, name), offset, flip)
 
 
 def zstd_frame(data):
