@@ -11,7 +11,7 @@
 
 enum { LOGIN_ID = 1 }; /* No other request is open then. */
 
-/* Returns the name that the login sends. A password with an empty name is that of `default`. */
+/* Returns the user name to log in with: `default` if only a password is configured. */
 static const char *login_name(const struct access *access)
 {
     return access->user[0] == '\0' && access->password[0] != '\0' ? "default" : access->user;

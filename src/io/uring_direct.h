@@ -9,7 +9,7 @@
  * bytes of a durable write are copied to an aligned buffer, and writes that do not fit the rules
  * use the page cache. Even for megabytes, that copy costs far less than allocating pages in the
  * cache. Whole pages that are already aligned are written in place, durable or not.
- * IO_WRITE_CACHED opts out; segment_prealloc.c uses it for the zeros that fill a new segment.
+ * Writes with IO_WRITE_CACHED, such as the zeros that fill a new segment, are never direct.
  *
  * While other programs use all processors, a direct write takes longer than one through the cache:
  * a kernel thread for the whole machine completes it, and has to wait until one of them has used up

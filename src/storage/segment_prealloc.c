@@ -165,7 +165,7 @@ static void fill(struct segment_prealloc *prealloc)
             (struct iovec){.iov_base = (void *)(uintptr_t)zeros, .iov_len = size};
         left -= size;
     }
-    /* A direct write of these repeated pages can need hundreds of scatter-gather segments, which
+    /* A direct write of these repeated pages can need hundreds of scatter-gather entries, which
      * makes a virtual disk much slower. */
     io_write(prealloc->storage->io, begin(prealloc, fill), prealloc->file, prealloc->filled,
              prealloc->parts, count, IO_WRITE_DURABLE | IO_WRITE_CACHED);

@@ -214,7 +214,7 @@ static bool mentions(struct slice line, const char *word)
     return false;
 }
 
-/* Prefixes count, because a space may be missing after the name. */
+/* Matches the name by prefix, in case the user forgot a space, as in `authsecret`. */
 static bool takes_password(struct slice name, struct slice line)
 {
     if (starts_with(name, "config") || starts_with(name, "hello")) {

@@ -25,8 +25,8 @@ bool line_is_open(struct slice line);
 /* Returns the name that the line begins with, without quotes, numbers or other bytes around it. */
 struct slice line_name(struct slice line);
 
-/* Whether the line must stay out of the history file and of messages. Also true for misspelled
- * commands, and for those that only Redis clients have. */
+/* Whether the line may contain a password, and so must not be saved or quoted. Also recognizes
+ * misspelled commands, and Redis commands that the shell does not support. */
 bool line_may_have_password(struct slice line);
 
 #endif

@@ -304,7 +304,7 @@ def unblocked_clients_get_what_redis_gives_them(env):
 
 def answer_unless_blocked(client: resp.Connection, number: int,
                           observer: resp.Connection) -> bytes | None:
-    """A slow answer is not a paused one, so only the client's flag counts as blocked."""
+    """Returns the reply, or None if CLIENT LIST shows the client as blocked, not just slow."""
     while True:
         try:
             return client.receive_raw(0.05)
