@@ -49,6 +49,12 @@ bool slice_is_word(struct slice bytes, const char *word)
     return word[bytes.size] == '\0';
 }
 
+bool slice_starts_with_word(struct slice bytes, const char *word)
+{
+    const size_t size = strlen(word);
+    return size <= bytes.size && slice_is_word(slice_of(bytes.data, size), word);
+}
+
 bool slice_next_word(const char **text, struct slice *ret_word)
 {
     const char *begin = *text + strspn(*text, " ");

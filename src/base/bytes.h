@@ -51,6 +51,9 @@ size_t common_prefix_size(struct slice a, struct slice b);
 /* Compares with `word`, which is in lower case. Upper and lower case are equal. */
 bool slice_is_word(struct slice bytes, const char *word);
 
+/* Whether the bytes begin with `word`, compared as in slice_is_word. */
+bool slice_starts_with_word(struct slice bytes, const char *word);
+
 bool slice_has_prefix(struct slice bytes, struct slice prefix);
 
 /* Takes the next word from a text in which blanks separate words. Returns false at the end. */

@@ -30,6 +30,16 @@ static void slices_order_by_unsigned_bytes_and_prefix_first(void **state)
     assert_false(slice_has_prefix(slice_of("a", 1), slice_of("ab", 2)));
 }
 
+static void a_leading_word_matches_in_any_case(void **state)
+{
+    (void)state;
+    assert_true(slice_starts_with_word(slice_of_string("Name=x"), "name="));
+    assert_true(slice_starts_with_word(slice_of_string("NAME="), "name="));
+    assert_false(slice_starts_with_word(slice_of("name=", 4), "name="));
+    assert_false(slice_starts_with_word(slice_of_string("rename="), "name="));
+    assert_false(slice_starts_with_word(slice_of(NULL, 0), "name="));
+}
+
 static void the_edit_distance_counts_typing_mistakes(void **state)
 {
     (void)state;
@@ -259,6 +269,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(slices_order_by_unsigned_bytes_and_prefix_first),
+        cmocka_unit_test(a_leading_word_matches_in_any_case),
         cmocka_unit_test(the_edit_distance_counts_typing_mistakes),
         cmocka_unit_test(a_reader_returns_what_was_written),
         cmocka_unit_test(a_reader_that_failed_stays_failed),

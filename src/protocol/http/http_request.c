@@ -116,7 +116,7 @@ static bool take_absolute(struct head *head, struct slice target)
     static const char *const schemes[] = {"http://", "https://"};
     for (size_t i = 0; i < sizeof schemes / sizeof schemes[0]; i++) {
         size_t size = strlen(schemes[i]);
-        if (target.size > size && slice_is_word(slice_of(target.data, size), schemes[i])) {
+        if (target.size > size && slice_starts_with_word(target, schemes[i])) {
             struct slice rest = slice_of(target.data + size, target.size - size);
             size_t host_size = 0;
             while (host_size < rest.size && strchr("/?#", rest.data[host_size]) == NULL) {

@@ -16,8 +16,7 @@ static bool fail(const struct resp_writer *writer, const char *text)
 static bool read_name(struct slice argument, struct slice *ret_name)
 {
     enum { PREFIX_SIZE = 5 };
-    const bool is_name = argument.size >= PREFIX_SIZE &&
-                         slice_is_word(slice_of(argument.data, PREFIX_SIZE), "name=");
+    const bool is_name = slice_starts_with_word(argument, "name=");
     if (is_name) {
         *ret_name = slice_of(argument.data + PREFIX_SIZE, argument.size - PREFIX_SIZE);
     }

@@ -198,16 +198,10 @@ static struct slice intended_command(struct slice name)
     return likely == NULL ? name : slice_of(likely, strcspn(likely, " "));
 }
 
-static bool starts_with(struct slice text, const char *word)
-{
-    const size_t size = strlen(word);
-    return size <= text.size && slice_is_word(slice_of(text.data, size), word);
-}
-
 static bool mentions(struct slice line, const char *word)
 {
     for (size_t at = 0; at < line.size; at++) {
-        if (starts_with(slice_of(line.data + at, line.size - at), word)) {
+        if (slice_starts_with_word(slice_of(line.data + at, line.size - at), word)) {
             return true;
         }
     }
@@ -217,10 +211,11 @@ static bool mentions(struct slice line, const char *word)
 /* Matches the name by prefix, in case the user forgot a space, as in `authsecret`. */
 static bool takes_password(struct slice name, struct slice line)
 {
-    if (starts_with(name, "config") || starts_with(name, "hello")) {
+    if (slice_starts_with_word(name, "config") || slice_starts_with_word(name, "hello")) {
         return mentions(line, "pass") || mentions(line, "auth");
     }
-    return starts_with(name, "auth") || (starts_with(name, "acl") && mentions(line, "setuser"));
+    return slice_starts_with_word(name, "auth") ||
+           (slice_starts_with_word(name, "acl") && mentions(line, "setuser"));
 }
 
 static bool shows_password(struct slice line)

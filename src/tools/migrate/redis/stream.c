@@ -65,7 +65,7 @@ static struct response find_expiry(struct response options)
         const struct slice word = response_next(&options).text;
         const bool is_time = slice_is_word(word, "pxat") || slice_is_word(word, "exat") ||
                              slice_is_word(word, "px") || slice_is_word(word, "ex");
-        const bool is_comparison = word.size > 2 && slice_is_word(slice_of(word.data, 2), "if");
+        const bool is_comparison = word.size > 2 && slice_starts_with_word(word, "if");
         if (is_time || is_comparison) {
             (void)response_next(&options);
         }
