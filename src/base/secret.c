@@ -35,6 +35,11 @@ bool secret_is_in(struct slice text)
     return false;
 }
 
+bool secret_is_in_url(struct slice text)
+{
+    return has(text, "://") && has(text, "@");
+}
+
 bool secret_is_setting(struct slice name, struct slice value)
 {
     static const char *const endings[] = {"auth",   "pass",  "password",   "passphrase",
@@ -46,7 +51,7 @@ bool secret_is_setting(struct slice name, struct slice value)
             return true;
         }
     }
-    return secret_is_in(value) || (has(value, "://") && has(value, "@"));
+    return secret_is_in(value) || secret_is_in_url(value);
 }
 
 int secret_shown(struct slice text)

@@ -10,6 +10,10 @@
 /* Whether the text is, or contains, a key or certificate: in PEM format, or as base64. */
 bool secret_is_in(struct slice text);
 
+/* Whether the text may contain a URL with a password. Does not parse the URL, because a password
+ * with an unescaped character would defeat that. */
+bool secret_is_in_url(struct slice text);
+
 /* Whether the value of a setting is secret: the name is that of a password, as "masterauth" is, or
  * the value has a key or is a URL with a password. The setting may be one that nobody knows. */
 bool secret_is_setting(struct slice name, struct slice value);

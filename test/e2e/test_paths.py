@@ -152,15 +152,29 @@ def the_history_has_no_passwords(env):
         for line in ("get planet", "ACL  SetUser late >their-secret", "auth late",
                      "config set requirepass late", 'A"UTH" late', "auht late", "authlate",
                      'acl set"user" late >their-secret', "hello 3 auth default late",
-                     "acl whoami", "set author me", "quit"):
+                     """A"UTH" it's-late""", "connect redis://app:late@127.0.0.1",
+                     "redis-cli -u redis://:late@127.0.0.1", "migrate auth late",
+                     "acl whoami", "set author me", "set page https://example.com/@me", "quit"):
             terminal.wait_for(PROMPT)
             terminal.type(line + "\n")
         terminal.wait_for("Goodbye!")
         expect_equal(terminal.process.wait(10), 0, "exit status")
     with open(path, encoding="utf-8") as file:
         text = file.read()
-    expect(all(word in text for word in ("planet", "whoami", "author")) and "late" not in text,
-           "the history", text)
+    expect(all(word in text for word in ("planet", "whoami", "author", "/@me")), "saved", text)
+    expect("late" not in text, "a password is saved", text)
+
+
+@case()
+def the_hint_about_a_lookalike_quotes_no_password(env):
+    cluster = env.cluster(size=1)
+    for line in ("connect redis://app:late\u2013night@127.0.0.1", "auth a b late\u2013night",
+                 "redis-cli -u redis://:late\u2013night@127.0.0.1",
+                 """"\\x41UTH" a b it's-late\u2013night"""):
+        done = env.client(cluster, stdin=line + "\n")
+        expect(done.returncode != 0 and b"late" not in done.stdout + done.stderr, line, done)
+    done = env.client(cluster, stdin="get a \u2013x\n")
+    expect(b'after "get a' in done.stdout, "other commands get the hint", done)
 
 
 run()

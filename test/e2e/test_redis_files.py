@@ -228,7 +228,7 @@ def nothing_runs_in_the_wrong_keyspace_or_as_the_wrong_user(env: Environment) ->
                     "SELECT\u00a01", "SELCT 1", "use 1", "RESET", "AUTH nobody secret",
                     "HELLO 3 AUTH nobody secret", "connect elsewhere 6379",
                     "MULTI | SELECT 1 | FROB | EXEC", 'S"ELECT" 1', "SEL3CT 1", "0 SELECT 1",
-                    "2 SELECT 16"):
+                    "2 SELECT 16", 'SEL"ECT" "1', '"\\x53ELECT" "1'):
         lines = shell.run(mistake + " | FLUSHDB | delete precious | MULTI | FLUSHDB | EXEC")
         expect(shell.status >= 2 and "secret" not in "".join(lines), mistake, lines)
         expect_equal(shell.ask("DBSIZE"), 1, "keys after " + mistake)

@@ -23,7 +23,7 @@ static void check_split(split_fn *split, struct slice line)
     struct buf quoted = {0};
     char error[128] = "";
     const int err = split(&words, line, error, sizeof error);
-    CHECK(err == 0 || (words.count == 0 && error[0] != '\0'));
+    CHECK(err == 0 || error[0] != '\0');
     for (size_t i = 0; i < words.count; i++) {
         CHECK(words.at[i].data[words.at[i].size] == 0);
         CHECK(words.at[i].size > 0 || shell_words_is_quoted(&words, i));

@@ -1,6 +1,7 @@
 #include "tools/shell/line.h"
 
 #include "base/number.h"
+#include "base/secret.h"
 #include "base/utf8.h"
 #include "config/lookalike.h"
 #include "tools/shell/command_help.h"
@@ -209,19 +210,16 @@ static bool mentions(struct slice line, const char *word)
 }
 
 /* Matches the name by prefix, in case the user forgot a space, as in `authsecret`. */
-static bool takes_password(struct slice name, struct slice line)
+static bool command_has_password(struct slice name, struct slice line)
 {
-    if (slice_starts_with_word(name, "config") || slice_starts_with_word(name, "hello")) {
-        return mentions(line, "pass") || mentions(line, "auth");
+    if (slice_starts_with_word(name, "config") || slice_starts_with_word(name, "hello") ||
+        slice_starts_with_word(name, "migrate")) {
+        return mentions(line, "pass") || mentions(line, "auth") || secret_is_in_url(line);
     }
+    /* A URL is data in a Redis command, but a login in `connect` or a pasted `redis-cli -u`. */
     return slice_starts_with_word(name, "auth") ||
-           (slice_starts_with_word(name, "acl") && mentions(line, "setuser"));
-}
-
-static bool shows_password(struct slice line)
-{
-    const struct slice name = line_name(line);
-    return takes_password(name, line) || takes_password(intended_command(name), line);
+           (slice_starts_with_word(name, "acl") && mentions(line, "setuser")) ||
+           (secret_is_in_url(line) && !is_redis_command(name));
 }
 
 bool line_may_have_password(struct slice line)
@@ -229,10 +227,15 @@ bool line_may_have_password(struct slice line)
     struct shell_words words = {0};
     struct buf unquoted = {0};
     char error[SENTENCE_SIZE];
-    if (shell_words_split_redis(&words, line, error, sizeof error) == 0) {
-        shell_words_join(words.at, 0, words.count, &unquoted);
+    (void)shell_words_split_redis(&words, line, error, sizeof error);
+    shell_words_join(words.at, 0, words.count, &unquoted);
+    const struct slice readings[] = {line, buf_slice(&unquoted)};
+    bool may_have = false;
+    for (size_t i = 0; !may_have && i < sizeof readings / sizeof readings[0]; i++) {
+        const struct slice name = line_name(readings[i]);
+        may_have = command_has_password(name, readings[i]) ||
+                   command_has_password(intended_command(name), readings[i]);
     }
-    const bool may_have = shows_password(line) || shows_password(buf_slice(&unquoted));
     buf_done(&unquoted);
     shell_words_done(&words);
     return may_have;

@@ -142,6 +142,7 @@ static int split(struct splitter splitter)
     buf_clear(&words->bytes);
     buf_clear(&words->quoted);
     words->count = 0;
+    int err = 0;
     for (;;) {
         while (splitter.at < line.size && ascii_is_space(line.data[splitter.at])) {
             splitter.at++;
@@ -156,10 +157,10 @@ static int split(struct splitter splitter)
         const bool is_quoted = splitter.at < line.size && is_quote(line.data[splitter.at]);
         if (is_quoted) {
             const uint8_t quote = line.data[splitter.at++];
-            int err = split_quoted(&splitter, quote);
+            err = split_quoted(&splitter, quote);
             if (err != 0) {
-                words->count = 0;
-                return err;
+                words->bytes.size = begin;
+                break;
             }
         }
         buf_put_u8(&words->quoted, is_quoted);
@@ -171,7 +172,7 @@ static int split(struct splitter splitter)
         offset += words->at[i].size + 1;
     }
     CHECK(offset == words->bytes.size);
-    return 0;
+    return err;
 }
 
 int shell_words_split(struct shell_words *words, struct slice line, char *error, size_t error_size)

@@ -28,7 +28,8 @@ struct shell_words {
 };
 
 /* Replaces the words by those of the line. Returns 0, KV_ERR_INVALID, or KV_ERR_INCOMPLETE if a
- * quote is not closed. An error has a message for the user in `error`, and no words. */
+ * quote is not closed. After an error, `error` has a message for the user, and `words` has the
+ * words before the malformed one. */
 int shell_words_split(struct shell_words *words, struct slice line, char *error, size_t error_size);
 
 /* The same by redis-cli's rules. */

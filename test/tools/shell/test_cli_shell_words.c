@@ -101,7 +101,10 @@ static void invalid_quotes_and_escapes_have_a_message(void **state)
             shell_words_split(&words, slice_of_string(cases[i].line), error, sizeof error);
         assert_int_equal(err, i < OPEN_QUOTES ? KV_ERR_INCOMPLETE : KV_ERR_INVALID);
         assert_string_equal(error, cases[i].sentence);
-        assert_int_equal(words.count, 0);
+        assert_int_equal(words.count, i < OPEN_QUOTES ? 1 : 0);
+        if (words.count > 0) {
+            assert_slice(words.at[0], "put", 3);
+        }
     }
     shell_words_done(&words);
 }
