@@ -33,8 +33,8 @@ void login_begin(struct endpoint *endpoint)
     connection_send(&endpoint->connection);
 }
 
-static void describe_refusal(const struct access *access, struct slice cause, char *text,
-                             size_t text_size)
+static void describe_denial(const struct access *access, struct slice cause, char *text,
+                            size_t text_size)
 {
     const char *user = login_name(access);
     (void)snprintf(text, text_size, "refuses the login%s%.100s%s%.*s",
@@ -48,7 +48,7 @@ void login_describe_denial(const struct access *access, char *text, size_t text_
     if (login_name(access)[0] == '\0') {
         text_copy(text, text_size, slice_of_string("requires a login"));
     } else {
-        describe_refusal(access, slice_of(NULL, 0), text, text_size);
+        describe_denial(access, slice_of(NULL, 0), text, text_size);
     }
 }
 
@@ -59,7 +59,7 @@ static void refused(struct endpoint *endpoint, int status, struct slice text)
     endpoint->status_refusal = text.size == 0 ? status : 0;
     struct kvapp_client *client = endpoint->client;
     char reason[sizeof endpoint->connection.close_reason];
-    describe_refusal(client->access, text, reason, sizeof reason);
+    describe_denial(client->access, text, reason, sizeof reason);
     for (enum route_kind route = ROUTE_LEADER; route < ROUTES; route++) {
         client_explain(client, "%s %s", endpoint->connection.address, reason);
         client_fail_waiting(client, route, status);
