@@ -46,9 +46,11 @@ def repair(cluster, victim, written):
 
 
 def expect_set_aside(victim, words):
+    """A follower applies committed entries without waiting for its disk, so it can catch up before
+    it has moved the damaged files."""
+    wait_until(lambda: "were moved to" in victim.log(), 20, "it says where the files are")
     log = victim.log()
     expect(words in log, "it says what is wrong", log[-1500:])
-    expect("were moved to" in log, "it says where the files are", log[-1500:])
     expect(os.path.isdir(os.path.join(victim.data, "damaged-0001")), "they are there",
            os.listdir(victim.data))
 
