@@ -21,7 +21,8 @@ size_t client_buffers_of(const struct client_connection *connection)
     const struct protocol *protocol = connection->protocol;
     const bool uses_tls = connection->stream != NULL && io_tls_is_on(connection->stream);
     return send_buffer_memory(&connection->out) + connection->caller.held.capacity +
-           connection->call_memory + connection->socket_memory + connection->ahead.size +
+           connection->caller.missed_keys.capacity + connection->call_memory +
+           connection->socket_memory + connection->ahead.size +
            (uses_tls ? least(send_buffer_size(&connection->out), TLS_SEND_SIZE) : 0) +
            (protocol != NULL && protocol->memory != NULL ? protocol->memory(connection) : 0);
 }

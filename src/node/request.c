@@ -19,6 +19,7 @@ void caller_done(struct caller *caller)
     CHECK(caller->held.size == 0);
     list_remove(&caller->link);
     buf_done(&caller->held);
+    buf_done(&caller->missed_keys);
 }
 
 void caller_count(struct caller *caller, size_t size)
@@ -59,6 +60,9 @@ void request_finish(const struct request *request, const struct result *result)
         result = &explained;
     }
     request_release(request);
+    if (request->caller->missed_keys.size > 0) {
+        key_uses_note_missed(request->caller, request->is_read && result->reply.status == 0);
+    }
     struct buf *prepared = request->prepared;
     if (!request->is_read &&
         (prepared != NULL ? prepared->size : result->reply.data.size) > LARGE_REPLY_SIZE) {

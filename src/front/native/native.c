@@ -238,7 +238,7 @@ static void take_command(struct client_connection *connection, const struct read
     } else {
         audit_expect_write(connection, &request, taken->command);
         if (key_uses_are_noted(connection->front->node)) {
-            key_uses_note_command(connection->front->node, taken->command);
+            key_uses_note_command(&connection->caller, taken->command);
         }
         if (connection->front->activity != NULL) {
             activity_note(connection, slice_of(NULL, 0), taken->command);

@@ -102,11 +102,13 @@ bool waits_is_blocked(const struct caller *caller);
 /* Whether the cluster is a cache, so that fronts must report the keys that clients read. */
 bool key_uses_are_noted(const struct kvapp_node *node);
 
-/* Notes a key of a client's command, while key_uses_are_noted. The log will count a write. */
-void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key, bool is_write);
+/* Notes a key of a client's command, while key_uses_are_noted. The log will count a write.
+ * `caller` is NULL for a command of a script. */
+void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned database,
+                   struct slice key, bool is_write);
 
 /* Notes the keys that an encoded command or batch reads. It has passed command_check. */
-void key_uses_note_command(struct kvapp_node *node, struct slice bytes);
+void key_uses_note_command(struct caller *caller, struct slice bytes);
 
 /* ---- operators ---- */
 

@@ -9,6 +9,7 @@ enum {
     TABLE_SIZE_MAX = 64 * 1024 * 1024,
     TABLE_SIZE_MIN = 256 * 1024,
     REHASHED_SIZE_MAX = 4 * 1024 * 1024, /* Growing a larger table would stall the server. */
+    MISSED_SIZE_MAX = 64 * 1024,         /* of caller.missed_keys */
     INTERVAL_US = 100 * 1000,
     QUIET_US = 1000 * 1000,      /* between messages without news, which tell of a new table */
     SWAPS_PER_TURN = 100 * 1000, /* keys that keep their uses in a SWAPDB: some 20 ms */
@@ -39,7 +40,8 @@ bool key_uses_are_noted(const struct kvapp_node *node)
     return node->uses.table != 0;
 }
 
-void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key, bool is_write)
+void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned database,
+                   struct slice key, bool is_write)
 {
     struct usage *usage = &node->uses.usage;
     usage->now_ms = now_ms(node);
@@ -52,10 +54,25 @@ void key_uses_note(struct kvapp_node *node, unsigned database, struct slice key,
     if (map != NULL && database < map->database_count &&
         items_get(&map->databases[database].items, key, &room) != NULL) {
         usage_add(usage, database, key);
+    } else if (caller != NULL && !view_is_leader(node) &&
+               caller->missed_keys.size + key.size < MISSED_SIZE_MAX) {
+        buf_put_u8(&caller->missed_keys, (uint8_t)database);
+        buf_put_sized(&caller->missed_keys, key);
     }
 }
 
-static void note_reads(struct kvapp_node *node, const struct command *command)
+void key_uses_note_missed(struct caller *caller, bool was_read)
+{
+    const bool counts = was_read && key_uses_are_noted(caller->node);
+    for (struct reader keys = reader_of(buf_slice(&caller->missed_keys));
+         counts && keys.left > 0;) {
+        const unsigned database = reader_u8(&keys);
+        key_uses_note(caller->node, NULL, database, reader_sized(&keys), false);
+    }
+    buf_done(&caller->missed_keys);
+}
+
+static void note_reads(struct caller *caller, const struct command *command)
 {
     const struct command_row *row = command_row(command);
     const bool reads = command_is_call(command->operation)
@@ -65,18 +82,18 @@ static void note_reads(struct kvapp_node *node, const struct command *command)
     struct slice key;
     if (reads) {
         for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
-            key_uses_note(node, keys.database, key, false);
+            key_uses_note(caller->node, caller, keys.database, key, false);
         }
     }
 }
 
-void key_uses_note_command(struct kvapp_node *node, struct slice bytes)
+void key_uses_note_command(struct caller *caller, struct slice bytes)
 {
     struct command command;
     CHECK(command_decode(bytes, &command) == 0);
-    note_reads(node, &command);
+    note_reads(caller, &command);
     for (struct reader batch = reader_of(command.commands); command_next(&batch, &command);) {
-        note_reads(node, &command);
+        note_reads(caller, &command);
     }
 }
 

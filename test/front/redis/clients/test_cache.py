@@ -207,6 +207,24 @@ def subscribers_trackers_and_watchers_notice_an_eviction(env):
 
 
 @case(timeout=60)
+def a_follower_counts_reads_of_keys_that_it_has_not_applied_yet(env):
+    cluster, _ = make_cache(env, "allkeys-lfu")
+    with resp.Connection(cluster.wait_leader().client_address) as leader, \
+            resp.Connection(cluster.followers()[0].client_address) as follower:
+        counters = []
+        for number in range(20):
+            read, missed = "read%d" % number, "missed%d" % number
+            expect_equal(follower.ask("GET", missed), None)
+            leader.ask("MSET", read, "v", missed, "v")
+            expect_equal(follower.ask("GET", read), b"v")
+            counters.append([follower.ask("OBJECT", "FREQ", key) for key in (read, missed)])
+    expect_equal({missed for _, missed in counters}, {5}, "the counters after a miss")
+    # Both peers send their whole table once. A key in it can overtake its own write, which then
+    # resets the counter.
+    expect(counters.count([6, 5]) >= len(counters) - 2, "hits are counted", counters)
+
+
+@case(timeout=60)
 def a_restarted_server_that_leads_knows_what_was_read_elsewhere(env):
     cluster, _ = make_cache(env, "allkeys-lfu")
     reader, restarted = cluster.followers()
