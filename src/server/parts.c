@@ -112,6 +112,7 @@ static const struct part parts[] = {
     {.step = apply},
     {.step = write_phases_step},
     {.step = level_step},
+    {.step = memory_update_limit},
     {.step = key_uses_step},
     {.step = eviction_applied},
     /* use state */

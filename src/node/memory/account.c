@@ -39,6 +39,13 @@ void memory_step(struct kvapp_node *node)
     }
 }
 
+void memory_update_limit(struct kvapp_node *node)
+{
+    if (node->memory.max != memory_configured_max(&node->memory)) {
+        memory_report_if_due(&node->memory);
+    }
+}
+
 /* ---- readings ---- */
 
 static uint64_t critical_line(const struct memory_account *memory)

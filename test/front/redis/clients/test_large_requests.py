@@ -196,6 +196,19 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
         expect_equal(connection.ask("DBSIZE"), 0, "keys")
 
 
+@case()
+def a_new_maxmemory_applies_to_the_very_next_request(env: Environment) -> None:
+    cluster = env.cluster(arguments=["--memory-max", "64M"], binary=release_of(env))
+    cluster.wait_settled()
+    for server in cluster.servers:
+        with connect(server) as connection:
+            for maxmemory, is_large in ("2gb", True), ("64mb", False):
+                _, (_, limit) = connection.pipeline(
+                    [("CONFIG", "SET", "maxmemory", maxmemory),
+                     ("CONFIG", "GET", "client-query-buffer-limit")])
+                expect((int(limit) > 64 * MIB) == is_large, "the request limit", maxmemory, limit)
+
+
 @case(timeout=90)
 def no_command_of_a_transaction_runs_if_one_is_too_large(env: Environment) -> None:
     cluster = env.cluster(size=2, binary=release_of(env))
