@@ -108,6 +108,12 @@ def fill_users(cluster: Cluster, count: int) -> None:
         ask(cluster, ("MSET", *pairs))
 
 
+def wait_until_restorable(env: Environment, archive: str) -> None:
+    """The first backup may be stored before the archived log has reached it."""
+    wait_until(lambda: env.run("inspect", archive, "--command", "flush").returncode == 0, 60,
+               "the archive has a restorable range")
+
+
 def check_flushall(env: Environment, count: int, rate: int) -> None:
     """Three commands undo a FLUSHALL, while clients write and delete the same keys and others."""
     cluster = env.cluster()
@@ -116,6 +122,7 @@ def check_flushall(env: Environment, count: int, rate: int) -> None:
     os.mkdir(archive)
     with RegularBackups(env, cluster, "--every", "1h", "--log-every", "500ms", archive) as archiver:
         archiver.wait_for_more()
+        wait_until_restorable(env, archive)
         fill_users(cluster, count)
         ask(cluster, ("FLUSHALL",))
         writers = env.writers(cluster, count=2, rate=rate)

@@ -18,7 +18,8 @@ from certificates import Authority
 from cluster import HOST, Cluster, Environment, check_all_there
 from regular_backups import RegularBackups
 from tap import case, expect, expect_equal, run, wait_until
-from undoing import Shell, ask, check_flushall, counts, fill_users, suggested
+from undoing import (Shell, ask, check_flushall, counts, fill_users, suggested,
+                     wait_until_restorable)
 
 MISSING = "to restore, missing now"
 OVERWRITTEN = "to restore, replacing the current value"
@@ -475,8 +476,9 @@ def a_run_survives_an_interruption_and_a_failover(env: Environment) -> None:
     with RegularBackups(env, cluster, "--every", "1h", "--log-every", "300ms",
                         os.path.join(env.folder, "archive")) as archiver:
         archiver.wait_for_more()
+        wait_until_restorable(env, os.path.join(env.folder, "archive"))
         ask(cluster, ("FLUSHALL",))
-        wait_until(lambda: "FLUSHALL" in shell.run(find + " || true"), 60, "the archive")
+        wait_until(lambda: "FLUSHALL" in shell.run(find), 60, "the archive")
     line = suggested(shell.run(find)) + " --yes"
     leader = cluster.wait_leader()
 
