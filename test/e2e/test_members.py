@@ -751,7 +751,8 @@ def what_is_impossible_says_why(env):
 @case(timeout=60)
 def a_dry_run_changes_nothing(env):
     cluster = env.cluster()
-    before = cluster.wait_settled().status().last_index
+    cluster.wait_settled()
+    before = cluster.wait_stored().status().last_index
     plan = env.json(cluster, "member", "remove", "3", "--dry-run")
     expect_equal(plan["before"], {"voters": 3, "quorum": 2, "ready": 3}, "before")
     expect_equal(plan["after"], {"voters": 2, "quorum": 2, "ready": 2}, "after")

@@ -279,6 +279,7 @@ def a_server_that_grows_by_replace_lost_takes_writes_meanwhile(env):
 def a_list_with_removed_members_is_no_problem(env):
     cluster = env.cluster(size=2)
     first, second = cluster.servers
+    cluster.wait_stored()
     expect_equal(env.client(cluster, "member", "remove", "2").returncode, 0, "member remove")
     second.wait()
     ask(env, first, "snapshot")

@@ -357,6 +357,21 @@ class Cluster:
         return (isinstance(answer, native.Admin) and answer.index <= state.commit
                 and all(member.incarnation != 0 for member in answer.members))
 
+    def wait_stored(self, timeout: float = 15.0) -> Server:
+        """Waits until the leader knows that all members have its whole log on disk, and returns it.
+        A follower may apply entries earlier, but is not ready for a membership change then."""
+        deadline = time.monotonic() + timeout
+        while True:
+            leader: Server = self.wait_leader(timeout)
+            with native.Connection(leader.client_address) as connection:
+                answer, state = connection.admin(native.ADMIN_LIST), connection.status()
+            if isinstance(answer, native.Admin) and all(seen.match >= state.last_index
+                                                        for seen in answer.seen):
+                return leader
+            if time.monotonic() > deadline:
+                raise AssertionError("not stored within %.1f s: %s" % (timeout, answer))
+            time.sleep(0.02)
+
     def followers(self):
         leader = self.wait_leader()
         return [server for server in self.running if server is not leader]

@@ -92,6 +92,7 @@ def the_leader_and_the_member_that_is_asked_can_be_removed(env):
     leader = cluster.wait_leader()
     asked, leaving, _ = cluster.followers()
     for server, gone in (leaving, leaving), (asked, leader):
+        cluster.wait_stored()
         gone.expected_end = True
         left = etcd.post(server, "cluster/member/remove", {"ID": gone.id})["members"]
         expect(str(gone.id) not in [member["ID"] for member in left], "still a member", left)
