@@ -15,6 +15,7 @@
  */
 #include "node/cluster_clock.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/mutation.h"
 #include "node/node.h"
@@ -108,10 +109,10 @@ static void count(struct voter_clocks *clocks, const struct clock_sample *sample
                   uint64_t fresh_us)
 {
     clocks->voters++;
-    if (sample == NULL || now_us - sample->heard_us > fresh_us) {
+    if (sample == NULL || minus(now_us, sample->heard_us) > fresh_us) {
         return;
     }
-    uint64_t time_us = sample->wall_us + (now_us - sample->heard_us);
+    uint64_t time_us = minus(sample->wall_us + now_us, sample->heard_us);
     size_t at = clocks->heard++;
     while (at > 0 && clocks->times_us[at - 1] < time_us) {
         clocks->times_us[at] = clocks->times_us[at - 1];
@@ -171,6 +172,14 @@ static uint64_t fresh_us(const struct kvapp_node *node)
     return FRESH_ELECTIONS * 1000 * (uint64_t)node->config.timing.election_max_ms;
 }
 
+/* Reads the monotonic clock after the wall clock. With io_now_us, a stall since the turn began
+ * would make the wall clock seem ahead, and the cluster time would jump forward by that much. */
+static void sample_own_clock(struct kvapp_node *node)
+{
+    const uint64_t wall_ms = io_wall_ms(node->io);
+    cluster_clock_add_sample(&node->clock, io_clock_us(node->io), node->config.id, wall_ms);
+}
+
 /* Reads the role from the Raft core, because a new leader creates its first entry before
  * core->role is set. */
 uint64_t cluster_clock_now_ms(struct kvapp_node *node)
@@ -186,7 +195,7 @@ uint64_t cluster_clock_now_ms(struct kvapp_node *node)
          * them. */
         if (clock->asked_us != now_us) {
             clock->asked_us = now_us;
-            cluster_clock_add_sample(clock, now_us, node->config.id, io_wall_ms(node->io));
+            sample_own_clock(node);
             cluster_clock_correct(clock, now_us, fresh_us(node), newest_members(node));
         }
     }

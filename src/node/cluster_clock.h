@@ -35,7 +35,7 @@ struct shared;
 struct clock_sample {
     uint64_t id; /* 0: this place is free */
     uint64_t wall_us;
-    uint64_t heard_us; /* when the server reported it */
+    uint64_t heard_us; /* when the server reported it; may be later than the turn's io_now_us */
 };
 
 /* The time is zero at first. cluster_clock_set gives the first one. */
