@@ -92,6 +92,9 @@ int kvapp_node_change_options(struct kvapp_node *node, const struct kvapp_node_o
     }
     configured_settings_change(node, options);
     memory_refresh(&node->memory);
+    if (node->shared.state == NODE_SERVING) {
+        memory_update_limit(node);
+    }
     change_delays(node, &options->timing);
     if (has_new_priority) {
         peers_reconnect(node->peers); /* The handshake tells the peers. */

@@ -42,6 +42,7 @@ void memory_step(struct kvapp_node *node)
 void memory_update_limit(struct kvapp_node *node)
 {
     if (node->memory.max != memory_configured_max(&node->memory)) {
+        memory_refresh(&node->memory);
         memory_report_if_due(&node->memory);
     }
 }

@@ -116,7 +116,7 @@ void memory_init(struct memory_account *memory, struct kvapp_node *node);
 /* Call it once a turn. */
 void memory_step(struct kvapp_node *node);
 
-/* Call it after `maxmemory` may have changed, so that the next request gets the new limits. */
+/* Call it after memory_configured_max may have changed. The next request gets the new limits. */
 void memory_update_limit(struct kvapp_node *node);
 
 /* Takes a reading now. */

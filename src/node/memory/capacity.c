@@ -300,8 +300,7 @@ void memory_report_if_due(struct memory_account *memory)
     const struct kvapp_node *node = memory->node;
     const uint64_t now_us = io_now_us(node->io);
     const uint64_t state = measure_state(memory);
-    if (!memory_report_is_due(memory, now_us, state) &&
-        memory->max == memory_configured_max(memory)) {
+    if (!memory_report_is_due(memory, now_us, state)) {
         return;
     }
     memory_read(memory);

@@ -197,16 +197,15 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
 
 
 @case()
-def a_new_maxmemory_applies_to_the_very_next_request(env: Environment) -> None:
+def a_new_memory_limit_applies_to_the_very_next_request(env: Environment) -> None:
     cluster = env.cluster(arguments=["--memory-max", "64M"], binary=release_of(env))
     cluster.wait_settled()
-    for server in cluster.servers:
+    for name, server in itertools.product(("memory-max", "maxmemory"), cluster.servers):
         with connect(server) as connection:
-            for maxmemory, is_large in ("2gb", True), ("64mb", False):
+            for size, is_large in ("2gb", True), ("64mb", False):
                 _, (_, limit) = connection.pipeline(
-                    [("CONFIG", "SET", "maxmemory", maxmemory),
-                     ("CONFIG", "GET", "client-query-buffer-limit")])
-                expect((int(limit) > 64 * MIB) == is_large, "the request limit", maxmemory, limit)
+                    [("CONFIG", "SET", name, size), ("CONFIG", "GET", "client-query-buffer-limit")])
+                expect((int(limit) > 64 * MIB) == is_large, "the request limit", name, size, limit)
 
 
 @case(timeout=90)
