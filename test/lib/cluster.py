@@ -260,6 +260,16 @@ def place_for_benchmarks():
 
 # ---- a cluster ----
 
+def membership_of(leader: Server) -> tuple[native.Admin | None, native.Status | None]:
+    """Returns the leader's member list and its status. The list is None if it gave none."""
+    try:
+        with native.Connection(leader.client_address) as connection:
+            answer, state = connection.admin(native.ADMIN_LIST), connection.status()
+    except (native.Closed, native.NoAnswer):
+        return None, None
+    return answer if isinstance(answer, native.Admin) else None, state
+
+
 class Cluster:
     """Members with ids 1..N, or with the ids given."""
 
@@ -349,12 +359,8 @@ class Cluster:
     @staticmethod
     def is_recorded(leader):
         """Whether the newest membership names everybody's data directory, and is committed."""
-        try:
-            with native.Connection(leader.client_address) as connection:
-                answer, state = connection.admin(native.ADMIN_LIST), connection.status()
-        except (native.Closed, native.NoAnswer):
-            return False
-        return (isinstance(answer, native.Admin) and answer.index <= state.commit
+        answer, state = membership_of(leader)
+        return (answer is not None and answer.index <= state.commit
                 and all(member.incarnation != 0 for member in answer.members))
 
     def wait_stored(self, timeout: float = 15.0) -> Server:
@@ -363,10 +369,8 @@ class Cluster:
         deadline = time.monotonic() + timeout
         while True:
             leader: Server = self.wait_leader(timeout)
-            with native.Connection(leader.client_address) as connection:
-                answer, state = connection.admin(native.ADMIN_LIST), connection.status()
-            if isinstance(answer, native.Admin) and all(seen.match >= state.last_index
-                                                        for seen in answer.seen):
+            answer, state = membership_of(leader)
+            if answer is not None and all(seen.match >= state.last_index for seen in answer.seen):
                 return leader
             if time.monotonic() > deadline:
                 raise AssertionError("not stored within %.1f s: %s" % (timeout, answer))
