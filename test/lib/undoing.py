@@ -10,8 +10,8 @@ from collections.abc import Iterator
 from typing import Any
 
 import resp
+from archives import Archive
 from cluster import REPORTS, Cluster, Environment, check_all_there, environment_of
-from regular_backups import RegularBackups
 from tap import expect, expect_equal, wait_until
 
 
@@ -108,21 +108,13 @@ def fill_users(cluster: Cluster, count: int) -> None:
         ask(cluster, ("MSET", *pairs))
 
 
-def wait_until_restorable(env: Environment, archive: str) -> None:
-    """The first backup may be stored before the archived log has reached it."""
-    wait_until(lambda: env.run("inspect", archive, "--command", "flush").returncode == 0, 60,
-               "the archive has a restorable range")
-
-
 def check_flushall(env: Environment, count: int, rate: int) -> None:
     """Three commands undo a FLUSHALL, while clients write and delete the same keys and others."""
     cluster = env.cluster()
     shell = Shell(env, KVAPP_CLUSTER=cluster.text)
-    archive = os.path.join(env.folder, "archive")
-    os.mkdir(archive)
-    with RegularBackups(env, cluster, "--every", "1h", "--log-every", "500ms", archive) as archiver:
-        archiver.wait_for_more()
-        wait_until_restorable(env, archive)
+    archive = Archive(env)
+    with archive.archiver(cluster, log_every="500ms"):
+        archive.wait_for()
         fill_users(cluster, count)
         ask(cluster, ("FLUSHALL",))
         writers = env.writers(cluster, count=2, rate=rate)

@@ -14,12 +14,11 @@ ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", ".."
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
 import resp
+from archives import Archive
 from certificates import Authority
 from cluster import HOST, Cluster, Environment, check_all_there
-from regular_backups import RegularBackups
 from tap import case, expect, expect_equal, run, wait_until
-from undoing import (Shell, ask, check_flushall, counts, fill_users, suggested,
-                     wait_until_restorable)
+from undoing import Shell, ask, check_flushall, counts, fill_users, suggested
 
 MISSING = "to restore, missing now"
 OVERWRITTEN = "to restore, replacing the current value"
@@ -470,13 +469,11 @@ def a_run_survives_an_interruption_and_a_failover(env: Environment) -> None:
     cluster = env.cluster()
     shell = Shell(env, KVAPP_CLUSTER=cluster.text)
     count = 20000
-    shell.run("mkdir archive")
+    archive = Archive(env)
     fill_users(cluster, count)
     find = "kvapp inspect archive --command flush"
-    with RegularBackups(env, cluster, "--every", "1h", "--log-every", "300ms",
-                        os.path.join(env.folder, "archive")) as archiver:
-        archiver.wait_for_more()
-        wait_until_restorable(env, os.path.join(env.folder, "archive"))
+    with archive.archiver(cluster):
+        archive.wait_for()
         ask(cluster, ("FLUSHALL",))
         wait_until(lambda: "FLUSHALL" in shell.run(find), 60, "the archive")
     line = suggested(shell.run(find)) + " --yes"
