@@ -108,7 +108,7 @@ struct caller {
     uint64_t wait; /* the id of the caller's wait for an element (waits.h); 0: there is none */
     struct read_delay_client read_delay;
     struct buf held;        /* reads that wait until the caller takes their replies (reads.c) */
-    struct buf missed_keys; /* see key_uses_note_missed */
+    struct buf missed_keys; /* a follower's cache misses: see key_uses_note_missed */
 };
 
 void caller_init(struct caller *caller, struct kvapp_node *node, request_done *on_done);

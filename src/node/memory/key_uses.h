@@ -37,9 +37,9 @@ void key_uses_done(struct key_uses *uses);
 /* Brings the table's time and settings up to date. */
 const struct usage *key_uses_now(struct kvapp_node *node);
 
-/* A follower may receive a read before it has applied the write that created the key. So it keeps
- * the keys that it does not find until the request ends. If that was a successful read, this looks
- * them up again. After a write it only forgets them, because the write may have created them. */
+/* Call it when a request ends. A follower may receive a read before it has applied the write that
+ * created the key, so it remembers missing keys. After a successful read, this counts the ones that
+ * exist now. After a write it discards them, because the write itself may have created them. */
 void key_uses_note_missed(struct caller *caller, bool was_read);
 
 /* Takes the KeyUses of a peer. Returns 0 or KV_ERR_MALFORMED. */

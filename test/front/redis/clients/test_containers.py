@@ -128,7 +128,8 @@ def pipelined_writes(cache: Cache) -> None:
     requests = b"".join(resp.encode("SET", "k%d" % number, PAGE) for number in range(10))
     replies = cache.together(
         150, lambda redis: (redis.send(requests), [redis.receive() for _ in range(10)])[1])
-    expect_equal([ten for ten in replies if ten != [b"OK"] * 10], [], "pipelines that failed")
+    failed = [pipeline for pipeline in replies if pipeline != [b"OK"] * 10]
+    expect_equal(failed, [], "pipelines that failed")
 
 
 def unfinished_requests(cache: Cache) -> None:
