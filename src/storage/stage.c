@@ -345,6 +345,7 @@ void storage_stats(const struct storage *storage, struct storage_stats *ret_stat
 {
     *ret_stats = storage->stats;
     ret_stats->durable_index = storage->synced_last;
+    ret_stats->unwritten_bytes = storage->unwritten;
     ret_stats->segment_count =
         storage->segments.count + (storage->prealloc.freed_end - storage->prealloc.freed_first);
     ret_stats->cache_bytes = storage->cache.bytes;

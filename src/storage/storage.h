@@ -292,6 +292,7 @@ struct storage_stats {
     uint64_t entries; /* log entries that were written */
     uint64_t bytes;   /* bytes that were written, with headers and padding */
     uint64_t durable_index;
+    uint64_t unwritten_bytes; /* of the entries after `durable_index`; may be too high */
     uint64_t segment_count;
     uint64_t cache_bytes;
     /* Microseconds of each durable write to the log; valid until the storage is closed. */

@@ -1,4 +1,4 @@
-/* A full cache on three simulated servers, one of which cannot finish its snapshot. */
+/* A full cache on three simulated servers, one of which has trouble with its disk. */
 #include "server_cluster.h"
 
 #include "state/commands/call.h"
@@ -107,10 +107,55 @@ static void a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key(vo
     cluster_done(&cluster);
 }
 
+enum { SEGMENT_SIZE = 16 * 1024 * 1024, SPARE_SIZE = 1024 * 1024 };
+
+static bool read_little_space(const char *path, uint64_t *ret_free, uint64_t *ret_size)
+{
+    (void)path;
+    *ret_free = 2 * SEGMENT_SIZE + SPARE_SIZE;
+    *ret_size = (uint64_t)4 * SEGMENT_SIZE;
+    return true;
+}
+
+static bool all_have_applied(struct cluster *cluster)
+{
+    for (size_t i = 0; i < SERVERS; i++) {
+        if (kvapp_node_applied_index(cluster->nodes[i]) !=
+            kvapp_node_applied_index(cluster->chosen)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void a_slow_follower_leaves_disk_space_for_its_next_snapshot(void **state)
+{
+    (void)state;
+    struct cluster cluster;
+    cluster_init(&cluster);
+    run_until(&cluster, is_founded);
+    cluster.chosen = cluster.nodes[leader_of(&cluster)];
+    const size_t slow = (leader_of(&cluster) + 1) % SERVERS;
+    assert_int_equal(cluster.nodes[slow]->options.segment_size, SEGMENT_SIZE);
+    cluster.nodes[slow]->small_disk.read_space = read_little_space;
+    configure(&cluster, "maxmemory-policy", "allkeys-lru");
+    sim_disk_stall(cluster.hosts[slow], UINT64_MAX);
+    for (unsigned i = 0; i < 2 * SPARE_SIZE / VALUE_SIZE; i++) {
+        put(&cluster, 0);
+    }
+    struct storage_stats stats;
+    storage_stats(cluster.nodes[slow]->core.storage, &stats);
+    assert_in_range(stats.unwritten_bytes, SPARE_SIZE / 2, SPARE_SIZE + 2 * VALUE_SIZE);
+    sim_disk_stall(cluster.hosts[slow], 0);
+    run_until(&cluster, all_have_applied);
+    cluster_done(&cluster);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key),
+        cmocka_unit_test(a_slow_follower_leaves_disk_space_for_its_next_snapshot),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,6 +6,9 @@
 
 enum {
     SPARE_SEGMENTS = 3, /* the current one, the preallocated one, and one that is partly obsolete */
+    /* Beyond its entries, a growing log may take the rest of a new segment, and one whose
+     * preallocation was not finished at the last reading. */
+    GROWTH_SEGMENTS = 2,
     STATE_PARTS = 3,
     STATE_MIN = 1024 * 1024,
     INTERVAL_US = 1000 * 1000,
@@ -68,6 +71,9 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
     if (node->disk_full.is_full && node->snapshot.has_failed && disk->free >= 2 * STATE_MIN) {
         most = least(most, disk->free / 4 * 3);
     }
+    if (disk->state_max == 0) {
+        memory_refresh(&node->memory); /* The cache could outgrow the disk within a second. */
+    }
     disk->state_max = larger(most, STATE_MIN);
 }
 
@@ -85,35 +91,57 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     warn(node);
 }
 
+/* Between snapshots: decides whether the next one must begin now, and may replace the older one. */
+static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *stats)
+{
+    struct small_disk *disk = &node->small_disk;
+    const uint64_t segment = node->options.segment_size;
+    const uint64_t state = kv_memory(node->machine.kv);
+    note_snapshots(disk, node->core.storage);
+    if ((io_now_us(node->io) >= disk->read_us ||
+         stats->bytes - disk->read_written >= segment / 8) &&
+        !node->shared.callbacks->is_receiving_snapshot(node)) {
+        read_space(node, stats);
+    }
+    const uint64_t needed = state + state / 4 + GROWTH_SEGMENTS * segment + stats->unwritten_bytes;
+    disk->is_short = disk->state_max != 0 && disk->free < needed;
+    disk->needs_snapshot = disk->is_short && disk->free + disk->older_size < needed;
+    storage_snapshot_keep_one(node->core.storage, disk->is_short);
+}
+
+/* Entries that wait for a slow disk count too, because a pause does not hold them back. */
+static bool log_crowds_out_snapshot(const struct kvapp_node *node,
+                                    const struct storage_stats *stats)
+{
+    const struct small_disk *disk = &node->small_disk;
+    const uint64_t logged = stats->bytes - disk->free_written + stats->unwritten_bytes;
+    const uint64_t free = disk->free + (disk->is_short ? disk->older_size : 0);
+    const uint64_t margin = GROWTH_SEGMENTS * node->options.segment_size;
+    return disk->state_max != 0 && logged + margin + kv_memory(node->machine.kv) > free;
+}
+
 void small_disk_step(struct kvapp_node *node)
 {
     struct small_disk *disk = &node->small_disk;
-    struct storage *storage = node->core.storage;
     if (!node->memory.is_cache || disk->read_space == NULL) {
         if (disk->read_us != 0) {
             *disk = (struct small_disk){.read_space = disk->read_space};
-            storage_snapshot_keep_one(storage, false);
+            storage_snapshot_keep_one(node->core.storage, false);
         }
         return;
     }
     struct storage_stats stats;
-    storage_stats(storage, &stats);
-    const uint64_t segment = node->options.segment_size;
-    const uint64_t state = kv_memory(node->machine.kv);
-    const uint64_t written = stats.bytes - disk->free_written;
-    if (node->snapshot.state != SNAPSHOT_IDLE) {
-        const uint64_t free = disk->free + (disk->is_short ? disk->older_size : 0);
-        disk->pauses_log = disk->state_max != 0 && written + state + segment > free;
-        return;
+    storage_stats(node->core.storage, &stats);
+    const bool is_idle = node->snapshot.state == SNAPSHOT_IDLE;
+    if (is_idle) {
+        plan_snapshot(node, &stats);
     }
-    disk->pauses_log = false;
-    note_snapshots(disk, storage);
-    if ((io_now_us(node->io) >= disk->read_us || stats.bytes - disk->read_written >= segment / 8) &&
-        !node->shared.callbacks->is_receiving_snapshot(node)) {
-        read_space(node, &stats);
-    }
-    const uint64_t needed = state + state / 4 + 2 * segment;
-    disk->is_short = disk->state_max != 0 && disk->free < needed;
-    disk->needs_snapshot = disk->is_short && disk->free + disk->older_size < needed;
-    storage_snapshot_keep_one(storage, disk->is_short);
+    /* Without a running snapshot or log write, nothing would end the pause. */
+    disk->pauses_log =
+        (!is_idle || stats.unwritten_bytes > 0) && log_crowds_out_snapshot(node, &stats);
+}
+
+bool small_disk_lacks_space(const struct kvapp_node *node)
+{
+    return storage_is_full(node->core.storage) || node->small_disk.is_short;
 }

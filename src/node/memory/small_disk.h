@@ -7,7 +7,7 @@
  * So a cache may use a third of the space beyond three segments. The server reports that to the
  * leader like a memory limit (memory/account.h), and the leader evicts keys. When free space is
  * short, the server also takes snapshots early, keeps only one, and pauses the log if it would use
- * the space that the running snapshot needs.
+ * the space that the next snapshot needs.
  */
 #ifndef NODE_MEMORY_SMALL_DISK_H
 #define NODE_MEMORY_SMALL_DISK_H
@@ -39,5 +39,8 @@ struct small_disk {
 
 /* Call it once a turn. */
 void small_disk_step(struct kvapp_node *node);
+
+/* Whether the disk is full, or a cache needs all of it for its own log and snapshots. */
+bool small_disk_lacks_space(const struct kvapp_node *node);
 
 #endif

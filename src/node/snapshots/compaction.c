@@ -17,10 +17,10 @@
  * uncommitted entries, it steps down, and another leader replaces them.
  *
  * Three limits keep a member from filling the leader's disk. The log that is kept for it has at
- * most LIMIT_FACTOR times the size at which a snapshot is due. On a full disk, the leader keeps
- * nothing for members, and removes the log up to its own newest snapshot if that frees a segment.
- * It also keeps nothing for a member that is away, or only for a while if the member went away
- * during a snapshot transfer (snapshot_send.c).
+ * most LIMIT_FACTOR times the size at which a snapshot is due. When disk space is short
+ * (small_disk.h), the leader keeps no segment just for members, and removes the log up to its own
+ * newest snapshot if that frees one. It also keeps nothing for a member that is away, or only for a
+ * while if the member went away during a snapshot transfer (snapshot_send.c).
  */
 #include "node/node.h"
 
@@ -61,13 +61,17 @@ static uint64_t reached_by(const struct kvapp_node *node, uint64_t id)
     return index >= raft_base_index(node->core.raft) ? index : UINT64_MAX;
 }
 
-/* Whether the log after `index` may be kept for the member. Logs a warning when it may not. */
-static bool may_keep(struct kvapp_node *node, uint64_t id, uint64_t index)
+/* Whether the log after `index` may be kept for the member, although this server needs none up to
+ * `unneeded`. Logs a warning when it may not. */
+static bool may_keep(struct kvapp_node *node, uint64_t id, uint64_t index, uint64_t unneeded)
 {
-    char why[100] = "the disk is full";
-    if (!storage_is_full(node->core.storage)) {
+    const struct storage *storage = node->core.storage;
+    const bool holds_segment =
+        storage_compact_frees(storage, unneeded) && !storage_compact_frees(storage, index);
+    char why[100] = "disk space is short";
+    if (!storage_is_full(storage) && !(node->small_disk.is_short && holds_segment)) {
         uint64_t limit_size = limit(node);
-        if (storage_log_size(node->core.storage, index + 1) <= limit_size) {
+        if (storage_log_size(storage, index + 1) <= limit_size) {
             return true;
         }
         (void)snprintf(why, sizeof why,
@@ -93,7 +97,7 @@ static uint64_t unneeded_by_members(struct kvapp_node *node, uint64_t index)
     for (size_t i = 0; i < membership->count; i++) {
         const uint64_t id = membership->members[i].id;
         const uint64_t reached = reached_by(node, id);
-        if (reached < lowest && may_keep(node, id, reached)) {
+        if (reached < lowest && may_keep(node, id, reached, index)) {
             lowest = reached;
         }
     }
@@ -105,7 +109,7 @@ static uint64_t unneeded_by_members(struct kvapp_node *node, uint64_t index)
 static bool needs_space(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;
-    return (storage_is_full(storage) || node->small_disk.is_short) &&
+    return small_disk_lacks_space(node) &&
            !storage_compact_frees(storage, storage_snapshot_oldest(storage)) &&
            storage_compact_frees(storage, storage_snapshot_newest(storage));
 }
@@ -190,7 +194,7 @@ void compaction_step(struct kvapp_node *node)
         compaction->stuck_ms = 0;
     }
     if (compaction->withheld &&
-        (io_now_us(node->io) >= compaction->retry_us || storage_is_full(node->core.storage))) {
+        (io_now_us(node->io) >= compaction->retry_us || small_disk_lacks_space(node))) {
         compaction_run(node);
     } else if (!compaction->withheld &&
                (needs_space(node) || has_surplus_on_full_disk(node->core.storage))) {

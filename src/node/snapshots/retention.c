@@ -23,7 +23,7 @@ static bool is_disk_short(const struct kvapp_node *node)
 {
     uint64_t free;
     uint64_t size;
-    if (storage_is_full(node->core.storage) || node->small_disk.is_short) {
+    if (small_disk_lacks_space(node)) {
         return true;
     }
     return node->small_disk.read_space != NULL &&

@@ -97,7 +97,7 @@ def a_store_that_etcds_history_fills_says_so(env: Environment) -> None:
         wait_until(lambda: redis.ask("SET", "k", "v") == b"OK", 20, "the remedy works")
 
 
-def write_through_small_disks(env: Environment, size: int) -> None:
+def write_through_small_disks(env: Environment, size: int, pauses_one: bool = False) -> None:
     cluster = env.cluster(size=size, start=False, arguments=["--segment-size", "4M"])
     value = os.urandom(100000)
     with small_disks(cluster):
@@ -106,9 +106,14 @@ def write_through_small_disks(env: Environment, size: int) -> None:
         with resp.Connection(leader.client_address, timeout=30) as redis:
             redis.ask("CONFIG", "SET", "maxmemory", "2gb", "maxmemory-policy", "allkeys-lru")
             wait_until(lambda: "the disk is too small" in leader.log(), 5, "the warning")
+            paused = cluster.followers()[:1] if pauses_one else []
+            for server in paused:
+                server.pause()
             for number in range(3 * DISK_MIB * MIB // len(value)):
                 expect_equal(redis.ask("SET", "page:%d" % number, value), b"OK", "SET")
             expect(info(redis, "used_memory_keys") > DISK_MIB * MIB // 6, "the cache is useful")
+        for server in paused:
+            server.resume()
         cluster.wait_equal()
         expect(not any("disk is full" in one.log() for one in cluster.servers), "no disk fills up")
 
@@ -121,6 +126,11 @@ def a_cache_evicts_until_its_snapshots_fit_the_disk(env: Environment) -> None:
 @case(timeout=120)
 def so_does_a_cluster(env: Environment) -> None:
     write_through_small_disks(env, 3)
+
+
+@case(timeout=120)
+def the_log_for_a_hung_follower_does_not_fill_the_leaders_disk(env: Environment) -> None:
+    write_through_small_disks(env, 3, pauses_one=True)
 
 
 @case(timeout=90)
