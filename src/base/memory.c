@@ -58,11 +58,16 @@ void memory_count(uint64_t *counter)
     counter_in_use = counter;
 }
 
-static void *counted(void *memory, size_t size)
+void memory_add_to_count(size_t size)
 {
     if (counter_in_use != NULL) {
         *counter_in_use += size;
     }
+}
+
+static void *counted(void *memory, size_t size)
+{
+    memory_add_to_count(size);
     return memory;
 }
 

@@ -46,6 +46,9 @@ void memory_reserve_use(struct memory_reserve *reserve);
  * when memory is freed. NULL: allocations are not counted. */
 void memory_count(uint64_t *counter);
 
+/* Counts an allocation that does not go through the functions above. */
+void memory_add_to_count(size_t size);
+
 /*
  * Tunes the heap of the whole process for a memory limit of `size` bytes:
  *

@@ -53,6 +53,7 @@ struct script_runner {
     bool is_running;      /* A script has paused. */
     bool is_between;      /* It has paused between two requests, and needs no entry applied. */
     bool may_pause;       /* The script is still queued, so the next batch continues it. */
+    bool has_grown;       /* The script has asked for more than MEMORY_MIN. */
     struct script_state state;
     struct slice script; /* the script that runs; invalid once it has ended or failed */
     struct buf copy;     /* holds `script`, unless the caller keeps its bytes */
@@ -165,16 +166,23 @@ static size_t changes_size_max(const struct script_runner *runner)
     return of_request > of_scratch ? of_request : of_scratch;
 }
 
-/* A ulimit also counts the free blocks of the heap, so draining makes no room under it. Those
- * blocks serve other clients, and a script may use most of what is left. */
-static size_t script_memory_max(struct kvapp_node *node)
+static void set_limits(struct script_runner *runner, const struct request *request)
 {
-    uint64_t room = memory_request_room(&node->memory);
-    if (node->memory.own.kind == PEER_MEMORY_PROCESS) {
-        const uint64_t most = minus(node->memory.free, node->memory.allocated) / 4 * 3;
-        room = most > room ? most : room;
-    }
-    return room > MEMORY_MIN ? room : MEMORY_MIN;
+    struct kvapp_node *node = runner->node;
+    runner->state.is_full = memory_is_full(&node->memory);
+    const size_t large_size =
+        node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
+    runner->state.answer_size_max = request->has_large_reply ? large_size : REPLY_SIZE_MAX;
+    runner->state.upload_size_max = changes_size_max(runner);
+    runner->state.growth_room = memory_growth_left(&node->memory);
+    runner->host.interpreter->memory_max = larger(memory_script_room(&node->memory), MEMORY_MIN);
+}
+
+static bool has_room(void *context, size_t size)
+{
+    struct script_runner *runner = context;
+    runner->has_grown = true;
+    return memory_script_may_take(&runner->node->memory, size);
 }
 
 /* Frees the data of a fork with many changes, while the script can still pause. */
@@ -205,12 +213,8 @@ static bool run(struct script_runner *runner, struct request request)
         script_commands_rejected(node, &request, runner->script)) {
         return true;
     }
-    runner->state.is_full = memory_is_full(&node->memory);
-    const size_t large_size =
-        node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
-    runner->state.answer_size_max = request.has_large_reply ? large_size : REPLY_SIZE_MAX;
-    runner->state.upload_size_max = changes_size_max(runner);
-    runner->host.interpreter->memory_max = script_memory_max(node);
+    set_limits(runner, &request);
+    const uint64_t free_before = node->memory.free;
     request.prepared = memory_new(1, sizeof *request.prepared);
     runner->may_pause = true;
     const bool is_usable = script_run(runner->host.interpreter, &runner->state, runner->script,
@@ -219,6 +223,10 @@ static bool run(struct script_runner *runner, struct request request)
     buf_shrink(&runner->copy, KEPT_SIZE);
     free_large_fork(&runner->state);
     runner->may_pause = false;
+    if (runner->has_grown) {
+        runner->has_grown = false;
+        memory_read_after_script(&node->memory, free_before);
+    }
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
     }
@@ -515,6 +523,7 @@ void script_runner_start(struct kvapp_node *node, struct script_host host)
     node->scripts = memory_new(1, sizeof *node->scripts);
     node->scripts->node = node;
     node->scripts->host = host;
+    host.interpreter->guard = (struct memory_guard){has_room, node->scripts, MEMORY_MIN};
 }
 
 void script_runner_stop(struct kvapp_node *node)

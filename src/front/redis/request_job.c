@@ -233,6 +233,11 @@ static void run_job(void *context)
 
 /* ---- the feature ---- */
 
+static bool has_room(void *memory, size_t size)
+{
+    return memory_script_may_take(memory, size);
+}
+
 static void begin_job(const struct front *front, struct job_runner *runner)
 {
     struct request_job *job = CONTAINER_OF(runner->jobs.next, struct request_job, link);
@@ -242,6 +247,7 @@ static void begin_job(const struct front *front, struct job_runner *runner)
     resp_decoder_shrink(&redis->decoder);
     runner->running = job;
     runner->interpreter.memory_max = larger(memory_request_room(front->memory), MEMORY_MIN);
+    runner->interpreter.guard = (struct memory_guard){has_room, front->memory, MEMORY_MIN};
     runner->fiber = fiber_new();
     runner->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
     runner->used_us = 0;

@@ -142,6 +142,19 @@ static uint64_t interval_us(const struct memory_account *memory)
     return memory->clients.sockets_max > memory->step ? SOCKETS_INTERVAL_US : MEMORY_INTERVAL_US;
 }
 
+static void trim(struct memory_account *memory, uint64_t now_us)
+{
+    const uint64_t used = memory->system.used;
+    memory_trim();
+    ask_kernel(memory);
+    memory->trimmed_us = io_clock_us(memory->node->io);
+    memory->trim_took_us = memory->trimmed_us - now_us;
+    memory->unused_min = unused(memory);
+    if (minus(used, memory->system.used) >= memory->share) {
+        memory_refresh(memory);
+    }
+}
+
 void memory_read(struct memory_account *memory)
 {
     struct kvapp_node *node = memory->node;
@@ -153,15 +166,7 @@ void memory_read(struct memory_account *memory)
         memory_end_wait(memory);
     }
     if (memory_should_trim(memory, now_us)) {
-        const uint64_t used = memory->system.used;
-        memory_trim();
-        ask_kernel(memory);
-        memory->trimmed_us = io_clock_us(node->io);
-        memory->trim_took_us = memory->trimmed_us - now_us;
-        memory->unused_min = unused(memory);
-        if (minus(used, memory->system.used) >= memory->share) {
-            memory_refresh(memory);
-        }
+        trim(memory, now_us);
     }
     const uint64_t low = memory->kept / 4 * (memory->is_cache ? 5 : 7);
     memory->waits_for_snapshot = memory->held > CLIENT_MEMORY_MIN && memory->free < low;
@@ -172,6 +177,14 @@ void memory_read(struct memory_account *memory)
         memory_refresh(memory); /* A cache starts to evict immediately. */
     }
     node->shared.more_work = node->shared.more_work || is_pressed != was_pressed;
+}
+
+void memory_read_after_script(struct memory_account *memory, uint64_t free_before)
+{
+    memory_read(memory);
+    if (memory->free < free_before - free_before / 8 && memory->system.used <= LARGE_HEAP) {
+        trim(memory, io_clock_us(memory->node->io));
+    }
 }
 
 bool memory_is_needed(const struct kvapp_node *node)

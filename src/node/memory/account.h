@@ -122,6 +122,10 @@ void memory_update_limit(struct kvapp_node *node);
 /* Takes a reading now. */
 void memory_read(struct memory_account *memory);
 
+/* Takes a reading after a large script. Returns the script's freed pages to the system if the next
+ * script would otherwise get noticeably less than `free_before`. */
+void memory_read_after_script(struct memory_account *memory, uint64_t free_before);
+
 /* The two halves of a reading that use no other part of the node: computing the pressure from
  * `system` and `clients`, and deciding whether to return the heap's free pages. */
 void memory_judge_pressure(struct memory_account *memory);
@@ -205,6 +209,12 @@ void memory_release_reply(struct kvapp_node *node);
 
 /* Computes the allowances in the struct. Call it after a reading or a report. */
 void memory_set_allowances(struct memory_account *memory);
+
+/* Returns how much a script may allocate now. */
+uint64_t memory_script_room(struct memory_account *memory);
+
+/* Whether a running script may allocate `size` more bytes. Takes a reading before it refuses. */
+bool memory_script_may_take(struct memory_account *memory, uint64_t size);
 
 /* Whether a new connection of this fixed cost fits. If so, it is counted. */
 bool memory_admits(struct memory_account *memory, size_t cost);

@@ -72,6 +72,27 @@ void memory_set_allowances(struct memory_account *memory)
     memory->is_tight = memory->spare < TIGHT_SPARE;
 }
 
+/* ---- scripts ---- */
+
+/* A ulimit also counts the free blocks of the heap, so draining makes no room under it. Those
+ * blocks serve other clients, and a script may use most of what is left. */
+uint64_t memory_script_room(struct memory_account *memory)
+{
+    const uint64_t room = memory_request_room(memory);
+    return memory->own.kind == PEER_MEMORY_PROCESS
+               ? larger(room, minus(memory->free, memory->allocated) / 4 * 3)
+               : room;
+}
+
+bool memory_script_may_take(struct memory_account *memory, uint64_t size)
+{
+    if (size <= memory_script_room(memory)) {
+        return true;
+    }
+    memory_read(memory); /* Much of `allocated` may have been freed since the last reading. */
+    return size <= memory_script_room(memory);
+}
+
 /* ---- connections ---- */
 
 bool memory_admits(struct memory_account *memory, size_t cost)

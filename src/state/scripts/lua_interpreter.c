@@ -156,6 +156,7 @@ void lua_interpreter_done(struct lua_interpreter *interpreter)
         .busy_us = interpreter->busy_us,
         .steps_max = interpreter->steps_max,
         .memory_max = interpreter->memory_max,
+        .guard = interpreter->guard,
     };
 }
 

@@ -17,14 +17,22 @@ struct resident_code {
     int chain_count; /* of the string table in the image */
 };
 
+/* Knows how much memory is free while a run grows. */
+struct memory_guard {
+    bool (*has_room)(void *context, size_t size); /* NULL: only memory_max applies */
+    void *context;
+    size_t guaranteed; /* bytes that a run may use without asking */
+};
+
 /* Memory that successive runs reuse. May be zero-initialised. */
 struct lua_interpreter {
     uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
     uint64_t steps_max;        /* the limit without busy_us; 0: the default */
     size_t memory_max;         /* bytes that a run may use with all its buffers; 0: 512 MiB */
-    uint8_t *arena;            /* see lua_memory.h */
-    struct buf image;          /* of the arena with a new state; empty: there is none */
-    struct lru_cache images;   /* with a compiled script or a loaded library, by its text */
+    struct memory_guard guard;
+    uint8_t *arena;          /* see lua_memory.h */
+    struct buf image;        /* of the arena with a new state; empty: there is none */
+    struct lru_cache images; /* with a compiled script or a loaded library, by its text */
     struct resident_code code;
     struct lua_State *lua; /* the state in the image */
     struct buf scratch;    /* a string that a library puts together */

@@ -56,6 +56,7 @@ static __attribute__((noinline)) bool open_up_to(struct lua_memory *memory, size
     if (size > ARENA_SIZE || !lua_arena_open(memory->arena, size)) {
         return false;
     }
+    memory_add_to_count(whole_steps(size) - memory->open_size);
     memory->open_size = whole_steps(size);
     return true;
 }
@@ -120,6 +121,7 @@ static void *resize_outside(struct lua_memory *memory, void *block, size_t size)
         free(link);
         return NULL;
     }
+    memory_add_to_count(BLOCK_OVERHEAD + size);
     struct list *moved = realloc(link, sizeof *link + size);
     link = moved == NULL ? link : moved;
     if (link != NULL) {

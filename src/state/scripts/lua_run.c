@@ -4,10 +4,14 @@
  * The memory limit, lua_interpreter.memory_max, covers Lua's values, the buffers of replies, the
  * script's changes and its answer. It also covers garbage, because Lua collects only at certain
  * points, and never because an allocation fails.
+ *
+ * That limit is what was free when the run began. Other clients and the script's own writes take
+ * from the same memory, and the heap has gaps. So a large run also asks the guard before it grows.
  */
 #include "state/scripts/lua_internal.h"
 
 #include "base/amounts.h"
+#include "base/memory.h"
 #include "base/prefault.h"
 
 #include <lauxlib.h>
@@ -101,21 +105,41 @@ size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most)
     return least(most, run_memory_max(interpreter) / REPLY_PARTS);
 }
 
-/* Returns what is left of memory_max. */
+static size_t memory_of_lua(const struct run *run)
+{
+    return larger(run->memory.used, run->memory.top) + run->memory.overhead +
+           run->interpreter->scratch.size;
+}
+
+static size_t memory_in_use(const struct run *run)
+{
+    return memory_of_lua(run) + run->logged_memory + run->interpreter->reply.size;
+}
+
+/* Returns the part of memory_max that is not reserved for the answer. */
+static size_t working_memory(const struct run *run)
+{
+    const size_t memory_max = run_memory_max(run->interpreter);
+    return memory_max - memory_max / ANSWER_PARTS;
+}
+
 static size_t memory_left(const struct run *run)
 {
-    const struct lua_interpreter *interpreter = run->interpreter;
-    const size_t memory_max = run_memory_max(interpreter);
-    const size_t lua = run->memory.used > run->memory.top ? run->memory.used : run->memory.top;
-    return minus(memory_max - memory_max / ANSWER_PARTS,
-                 lua + run->memory.overhead + run->logged_memory + interpreter->scratch.size +
-                     interpreter->reply.size);
+    return minus(working_memory(run), memory_in_use(run));
+}
+
+/* A growing block may have to move, so its whole new size must be free. */
+static bool is_still_free(const struct run *run, uint64_t growth, uint64_t size)
+{
+    const struct memory_guard *guard = &run->interpreter->guard;
+    return memory_in_use(run) + growth <= guard->guaranteed || guard->has_room == NULL ||
+           guard->has_room(guard->context, larger(growth, size));
 }
 
 /* Ends a script at its next instruction unless a block can grow by `growth` bytes to `size`. */
 static bool fits_memory(struct run *run, uint64_t growth, uint64_t size)
 {
-    if (size <= BLOCK_SIZE_MAX && growth <= memory_left(run)) {
+    if (size <= BLOCK_SIZE_MAX && growth <= memory_left(run) && is_still_free(run, growth, size)) {
         return true;
     }
     if (run->state != NULL) {
@@ -138,11 +162,15 @@ void run_begin_answer(struct run *run)
 void run_begin_request(struct run *run)
 {
     run->state->reply_room = run_answer_room(run->interpreter, memory_left(run) / READ_COPIES) + 1;
+    /* Lua first uses the memory that the data may not, so it can still drain a full store. */
+    const uint64_t beside_data = minus(working_memory(run), run->state->growth_room);
+    run->state->displaced = minus(memory_of_lua(run), beside_data);
 }
 
 void run_end_request(lua_State *lua)
 {
     struct run *run = run_of(lua);
+    run->state->displaced = 0;
     const size_t effects = kv_fork_effects(run->state->kv).size;
     /* Lua's copy of the arguments is freed before the effects are copied into entries. */
     const size_t reused = least(effects, least(run->state->running.size, run->memory.used));
@@ -234,6 +262,7 @@ void run_need(lua_State *lua, uint64_t size)
     if (!fits_memory(run, size + run->memory.used / 2, 0)) {
         run_end(lua);
     }
+    memory_add_to_count(size); /* C libraries call malloc directly. */
 }
 
 void run_push_reply(lua_State *lua)

@@ -85,7 +85,9 @@ struct script_state {
     struct buf messages;
     struct buf commands; /* the translation of a script's request; empty between requests */
     struct buf notes;
-    size_t reply_room; /* bytes of the reply to the next command, for which there is memory */
+    size_t reply_room;    /* bytes of the reply to the next command, for which there is memory */
+    uint64_t growth_room; /* bytes by which the data could grow when the script began */
+    size_t displaced;     /* the part of them that Lua uses, and the next command cannot */
 };
 
 enum {

@@ -445,6 +445,54 @@ def nor_does_a_write_that_needs_the_memory_of_keys_in_a_snapshot(env: Environmen
         expect_equal(redis.ask("SORT", *LAST_NUMBER, "STORE", "last"), 1, "the result's length")
 
 
+def strings_in_lua(megabytes: int) -> str:
+    return "local t = {} for i = 1, %d do t[i] = string.rep('x', 1e6) .. i end " % megabytes
+
+
+def inverted_zeros(megabytes: int) -> str:
+    """One command writes all of it, because a string of zeros takes no memory."""
+    return ("redis.call('SETBIT', 'zeros', %d, 0) redis.call('BITOP', 'NOT', 'ones', 'zeros') "
+            % (8 * megabytes * MB - 1))
+
+
+@case(timeout=120)
+def nor_does_a_script_that_follows_a_large_one(env: Environment) -> None:
+    """The first one's strings land in gaps of the heap, where they stay resident once freed."""
+    with full_cache(env, 1, False) as cache:
+        cache.ask("DEL", *cache.store(750)[:-100])
+        wait_until(lambda: cache.ask("MEMORY", "PURGE") and cache.info("used_memory_rss") < 40 * MB,
+                   60, "the pages are freed")
+        strings = strings_in_lua(55)
+        numbers = "local t = {} for i = 1, tonumber(ARGV[1]) do t[i] = i end"
+        wait_until(lambda: cache.ask("EVAL", strings, 0) is None, 30, "the first one runs")
+        reply = cache.ask("EVAL", numbers, 0, 3000000)
+        expect(reply is None or is_oom(reply), "a table of 64 MiB", reply)
+        for _ in range(3):
+            expect_equal(cache.ask("EVAL", strings, 0), None, "the first one again")
+            expect_equal(cache.ask("EVAL", numbers, 0, 2000000), None, "a table of 32 MiB")
+
+
+@case(timeout=120)
+def nor_does_a_script_whose_values_and_writes_only_fit_separately(env: Environment) -> None:
+    values, writes = strings_in_lua(70), inverted_zeros(60)
+    with full_cache(env, 1, False) as cache:
+        cache.ask("CONFIG", "SET", "maxmemory-policy", "noeviction")
+        for script in (values + writes, writes + values):
+            reply = cache.ask("EVAL", script, 0)
+            expect(is_oom(reply), "it is refused", script, reply)
+        for script in (values, writes):
+            wait_until(lambda text=script: cache.ask("EVAL", text, 0) is None, 30, script)
+
+
+@case(timeout=120)
+def a_cache_evicts_for_the_values_and_the_writes_of_a_script(env: Environment) -> None:
+    with full_cache(env, 1, False) as cache:
+        cache.fill()
+        script = strings_in_lua(8) + inverted_zeros(15)
+        wait_until(lambda: cache.ask("EVAL", script, 0) is None, 30, "the script runs")
+        expect_equal(cache.ask("BITCOUNT", "ones"), 8 * 15 * MB, "the bits of its result")
+
+
 @case(timeout=240)
 def nor_do_clients_of_etcd(env: Environment) -> None:
     survive(env, (grpc_calls, etcd_puts, etcd_watchers, etcd_ranges))
