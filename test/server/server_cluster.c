@@ -33,6 +33,16 @@ bool has_leader(struct cluster *cluster)
     return leader_of(cluster) < SERVERS;
 }
 
+bool all_have_applied(struct cluster *cluster)
+{
+    bool all = has_leader(cluster);
+    for (size_t i = 0; all && i < SERVERS; i++) {
+        all = view_of(cluster->nodes[i]).applied_index ==
+              view_of(cluster->nodes[leader_of(cluster)]).last_index;
+    }
+    return all;
+}
+
 void set_isolated(struct cluster *cluster, size_t server, bool is_isolated)
 {
     for (size_t i = 0; i < SERVERS; i++) {

@@ -41,4 +41,7 @@ void set_isolated(struct cluster *cluster, size_t server, bool is_isolated);
 size_t leader_of(const struct cluster *cluster);
 bool has_leader(struct cluster *cluster);
 
+/* Whether every server has applied the leader's whole log. */
+bool all_have_applied(struct cluster *cluster);
+
 #endif

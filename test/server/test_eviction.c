@@ -117,17 +117,6 @@ static bool read_little_space(const char *path, uint64_t *ret_free, uint64_t *re
     return true;
 }
 
-static bool all_have_applied(struct cluster *cluster)
-{
-    for (size_t i = 0; i < SERVERS; i++) {
-        if (kvapp_node_applied_index(cluster->nodes[i]) !=
-            kvapp_node_applied_index(cluster->chosen)) {
-            return false;
-        }
-    }
-    return true;
-}
-
 static void a_slow_follower_leaves_disk_space_for_its_next_snapshot(void **state)
 {
     (void)state;

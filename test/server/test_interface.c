@@ -44,16 +44,6 @@ static bool is_answered(struct cluster *cluster)
     return cluster->status != UNANSWERED;
 }
 
-static bool all_have_applied(struct cluster *cluster)
-{
-    bool all = has_leader(cluster);
-    for (size_t i = 0; all && i < SERVERS; i++) {
-        all = view_of(cluster->nodes[i]).applied_index ==
-              view_of(cluster->nodes[leader_of(cluster)]).last_index;
-    }
-    return all;
-}
-
 static bool is_recovered(struct cluster *cluster)
 {
     return view_is_serving(cluster->nodes[0]);
