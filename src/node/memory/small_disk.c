@@ -6,8 +6,8 @@
 
 enum {
     SPARE_SEGMENTS = 3, /* the current one, the preallocated one, and one that is partly obsolete */
-    /* Beyond its entries, a growing log may take the rest of a new segment, and one whose
-     * preallocation was not finished at the last reading. */
+    /* Margin for the log: a partly filled segment, and a segment that was still being preallocated
+     * when free space was read. */
     GROWTH_SEGMENTS = 2,
     STATE_PARTS = 3,
     STATE_MIN = 1024 * 1024,
@@ -72,7 +72,8 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
         most = least(most, disk->free / 4 * 3);
     }
     if (disk->state_max == 0) {
-        memory_refresh(&node->memory); /* The cache could outgrow the disk within a second. */
+        /* Report the first limit immediately; the next regular report may be a second away. */
+        memory_refresh(&node->memory);
     }
     disk->state_max = larger(most, STATE_MIN);
 }
@@ -91,7 +92,7 @@ static void read_space(struct kvapp_node *node, const struct storage_stats *stat
     warn(node);
 }
 
-/* Between snapshots: decides whether the next one must begin now, and may replace the older one. */
+/* Decides whether the next snapshot must start now, and whether it deletes the older one first. */
 static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *stats)
 {
     struct small_disk *disk = &node->small_disk;
@@ -136,7 +137,7 @@ void small_disk_step(struct kvapp_node *node)
     if (is_idle) {
         plan_snapshot(node, &stats);
     }
-    /* Without a running snapshot or log write, nothing would end the pause. */
+    /* Pause only while a snapshot or log write is running, because its end lifts the pause. */
     disk->pauses_log =
         (!is_idle || stats.unwritten_bytes > 0) && log_crowds_out_snapshot(node, &stats);
 }

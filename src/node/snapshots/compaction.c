@@ -17,10 +17,13 @@
  * uncommitted entries, it steps down, and another leader replaces them.
  *
  * Three limits keep a member from filling the leader's disk. The log that is kept for it has at
- * most LIMIT_FACTOR times the size at which a snapshot is due. When disk space is short
- * (small_disk.h), the leader keeps no segment just for members, and removes the log up to its own
- * newest snapshot if that frees one. It also keeps nothing for a member that is away, or only for a
- * while if the member went away during a snapshot transfer (snapshot_send.c).
+ * most LIMIT_FACTOR times the size at which a snapshot is due. When the disk is nearly full
+ * (retention.h), the leader keeps no segment just for members. It also keeps nothing for a member
+ * that is away, or only for a while if the member went away during a snapshot transfer
+ * (snapshot_send.c).
+ *
+ * A server that lacks space for its own files (small_disk.h) removes the log up to its newest
+ * snapshot if that frees a segment.
  */
 #include "node/node.h"
 
@@ -68,15 +71,15 @@ static bool may_keep(struct kvapp_node *node, uint64_t id, uint64_t index, uint6
     const struct storage *storage = node->core.storage;
     const bool holds_segment =
         storage_compact_frees(storage, unneeded) && !storage_compact_frees(storage, index);
-    char why[100] = "disk space is short";
-    if (!storage_is_full(storage) && !(node->small_disk.is_short && holds_segment)) {
-        uint64_t limit_size = limit(node);
-        if (storage_log_size(storage, index + 1) <= limit_size) {
-            return true;
-        }
+    char why[100];
+    if (storage_is_full(storage) || (holds_segment && retention_lacks_space(node))) {
+        (void)snprintf(why, sizeof why, "the disk is nearly full; free some space or enlarge it");
+    } else if (storage_log_size(storage, index + 1) > limit(node)) {
         (void)snprintf(why, sizeof why,
                        "it exceeds %" PRIu64 " bytes; a higher --snapshot-rate may help",
-                       limit_size);
+                       limit(node));
+    } else {
+        return true;
     }
     node->compaction.given_up++;
     TRACE(&node->trace, TRACE_WARN,
@@ -104,21 +107,23 @@ static uint64_t unneeded_by_members(struct kvapp_node *node, uint64_t index)
     return lowest;
 }
 
-/* Whether the disk is full or too small, and would get a segment back only without the log from
- * before the newest snapshot. */
-static bool needs_space(const struct kvapp_node *node)
+/* Whether the disk is full or too small, and a snapshot makes some segment obsolete. */
+static bool can_free_needed_space(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;
     return small_disk_lacks_space(node) &&
-           !storage_compact_frees(storage, storage_snapshot_oldest(storage)) &&
            storage_compact_frees(storage, storage_snapshot_newest(storage));
 }
 
-/* A restarted server does not know that it had withheld some log. */
-static bool has_surplus_on_full_disk(const struct storage *storage)
+/* Returns the last entry that this server does not need: that of its older snapshot, unless it
+ * needs space and only the newest one frees a segment. */
+static uint64_t unneeded_here(const struct kvapp_node *node)
 {
-    return storage_is_full(storage) &&
-           storage_compact_frees(storage, storage_snapshot_oldest(storage));
+    const struct storage *storage = node->core.storage;
+    const uint64_t oldest = storage_snapshot_oldest(storage);
+    return can_free_needed_space(node) && !storage_compact_frees(storage, oldest)
+               ? storage_snapshot_newest(storage)
+               : oldest;
 }
 
 void compaction_run(struct kvapp_node *node)
@@ -131,7 +136,7 @@ void compaction_run(struct kvapp_node *node)
         node->compaction.withheld = true;
         return;
     }
-    uint64_t oldest = needs_space(node) ? newest : storage_snapshot_oldest(node->core.storage);
+    uint64_t oldest = unneeded_here(node);
     uint64_t index =
         oldest > base ? unneeded_by_members(node, retention_limit(node, oldest)) : base;
     if (newest >= node->compaction.unreadable && node->compaction.unreadable > 0) {
@@ -193,11 +198,8 @@ void compaction_step(struct kvapp_node *node)
     } else {
         compaction->stuck_ms = 0;
     }
-    if (compaction->withheld &&
-        (io_now_us(node->io) >= compaction->retry_us || small_disk_lacks_space(node))) {
-        compaction_run(node);
-    } else if (!compaction->withheld &&
-               (needs_space(node) || has_surplus_on_full_disk(node->core.storage))) {
+    if ((compaction->withheld && io_now_us(node->io) >= compaction->retry_us) ||
+        can_free_needed_space(node)) {
         compaction_run(node);
     }
 }

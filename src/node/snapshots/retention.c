@@ -19,7 +19,7 @@ static void load(const struct kvapp_node *node, struct backup_summary *ret_backu
 }
 
 /* A disk that has become full refuses writes for a moment, so retention must end earlier. */
-static bool is_disk_short(const struct kvapp_node *node)
+bool retention_lacks_space(const struct kvapp_node *node)
 {
     uint64_t free;
     uint64_t size;
@@ -37,7 +37,7 @@ static const char *obstacle(const struct kvapp_node *node, uint64_t index)
     if (storage_log_size(node->core.storage, index + 1) > node->options.archive_retention) {
         return "it is larger than --archive-retention";
     }
-    return is_disk_short(node) ? "the disk is nearly full" : NULL;
+    return retention_lacks_space(node) ? "the disk is nearly full" : NULL;
 }
 
 static void report_drop(struct kvapp_node *node, const struct archive_note *note, const char *why)

@@ -9,6 +9,7 @@
 #ifndef NODE_SNAPSHOTS_RETENTION_H
 #define NODE_SNAPSHOTS_RETENTION_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct kvapp_node;
@@ -17,6 +18,9 @@ struct retention {
     uint64_t dropped_count;    /* how often this server removed entries that an archive needed */
     uint64_t dropped_position; /* the archive's position at the last time */
 };
+
+/* Whether the disk is too full to retain log for archives or for members that catch up. */
+bool retention_lacks_space(const struct kvapp_node *node);
 
 /* Returns the last entry that can be removed, if this server needs none up to `index`. */
 uint64_t retention_limit(struct kvapp_node *node, uint64_t index);

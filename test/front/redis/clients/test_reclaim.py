@@ -133,6 +133,24 @@ def the_log_for_a_hung_follower_does_not_fill_the_leaders_disk(env: Environment)
     write_through_small_disks(env, 3, pauses_one=True)
 
 
+@case(timeout=120)
+def nor_that_of_a_store_without_eviction(env: Environment) -> None:
+    cluster = env.cluster(start=False, arguments=[
+        "--segment-size", "4M", "--snapshot-bytes", "%dM" % (DISK_MIB // 4)])
+    value = os.urandom(100000)
+    with small_disks(cluster):
+        cluster.start()
+        leader = cluster.wait_settled()
+        hung = cluster.followers()[0]
+        hung.pause()
+        with resp.Connection(leader.client_address, timeout=30) as redis:
+            for _ in range(2 * DISK_MIB * MIB // len(value)):
+                expect_equal(redis.ask("SET", "page", value), b"OK", "SET")
+        hung.resume()
+        cluster.wait_equal()
+        expect("disk is full" not in leader.log(), "the leader's disk does not fill up")
+
+
 @case(timeout=90)
 def a_store_whose_log_has_filled_the_disk_recovers_as_a_cache(env: Environment) -> None:
     cluster = env.cluster(size=1, start=False, arguments=["--segment-size", "8M"])
