@@ -46,7 +46,7 @@ void memory_reserve_use(struct memory_reserve *reserve);
  * when memory is freed. NULL: allocations are not counted. */
 void memory_count(uint64_t *counter);
 
-/* Counts an allocation that does not go through the functions above. */
+/* Adds to the counter of memory_count, for code that calls malloc or mmap directly. */
 void memory_add_to_count(size_t size);
 
 /*

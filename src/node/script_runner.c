@@ -53,7 +53,7 @@ struct script_runner {
     bool is_running;      /* A script has paused. */
     bool is_between;      /* It has paused between two requests, and needs no entry applied. */
     bool may_pause;       /* The script is still queued, so the next batch continues it. */
-    bool has_grown;       /* The script has asked for more than MEMORY_MIN. */
+    bool has_grown;       /* The script has needed more than MEMORY_MIN bytes. */
     struct script_state state;
     struct slice script; /* the script that runs; invalid once it has ended or failed */
     struct buf copy;     /* holds `script`, unless the caller keeps its bytes */

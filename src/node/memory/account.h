@@ -122,8 +122,8 @@ void memory_update_limit(struct kvapp_node *node);
 /* Takes a reading now. */
 void memory_read(struct memory_account *memory);
 
-/* Takes a reading after a large script. Returns the script's freed pages to the system if the next
- * script would otherwise get noticeably less than `free_before`. */
+/* Takes a reading after a large script. Trims the heap if free memory has dropped by an eighth
+ * since `free_before`, so that the script's freed pages do not lower the next script's limit. */
 void memory_read_after_script(struct memory_account *memory, uint64_t free_before);
 
 /* The two halves of a reading that use no other part of the node: computing the pressure from

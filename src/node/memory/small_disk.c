@@ -137,7 +137,7 @@ void small_disk_step(struct kvapp_node *node)
     if (is_idle) {
         plan_snapshot(node, &stats);
     }
-    /* Pause only while a snapshot or log write is running, because its end lifts the pause. */
+    /* Pause only during a snapshot or a log write; otherwise no event would resume the log. */
     disk->pauses_log =
         (!is_idle || stats.unwritten_bytes > 0) && log_crowds_out_snapshot(node, &stats);
 }

@@ -107,7 +107,7 @@ static uint64_t unneeded_by_members(struct kvapp_node *node, uint64_t index)
     return lowest;
 }
 
-/* Whether the disk is full or too small, and a snapshot makes some segment obsolete. */
+/* Whether disk space is short, and compacting up to the newest snapshot would free a segment. */
 static bool can_free_needed_space(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;
@@ -115,8 +115,8 @@ static bool can_free_needed_space(const struct kvapp_node *node)
            storage_compact_frees(storage, storage_snapshot_newest(storage));
 }
 
-/* Returns the last entry that this server does not need: that of its older snapshot, unless it
- * needs space and only the newest one frees a segment. */
+/* Returns the index up to which this server can compact its log. That is the older snapshot's, or
+ * the newest snapshot's if disk space is short and the older one would free no segment. */
 static uint64_t unneeded_here(const struct kvapp_node *node)
 {
     const struct storage *storage = node->core.storage;

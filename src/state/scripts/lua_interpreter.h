@@ -17,11 +17,11 @@ struct resident_code {
     int chain_count; /* of the string table in the image */
 };
 
-/* Knows how much memory is free while a run grows. */
+/* A callback that checks the server's current free memory before a run allocates more. */
 struct memory_guard {
     bool (*has_room)(void *context, size_t size); /* NULL: only memory_max applies */
     void *context;
-    size_t guaranteed; /* bytes that a run may use without asking */
+    size_t guaranteed; /* bytes that a run may use before has_room is called */
 };
 
 /* Memory that successive runs reuse. May be zero-initialised. */

@@ -5,8 +5,8 @@
  * script's changes and its answer. It also covers garbage, because Lua collects only at certain
  * points, and never because an allocation fails.
  *
- * That limit is what was free when the run began. Other clients and the script's own writes take
- * from the same memory, and the heap has gaps. So a large run also asks the guard before it grows.
+ * memory_max is the memory that was free when the run began. Other clients, the script's writes and
+ * heap fragmentation may have used some since, so a large run also checks lua_interpreter.guard.
  */
 #include "state/scripts/lua_internal.h"
 
@@ -162,7 +162,7 @@ void run_begin_answer(struct run *run)
 void run_begin_request(struct run *run)
 {
     run->state->reply_room = run_answer_room(run->interpreter, memory_left(run) / READ_COPIES) + 1;
-    /* Lua first uses the memory that the data may not, so it can still drain a full store. */
+    /* Charge Lua to the server's reserve first, so that scripts can still drain a full store. */
     const uint64_t beside_data = minus(working_memory(run), run->state->growth_room);
     run->state->displaced = minus(memory_of_lua(run), beside_data);
 }

@@ -58,13 +58,13 @@ void script_state_execute(struct script_state *state, struct slice commands, boo
 {
     struct store *store = kv_store(state->kv);
     const uint64_t weight_max = store->budget.weight_max;
-    /* A ceiling of 0 would mean that there is no budget. */
+    /* Keep weight_max above 0, because 0 disables the budget. */
     store->budget.weight_max -= least(state->displaced, minus(weight_max, 1));
     kv_fork_limit_replies(state->kv, state->reply_room);
     kv_fork_execute(state->kv, commands, is_for_script, ret_reply);
     store->budget.weight_max = weight_max;
     if (reply_lacks_memory(&store->notes->refusal)) {
-        store->notes->refusal.count += state->displaced; /* A cache must evict for both. */
+        store->notes->refusal.count += state->displaced; /* A cache must evict for Lua, too. */
     }
     state->work += WORK_PER_REQUEST + commands.size + kv_applied_work(state->kv) +
                    ret_reply->data.size / REPLY_BYTES_PER_WORK;

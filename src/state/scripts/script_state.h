@@ -87,7 +87,7 @@ struct script_state {
     struct buf notes;
     size_t reply_room;    /* bytes of the reply to the next command, for which there is memory */
     uint64_t growth_room; /* bytes by which the data could grow when the script began */
-    size_t displaced;     /* the part of them that Lua uses, and the next command cannot */
+    size_t displaced;     /* Lua's share of growth_room; deducted from the next command's budget */
 };
 
 enum {
