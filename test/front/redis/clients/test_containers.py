@@ -305,8 +305,18 @@ def stopped_follower(cache: Cache) -> None:
 
 # ---- scripts ----
 
+def strings_in_lua(megabytes: int) -> str:
+    return "local t = {} for i = 1, %d do t[i] = string.rep('x', 1e6) .. i end " % megabytes
+
+
+def inverted_zeros(megabytes: int) -> str:
+    """BITOP allocates the whole size in one command, because the string of zeros is sparse."""
+    return ("redis.call('SETBIT', 'zeros', %d, 0) redis.call('BITOP', 'NOT', 'ones', 'zeros') "
+            % (8 * megabytes * MB - 1))
+
+
 def hungry_scripts(cache: Cache) -> None:
-    for script in ("local t = {} for i = 1, 60 do t[i] = string.rep('x', 1e6) .. i end",
+    for script in (strings_in_lua(60),
                    "return #string.rep('x', 6e7)",
                    "local t = {} for i = 1, 3e6 do t[i] = i end",
                    "local v = string.rep('x', 1e6) for i = 1, 60 do redis.call('SET', i, v) end",
@@ -445,30 +455,20 @@ def nor_does_a_write_that_needs_the_memory_of_keys_in_a_snapshot(env: Environmen
         expect_equal(redis.ask("SORT", *LAST_NUMBER, "STORE", "last"), 1, "the result's length")
 
 
-def strings_in_lua(megabytes: int) -> str:
-    return "local t = {} for i = 1, %d do t[i] = string.rep('x', 1e6) .. i end " % megabytes
-
-
-def inverted_zeros(megabytes: int) -> str:
-    """One command writes all of it, because a string of zeros takes no memory."""
-    return ("redis.call('SETBIT', 'zeros', %d, 0) redis.call('BITOP', 'NOT', 'ones', 'zeros') "
-            % (8 * megabytes * MB - 1))
-
-
 @case(timeout=120)
 def nor_does_a_script_that_follows_a_large_one(env: Environment) -> None:
-    """The first one's strings land in gaps of the heap, where they stay resident once freed."""
+    """The first script's strings reuse free heap blocks, which stay resident after it ends."""
     with full_cache(env, 1, False) as cache:
         cache.ask("DEL", *cache.store(750)[:-100])
         wait_until(lambda: cache.ask("MEMORY", "PURGE") and cache.info("used_memory_rss") < 40 * MB,
                    60, "the pages are freed")
         strings = strings_in_lua(55)
         numbers = "local t = {} for i = 1, tonumber(ARGV[1]) do t[i] = i end"
-        wait_until(lambda: cache.ask("EVAL", strings, 0) is None, 30, "the first one runs")
+        wait_until(lambda: cache.ask("EVAL", strings, 0) is None, 30, "the first script runs")
         reply = cache.ask("EVAL", numbers, 0, 3000000)
         expect(reply is None or is_oom(reply), "a table of 64 MiB", reply)
         for _ in range(3):
-            expect_equal(cache.ask("EVAL", strings, 0), None, "the first one again")
+            expect_equal(cache.ask("EVAL", strings, 0), None, "the first script again")
             expect_equal(cache.ask("EVAL", numbers, 0, 2000000), None, "a table of 32 MiB")
 
 

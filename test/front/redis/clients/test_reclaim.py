@@ -134,7 +134,7 @@ def the_log_for_a_hung_follower_does_not_fill_the_leaders_disk(env: Environment)
 
 
 @case(timeout=120)
-def nor_that_of_a_store_without_eviction(env: Environment) -> None:
+def a_hung_follower_does_not_fill_the_disk_of_a_store_without_eviction(env: Environment) -> None:
     cluster = env.cluster(start=False, arguments=[
         "--segment-size", "4M", "--snapshot-bytes", "%dM" % (DISK_MIB // 4)])
     value = os.urandom(100000)
