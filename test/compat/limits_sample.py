@@ -4,16 +4,16 @@ work and memory, and the size of an entry. Which commands of such an entry take 
 those limits, so later versions must replay it with the limits of that time.
 """
 
+import contextlib
 import dataclasses
 from typing import Any
 
 import native
 import resp
 from cluster import Cluster
-from tap import expect
+from tap import expect, expect_equal
 
 MIB = 1024 * 1024
-TOO_LARGE = b"the reply would be too large"
 TOO_MUCH_WORK = b"too much work"
 NO_MEMORY = b"OOM"
 Request = tuple[Any, ...]
@@ -31,16 +31,16 @@ ZUNIONSTORE result 2 places numbers
 ZINTERSTORE result 2 places numbers
 ZRANGESTORE result places 0 199
 GEOSEARCHSTORE result places FROMLONLAT 0 0 BYRADIUS 200 km
+BITCOUNT page
+BITOP NOT result page
+PFMERGE visitors visitors visitors
+"""
+# The same, with less work.
+CHEAP = """
 LPOS row none
 LREM row 0 none
 LINSERT row BEFORE 999 new
 COPY page result REPLACE
-APPEND page x
-SETRANGE page 5 y
-BITFIELD page INCRBY u8 0 1
-BITCOUNT page
-BITOP NOT result page
-PFMERGE visitors visitors visitors
 LCS line line LEN
 """
 
@@ -76,7 +76,7 @@ def fill() -> list[Step]:
 
 
 def reply_limit() -> list[Step]:
-    """Four GETs leave room for four elements, so each write gets a part of its reply, or none."""
+    """Four GETs leave room for four elements. The entry continues, and its reply is streamed."""
     gets: list[Request] = [("GET", "megabyte")] * 4
     writes: list[Request] = [
         ("LPOP", "list", 3), ("RPOP", "list", 5), ("LMPOP", 1, "list", "LEFT", "COUNT", 5),
@@ -90,54 +90,60 @@ def reply_limit() -> list[Step]:
         ("XAUTOCLAIM", "stream", "claimed", "bob", 0, 0),
         ("XCLAIM", "stream", "claimed", "carol", 0, *range(1, 11))]
     after: list[Request] = [("GET", "megabyte"), COUNT]
-    steps = [Step(transaction(*gets, write, *after), TOO_LARGE) for write in writes]
-    return steps + [Step(transaction(*gets, *writes, *after), TOO_LARGE),
+    keys = ("megabyte", "list", "set", "zset", "hash", "stream")
+    refill = Step([("COPY", "saved " + key, key, "REPLACE") for key in keys])
+    steps = [Step([("COPY", key, "saved " + key) for key in keys])]
+    for write in writes:
+        steps += [Step(transaction(*gets, write, *after)), refill]
+    return steps + [Step(transaction(*gets, *writes, *after)), refill,
                     # A pipeline ends its entry early, and continues in another one.
                     Step([("INCR", "pipeline"), *gets, *after, *gets, ("LPOP", "list")])]
 
 
 def large_collections() -> list[Step]:
-    """One reply exceeds the limit. The release deletes the list that it could not return."""
+    """The reply of a single command exceeds the limit."""
+    queue = Step([("COPY", "saved queue", "queue")])
     return [
-        Step([("RPUSH", "queue", text("q", 100000))] * 45),
-        Step([("LPOP", "queue", 45)], TOO_LARGE),
-        Step([("EVAL", "redis.call('INCR', 'script') return #redis.call('LPOP', 'queue', 45)", 0)],
-             TOO_LARGE),
-        Step(transaction(("LRANGE", "queue", 0, -1), ("DEL", "queue")), TOO_LARGE),
+        Step([("RPUSH", "saved queue", text("q", 100000))] * 45),
+        queue, Step([("LPOP", "queue", 45)]),
+        queue,
+        Step([("EVAL", "redis.call('INCR', 'script') return #redis.call('LPOP', 'queue', 45)", 0)]),
+        queue, Step(transaction(("LRANGE", "queue", 0, -1), ("DEL", "queue"))),
         Step([("XADD", "jobs", number + 1, "job", text("j", 100000)) for number in range(45)]),
         Step([("XGROUP", "CREATE", "jobs", group, 0) for group in ("cut", "series", "join")]),
-        # These claim only the entries that fit in the reply.
+        # These claim more entries than fit in one reply.
         Step([("XREADGROUP", "GROUP", "cut", "alice", "STREAMS", "jobs", ">")]),
         Step([("XREADGROUP", "GROUP", "cut", "bob", "STREAMS", "jobs", ">")]),
         Step([("XAUTOCLAIM", "jobs", "cut", "carol", 0, 0)]),
         Step([("XCLAIM", "jobs", "cut", "dave", 0, *range(1, 46))])]
 
 
-def flips(count: int) -> list[Request]:
-    """Each one counts as the work of rewriting a megabyte."""
-    return [("SETBIT", "megabyte", 0, (number + 1) % 2) for number in range(count)]
-
-
 def work_limit() -> list[Step]:
     union: Request = ("ZUNIONSTORE", "result", 60000, *["many"] * 60000)
+    sort: Request = ("SORT", "numbers", "STORE", "result")
     places = [word for number in range(1000) for word in (number / 100, 0, number)]
     return [
         Step([("SADD", "numbers", *range(1000)), ("RPUSH", "row", *range(1000)),
               ("GEOADD", "places", *places), ("SETRANGE", "page", 200000, "x"),
               ("SET", "line", text("l", 300)), ("PFADD", "visitors", *range(1000)),
               ("SADD", "many", *range(10000))]),
+        Step([("CONFIG", "SET", "command-time-limit", 5)]),
         # A pipeline's entry ends where its work is spent, and the rest is logged again. So the
         # counter shows how much work each command was charged.
-        *(Step(flips(132) + [tuple(line.split()), COUNT] * 50, entries_min=2)
+        *(Step([tuple(line.split()), COUNT] * 250, entries_min=2)
           for line in COSTLY.strip().splitlines()),
-        # These are charged nothing, so their entry does not end early.
-        Step(flips(132) + [("SMEMBERS", "numbers"), ("ZRANGE", "places", 0, -1),
-                           ("LRANGE", "row", 0, -1), COUNT] * 30),
-        Step(transaction(COUNT, *flips(200))),
-        Step(transaction(COUNT, *flips(4400)), TOO_MUCH_WORK),
+        Step(transaction(COUNT, *[sort] * 2)),
+        Step([("CONFIG", "SET", "command-time-limit", 1)]),
+        *(Step([tuple(line.split()), COUNT] * 250, entries_min=2)
+          for line in CHEAP.strip().splitlines()),
+        # These are not charged for the size of the string, so their entry does not end early.
+        Step([("APPEND", "page", "x"), ("SETRANGE", "page", 5, "y"),
+              ("BITFIELD", "page", "INCRBY", "u8", 0, 1), COUNT] * 100),
+        Step(transaction(COUNT, *[sort] * 200), TOO_MUCH_WORK),
         Step([union], TOO_MUCH_WORK),
         Step(transaction(COUNT, union), TOO_MUCH_WORK),
-        Step(transaction(*PADDING, COUNT, union), TOO_MUCH_WORK)]
+        Step(transaction(*PADDING, COUNT, union), TOO_MUCH_WORK),
+        Step([("CONFIG", "SET", "command-time-limit", 60000)])]
 
 
 def memory_limit() -> list[Step]:
@@ -158,7 +164,7 @@ def memory_limit() -> list[Step]:
 
 
 def several_entries() -> list[Step]:
-    """Series and JOINs. A script's effects claim only the jobs that fit in the script's reply."""
+    """Series and JOINs. A script's effects claim more jobs than fit in one reply."""
     series = """redis.call('SET', KEYS[1], string.rep('s', 700000))
                 redis.call('SET', KEYS[2], string.rep('t', 700000))
                 redis.call('XREADGROUP', 'GROUP', 'series', 'bob', 'STREAMS', KEYS[3], '>')"""
@@ -169,19 +175,21 @@ def several_entries() -> list[Step]:
         Step([("EVAL", joined, 1, "joined",
                "XREADGROUP", "GROUP", "join", "bob", "STREAMS", "jobs", ">")]),
         Step([("EVAL", joined, 1, "joined", "XAUTOCLAIM", "jobs", "join", "carol", 0, 0)]),
-        # In a JOIN, the reply may have 64 MiB.
+        # The reply of this JOIN exceeds 64 MiB.
         Step(transaction(*PADDING, *[("GET", "megabyte")] * 68, ("GETDEL", "megabyte"),
-                         ("LPOP", "list"), COUNT), TOO_LARGE),
+                         ("LPOP", "list"), COUNT)),
         Step([("COPY", "inverted", "shared"), ("APPEND", "shared", "x")])]
 
 
 def write_native_batch(cluster: Cluster) -> None:
-    """A batch with a session stores how many of its commands had room for their replies."""
+    """A native batch whose replies do not fit fails as a whole."""
     with cluster.client() as client:
         client.put(b"native", text("n", 1000000))
         commands = [native.command(native.GET, key=b"native"),
                     native.command(native.APPEND, key=b"native", value=b"x")] * 6
-        client.call(native.BATCH, commands=commands, session=(client.session, 2, 1))
+        with contextlib.suppress(native.Failed):
+            client.call(native.BATCH, commands=commands, session=(client.session, 2, 1))
+        expect_equal(len(client.get(b"native")[0]), 1000000, "the size after the batch")
 
 
 def write(cluster: Cluster) -> dict[int, str]:

@@ -15,6 +15,7 @@ from typing import Any
 import released
 import samples  # puts test/lib into the path
 
+import archive_sample
 import etcd_sample
 import limits_sample
 import migration_sample
@@ -111,6 +112,17 @@ def write_large(server):
         expect_equal(connection.ask("DEL", "joined"), 1, "DEL")
 
 
+def write_long_keys(server: Server) -> None:
+    """Each of these needs feature level 9, and some have a call number of their own for it."""
+    key = "k" * 5000
+    write(server, [[["SET", "", "empty key"]], [["SET", key, "long key"]],
+                   [["SADD", "large members", "m" * 1100000]],
+                   [["SORT", "second set", "ALPHA", "STORE", key + " sorted"]],
+                   [["GEORADIUS", "places", 10, 50, 1000, "km", "STORE", key + " near"]],
+                   [["GEORADIUSBYMEMBER", "places", "paris", 1000, "km", "STOREDIST",
+                     key + " distances"]]])
+
+
 def write_large_elements(server: Server) -> None:
     element = b"element " * 140000
     write(server, [[["RPUSH", "large elements", element, "small", element]],
@@ -136,6 +148,7 @@ def write_generated(cluster, server):
     evict_one(server)
     write_large(server)
     write_large_elements(server)
+    write_long_keys(server)
     etcd_sample.write_before_snapshot(server)
     begin_upload(cluster, 1)
 
@@ -218,6 +231,8 @@ def make_three(env):
     etcd_sample.write_after_snapshot(follower)
     expect_equal(resp.ask(follower.client_address, "KV.BACKUP", "DONE", "folder", 0, "program", 1,
                           "a test"), b"OK", "KV.BACKUP")
+    expect_equal(resp.ask(follower.client_address, "KV.BACKUP", "ARCHIVE", "folder", 7, 10000, 1,
+                          0, 0, 0, 0, 0), b"OK", "KV.BACKUP ARCHIVE")
     session = write_natively(made, b"second")
     digests.update(write(follower, [[["INCR", "counter"]]]))
     log = {"data": "three/data1", "level": env.json(made, "upgrade")["level"], "digests": digests,
@@ -253,8 +268,15 @@ def make_migration(env: Environment) -> dict[str, Any]:
     made.wait_settled()
     expected = {"data": "migration/data1", "level": env.json(made, "upgrade")["level"],
                 "digests": migration_sample.write(env, made), "contents": samples.contents(made),
-                "links": samples.links(made)}
+                "links": samples.links(made), "records": samples.link_records(made)}
     server.kill()
+    return expected
+
+
+def make_archive(env: Environment) -> dict[str, Any]:
+    made = samples.single(env, "archived").start()
+    expected = archive_sample.write(env, made)
+    made.servers[0].kill()
     return expected
 
 
@@ -267,7 +289,7 @@ def pack(env, path, expected):
     with tarfile.open(path, "w:xz", preset=9) as tar:
         for name in ("alone/backup", "alone/export.rdb", "alone/data1", "three/data1",
                      "three/data2", "three/data4", "limits/data1", "voided/data1",
-                     "migration/data1"):
+                     "migration/data1", "archive", "archived/data1"):
             tar.add(os.path.join(env.folder, name), name, filter=nobodys)
         text = json.dumps(expected, sort_keys=True).encode()
         entry = tarfile.TarInfo("expected.json")
@@ -291,4 +313,5 @@ def write_samples(env, build, release):
     check_complete(env, build, log)
     pack(env, samples.archive(release),
          {"alone": alone, "three": three, "log": log, "limits": make_limits(env),
-          "voided": make_voided(env), "migration": make_migration(env)})
+          "voided": make_voided(env), "migration": make_migration(env),
+          "archive": make_archive(env)})

@@ -7,6 +7,7 @@ compat_program = executable(
     'program_4b95f18.c',
     'program_732657f8.c',
     'program_e33d4c93.c',
+    'program_6c11fd36.c',
     # Fields that came later are left out of its initialisers.
     c_args: '-Wno-missing-field-initializers',
     include_directories: include_directories('../../include'),

@@ -61,6 +61,8 @@ def write(env: Environment, cluster: Cluster) -> dict[int, str]:
     of_etcd = Migrate(env, cluster, "etcd://" + etcd.address(old_etcd)).wait_for("Following")
     follow("followed")
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0)
+    # The link gets a record of this user.
+    redis.send(("ACL", "SETUSER", "app", "on", ">secret", "~*", "+@read"))
     of_redis = Migrate(env, cluster, redis.url, "--roll-back").wait_for("caught up")
     expect_equal(env.client(cluster, "snapshot").returncode, 0, "exit status of snapshot")
     follow("after the snapshot")

@@ -541,6 +541,7 @@ int main(int argc, char **argv)
     check_places_4b95f18();
     check_places_732657f8();
     check_places_e33d4c93();
+    check_places_6c11fd36();
 
     struct server server = {.ends = false};
     struct kvapp_node_options options;
@@ -554,6 +555,7 @@ int main(int argc, char **argv)
     set_options_4b95f18(&options);
     set_options_732657f8(&options);
     set_options_e33d4c93(&options);
+    set_options_6c11fd36(&options);
     char error[512];
     pthread_t thread;
     if (kvapp_node_new(&options, error, sizeof error, &server.node) != 0 ||

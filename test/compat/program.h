@@ -30,4 +30,8 @@ void check_places_e33d4c93(void);
 void set_options_e33d4c93(struct kvapp_node_options *options);
 void use_client_e33d4c93(const char *address);
 
+/* program_6c11fd36.c */
+void check_places_6c11fd36(void);
+void set_options_6c11fd36(struct kvapp_node_options *options);
+
 #endif

@@ -12,6 +12,8 @@ directories, a backup, and what was in them.
                     release (limits_sample.py); since 732657f8
     voided/data1    a cluster of one server, whose log has a voided entry; since e33d4c93
     migration/data1  a cluster of one server that follows a Redis and an etcd; since e33d4c93
+    archive/        an archive with backups and their log (archive_sample.py); since 6c11fd36
+    archived/data1  the cluster of one server that the archive belongs to
     expected.json   what the released version said of them, and which of these directories has a
                     log from its first entry on
 
@@ -39,7 +41,7 @@ import etcd
 ALONE_PORTS = [27301]
 THREE_PORTS = [27311, 27312, 27313]
 JOINED_PORT = 27314
-SINGLE_PORTS = {"limits": 27321, "voided": 27322, "migration": 27323}
+SINGLE_PORTS = {"limits": 27321, "voided": 27322, "migration": 27323, "archived": 27324}
 DATABASES = 16
 PLAIN_SIZE_MAX = 1024 * 1024  # expected.json has only the hash of a larger string.
 # What CONFIG SET changes for the whole cluster.
@@ -178,6 +180,13 @@ def links(cluster: library.Cluster) -> list[dict[str, Any]]:
     """The sources that the cluster follows."""
     with resp.Connection(cluster.wait_leader().client_address, protocol=3) as connection:
         return plain(connection.ask("KV.FOLLOWING"))
+
+
+def link_records(cluster: library.Cluster) -> dict[str, Any]:
+    """What `kvapp migrate` has stored for its next run, by link."""
+    with resp.Connection(cluster.wait_leader().client_address, protocol=3) as connection:
+        return {link["link"]: plain(connection.ask("KV.FOLLOWING", link["link"]))
+                for link in links(cluster)}
 
 
 def replay(build, data, level):

@@ -166,6 +166,12 @@ help quarantine
 delete number
 delete stream
 """,
+    "6c11fd36": """
+config get command-time-limit
+config set script-time-limit 10s
+config get archive-retention
+help multi
+""",
 }
 # Pages of the HTTP port.
 PAGES = ["/", "/metrics", "/health/live", "/health/ready", "/health/leader", "/status", "/none",

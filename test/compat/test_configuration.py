@@ -118,14 +118,16 @@ def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str)
     # From the last level that requests can reach on, no option is needed.
     is_automatic = released.is_older(release, "732657f8")
     lacks_level_8 = released.is_older(release, "e33d4c93")
+    lacks_level_9 = released.is_older(release, "6c11fd36")
     server.arguments = usual + ["--lfu-log-factor", "7"] + ["--hold-feature-level"] * is_automatic
     restart(server, env.binary)
     level = client(env, server, "upgrade")["level"]
     writes = lacks_level_8 * [("KV.CONFIGURE", "maxmemory-samples", "9")] + is_automatic * [
         ("SET", "page", "x" * 1_100_000), ("CONFIG", "SET", "maxmemory-policy", "allkeys-lru"),
         ("EVAL", "return redis.call('SET', KEYS[1], string.rep('x', 1100000))", 1, "page")]
-    writes += [("RPUSH", "", 1), ("BLPOP", "", 1), ("COPY", "key", "k" * 4097),
-               ("SORT", "none", "STORE", ""), ("SADD", "set", "m" * 1_100_000)]
+    writes += lacks_level_9 * [
+        ("RPUSH", "", 1), ("BLPOP", "", 1), ("COPY", "key", "k" * 4097),
+        ("SORT", "none", "STORE", ""), ("SADD", "set", "m" * 1_100_000)]
     for words in writes:
         reply = ask(server, *words)
         expect(isinstance(reply, resp.Error) and b"upgrade finish" in reply, words[0], reply)

@@ -4,15 +4,18 @@ import copy
 import json
 import os
 import time
+from typing import Any
 
 import released  # puts test/lib into the path
 import samples
 
 import native
 import resp
-from cluster import Environment
+from archives import Archive, Range, Writes
+from cluster import Cluster, Environment
 from surface import check_holds
 from tap import expect, expect_equal, run, wait_until
+from undoing import Shell, suggested
 
 import etcd
 
@@ -78,6 +81,16 @@ def check_replay(env, log):
     return missing
 
 
+def check_restore(env: Environment, backup: str, wanted: dict[str, Any]) -> None:
+    wanted.get("etcd", {}).pop("history", None)  # A restore compacts etcd's history.
+    cluster = etcd.cluster(env, size=1, start=False)
+    done = env.run("restore", backup, "--node-id", "1", "--cluster", cluster.text,
+                   "--data-dir", cluster.servers[0].data)
+    expect_equal(done.returncode, 0, "exit status of restore: %r" % done.stderr)
+    check_contents(cluster.start(), wanted)
+    cluster.stop()
+
+
 def finish_the_upgrade(env, cluster):
     """From here on the servers write what only this version can read."""
     wait_until(lambda: env.client(cluster, "upgrade", "finish").returncode == 0, 15,
@@ -123,15 +136,7 @@ def a_cluster_goes_on_from_its_directories(env, release):
 @released.case_for_each()
 def a_backup_is_restored(env, release):
     expected = samples.unpack(release, env.folder, "alone")["alone"]
-    # A restore compacts etcd's history.
-    expected["backup"].get("etcd", {}).pop("history", None)
-    cluster = etcd.cluster(env, size=1, start=False)
-    server = cluster.servers[0]
-    done = env.run("restore", os.path.join(env.folder, "alone", "backup"), "--node-id", "1",
-                   "--cluster", cluster.text, "--data-dir", server.data)
-    expect_equal(done.returncode, 0, "exit status of restore: %r" % done.stderr)
-    cluster.start()
-    check_contents(cluster, expected["backup"])
+    check_restore(env, os.path.join(env.folder, "alone", "backup"), expected["backup"])
 
 
 @released.case_for_each(since="4b95f18")
@@ -175,6 +180,7 @@ def a_migration_continues_at_its_position(env: Environment, release: str) -> Non
     check_contents(cluster, expected["contents"])
     finish_the_upgrade(env, cluster)
     check_holds(samples.links(cluster), expected["links"], "the links")
+    check_holds(samples.link_records(cluster), expected.get("records", {}), "their records")
     link, = (link for link in expected["links"] if link["keyspace"] == "redis")
     with resp.Connection(cluster.servers[0].client_address) as connection:
         expect_equal(connection.ask("INCR", "new").code, "READONLY", "an application's write")
@@ -182,6 +188,48 @@ def a_migration_continues_at_its_position(env: Environment, release: str) -> Non
             ("MULTI",), ("KV.FOLLOW", "AT", link["link"], link["epoch"], link["position"], "next"),
             ("INCR", "new"), ("EXEC",)])
     expect_equal(replies[-1], [b"OK", 1], "the source's next write")
+
+
+def unpack_archive(env: Environment, release: str) -> tuple[Archive, Cluster, dict[str, Any]]:
+    """Returns the archive, its cluster, which is not started, and what the release said of it."""
+    archive = Archive(env)
+    expected = samples.unpack(release, env.folder, "archive", "archived")["archive"]
+    return archive, samples.single(env, "archived"), expected
+
+
+@released.case_for_each(timeout=90, since="6c11fd36")
+def an_archive_is_rewound_to_each_moment(env: Environment, release: str) -> None:
+    archive, _, expected = unpack_archive(env, release)
+    expect_equal(archive.ranges(), [Range(**expected["range"])], "the restorable ranges")
+    expect_equal(archive.run("verify", archive.place).returncode, 0, "exit status of verify")
+    for moment in expected["moments"].values():
+        check_restore(env, archive.rewind("--to-revision", str(moment["revision"])),
+                      moment["contents"])
+
+
+@released.case_for_each(timeout=60, since="6c11fd36")
+def a_mistake_in_an_archive_is_undone(env: Environment, release: str) -> None:
+    _, cluster, expected = unpack_archive(env, release)
+    before, end = (expected["moments"][name]["contents"]["databases"]
+                   for name in ("before the mistake", "at the end"))
+    shell = Shell(env, KVAPP_CLUSTER=cluster.start().text)
+    shell.undo(suggested(shell.run("kvapp inspect archive --command flushall")))
+    check_contents(cluster, {"databases": {number: before[number] | end[number] for number in end}})
+
+
+@released.case_for_each(timeout=120, since="6c11fd36")
+def an_archive_continues_without_a_gap(env: Environment, release: str) -> None:
+    archive, cluster, expected = unpack_archive(env, release)
+    writes = Writes(cluster.start())
+    with archive.archiver(cluster):
+        writes.add()
+        finish_the_upgrade(env, cluster)
+        span, = archive.wait_for(writes.add())
+    expect_equal((span.chain, span.first), (expected["range"]["chain"], expected["range"]["first"]),
+                 "the start of the range")
+    for write in writes.done:
+        expect_equal(archive.values("--to-revision", str(write.revision)), [write.value],
+                     "the value at revision %d" % write.revision)
 
 
 run()
