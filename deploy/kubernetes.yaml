@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: ea28b77348e38af35cf1a89c37b9b2730725170b7de0409cd63ec186710e1762
+# Checksum of the chart: 2b5e35fe3404a868782402284c35cecc57bd9f45b2652e1b005b96a5da5abda3
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1
@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   maxUnavailable: 1
   selector:
@@ -17,7 +17,6 @@ spec:
       app.kubernetes.io/name: kvapp
       app.kubernetes.io/instance: "kvapp"
       app.kubernetes.io/component: server
-
 ---
 # Source: kvapp/templates/services.yaml
 # Gives each server a DNS name even before it is ready: servers need each other to become ready.
@@ -29,7 +28,7 @@ metadata:
     app.kubernetes.io/component: members
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -53,7 +52,7 @@ metadata:
     app.kubernetes.io/component: clients
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   ports:
   - appProtocol: tcp
@@ -69,7 +68,6 @@ spec:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
   type: ClusterIP
-
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: apps/v1
@@ -79,7 +77,7 @@ metadata:
   labels:
     app.kubernetes.io/instance: kvapp
     app.kubernetes.io/name: kvapp
-    app.kubernetes.io/version: 0.6.0
+    app.kubernetes.io/version: 0.7.0
 spec:
   serviceName: kvapp-members
   replicas: 3
@@ -96,7 +94,7 @@ spec:
         app.kubernetes.io/component: server
         app.kubernetes.io/instance: kvapp
         app.kubernetes.io/name: kvapp
-        app.kubernetes.io/version: 0.6.0
+        app.kubernetes.io/version: 0.7.0
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -130,7 +128,7 @@ spec:
       terminationGracePeriodSeconds: 30
       containers:
         - name: kvapp
-          image: "kvapp:0.6.0"
+          image: "kvapp:0.7.0"
           imagePullPolicy: IfNotPresent
           args:
           - server
