@@ -94,7 +94,7 @@ static void next(struct redis_link *link)
         client->request_count == REQUESTS_MAX) {
         return;
     }
-    if (!client->is_ready && !redis_link_may_use(link, LEVEL_NEWEST)) {
+    if (!client->is_ready && !redis_link_may_use(link, LEVEL_WORK)) {
         redis_link_pause(&client->link);
         return;
     }
