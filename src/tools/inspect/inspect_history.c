@@ -42,6 +42,8 @@ struct search {
         uint64_t last;
         bool deletes;
         bool is_etcd;
+        bool has_keys;  /* Otherwise it has changed only functions, users or settings. */
+        uint64_t other; /* the first write to the same keys after `index` that does not match */
     } suspect;
 };
 
@@ -126,7 +128,26 @@ static void note_suspect(struct search *search, const struct logged_write *write
         search->suspect.index = write->entry->index;
         search->suspect.last = write->entry->index;
         search->suspect.deletes = deletes;
+        search->suspect.has_keys = false;
+        search->suspect.other = 0;
+    } else {
+        return;
+    }
+    if (!search->suspect.has_keys) {
+        search->suspect.has_keys = logged_write_has_keys(write);
         search->suspect.is_etcd = command_is_internal(write->command);
+    }
+}
+
+/* Undo selects writes by revision and key, so it cannot leave out those of other commands. */
+static void note_other(struct search *search, const struct logged_write *write)
+{
+    struct write_filter keys = search->filter;
+    keys.command = NULL;
+    if (search->is_window && search->suspect.other == 0 && search->suspect.range == search->range &&
+        write->entry->index > search->suspect.last && logged_write_has_keys(write) &&
+        logged_write_matches(write, &keys)) {
+        search->suspect.other = write->entry->index;
     }
 }
 
@@ -134,8 +155,11 @@ static bool on_write(struct logged_writes *writes, const struct logged_write *wr
 {
     struct search *search = CONTAINER_OF(writes, struct search, writes);
     const struct entry *entry = write->entry;
-    if (entry->index < search->from.index || entry->time_ms < search->from.time_ms ||
-        !logged_write_matches(write, &search->filter)) {
+    if (entry->index < search->from.index || entry->time_ms < search->from.time_ms) {
+        return true;
+    }
+    if (!logged_write_matches(write, &search->filter)) {
+        note_other(search, write);
         return true;
     }
     /* The archiver logs its progress all the time. */
@@ -253,6 +277,39 @@ static void print_selection(const struct search *search)
     buf_done(&word);
 }
 
+/* The command always names the mistake, or undo would take the next write to a key for it. */
+static void suggest_undo(const struct search *search, const struct history *history)
+{
+    const uint64_t index = search->suspect.index;
+    const uint64_t last = search->suspect.last;
+    if (!search->suspect.has_keys) {
+        printf("\nRevision %" PRIu64 " cannot be undone: undo restores only keys, not functions, "
+               "users or settings.\n",
+               index);
+        return;
+    }
+    if (search->suspect.other != 0 && search->suspect.other <= last) {
+        printf("\nAn undo of this range would also revert other writes, such as revision %" PRIu64
+               ".\nNarrow the search with --key, --pattern or a shorter range.\n",
+               search->suspect.other);
+        return;
+    }
+    if (last > index) {
+        printf("\nTo preview an undo of the whole range, revisions %" PRIu64 " to %" PRIu64 ":\n\n",
+               index, last);
+    } else {
+        printf("\nTo preview an undo of revision %" PRIu64 ", the last %s above:\n\n", index,
+               search->suspect.deletes ? "deletion" : "write");
+    }
+    print_command(search, history, "undo");
+    printf(" --mistake %" PRIu64, index);
+    if (last > index) {
+        printf("-%" PRIu64, last);
+    }
+    print_selection(search);
+    printf("\n");
+}
+
 static void suggest_commands(const struct search *search, const struct history *history)
 {
     const uint64_t index = search->suspect.index;
@@ -266,20 +323,8 @@ static void suggest_commands(const struct search *search, const struct history *
     if (index <= 1) {
         return;
     }
-    const uint64_t last = search->suspect.last;
-    if (last > index) {
-        printf("\nTo preview an undo of the whole range, revisions %" PRIu64 " to %" PRIu64 ":\n\n",
-               index, last);
-    } else {
-        printf("\nTo preview an undo of revision %" PRIu64 ", the last %s above:\n\n", index,
-               search->suspect.deletes ? "deletion" : "write");
-    }
-    print_command(search, history, "undo");
-    if (last > index) {
-        printf(" --mistake %" PRIu64 "-%" PRIu64, index, last);
-    }
-    print_selection(search);
-    printf("\n\nTo write a backup of the moment before it:\n\n");
+    suggest_undo(search, history);
+    printf("\nTo write a backup of the moment before it:\n\n");
     print_command(search, history, "rewind");
     printf(" --output before-%" PRIu64 ".backup\n", index);
 }

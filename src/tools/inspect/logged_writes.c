@@ -396,3 +396,17 @@ bool logged_write_deletes(const struct logged_write *write)
            (write->command->operation != OPERATION_JOIN &&
             logged_write_matches(write, &(struct write_filter){.command = "del"}));
 }
+
+bool logged_write_has_keys(const struct logged_write *write)
+{
+    const struct command *command = write->command;
+    struct slice bytes;
+    if (command_is_internal(command)) {
+        return command->number == ETCD_CALL_LEASE_REVOKE ||
+               etcd_request_of(command, &bytes) != ETCD_INTERNAL;
+    }
+    struct command_keys keys;
+    command_keys_begin(&keys, command);
+    return !command_is_call(command->operation) || command->number == SWAPDB_NUMBER ||
+           command_keys_next(&keys, &bytes);
+}

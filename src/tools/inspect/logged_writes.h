@@ -44,6 +44,9 @@ void logged_write_describe(const struct logged_write *write, struct buf *out);
 /* Whether it is a FLUSHALL, a FLUSHDB, or a delete of keys. */
 bool logged_write_deletes(const struct logged_write *write);
 
+/* Whether it can change keys, unlike a write to functions, users or settings. */
+bool logged_write_has_keys(const struct logged_write *write);
+
 /* A write must match all that is set. */
 struct write_filter {
     const char *command;  /* a name in any letter case, or a part of names; NULL: any */

@@ -47,11 +47,16 @@ class Site:
         with self.cluster.client() as client:
             return int(client.put(b"mark", b""))
 
-    def freeze(self) -> None:
-        """Makes `data` a copy, whose history ends here."""
+    def wait_for_history(self) -> int:
+        """Waits until `data` has all writes so far, and returns the last revision."""
         mark = self.revision()
         wait_until(lambda: "SET mark" in self.shell.run(
             "kvapp inspect data --key mark --from %d" % mark), 30, "the history has the mark")
+        return mark
+
+    def freeze(self) -> None:
+        """Makes `data` a copy, whose history ends here."""
+        self.wait_for_history()
         self.shell.run("cp -rL data copy && rm data && mv copy data")
 
     def etcd(self, path: str, **request: Any) -> Any:
@@ -252,6 +257,45 @@ def inspect_suggests_the_range_and_the_keys_of_the_search(env: Environment) -> N
     site.shell.run(suggested(preview))
     site.shell.undo(suggested(site.shell.run(since + " --key='-[a]*'")))
     expect_equal(site.ask("MGET", *keys), [b"old"] * 4 + [None], "the values")
+
+
+@case(timeout=60)
+def no_undo_is_suggested_for_functions_users_and_settings(env: Environment) -> None:
+    site = Site(env)
+    library = "#!lua name=tax\nredis.register_function('vat', function() return 19 end)"
+    for mistake in (("FUNCTION", "DELETE", "tax"), ("FUNCTION", "FLUSH"), ("ACL", "DELUSER", "ada"),
+                    ("KV.CONFIGURE", "maxmemory-samples", 7)):
+        ask(site.cluster, ("FUNCTION", "LOAD", "REPLACE", library), ("ACL", "SETUSER", "ada"))
+        start = site.revision()
+        ask(site.cluster, mistake, ("INCR", "stock"))
+        window = " --from %d --to %d" % (start, site.wait_for_history())
+        search = "kvapp inspect data --command " + mistake[0]
+        for found in (site.shell.run(search), site.shell.run(search + window)):
+            expect("kvapp undo" not in found and "restores only keys" in found, mistake[0], found)
+            expect(suggested(found, "rewind"), "a rewind is suggested")
+
+
+@case(timeout=60)
+def the_undo_of_a_write_without_effect_leaves_the_next_write_alone(env: Environment) -> None:
+    site = Site(env)
+    ask(site.cluster, ("SET", "stock", 5), ("SADD", "admins", "ada"), ("SREM", "admins", "bob"),
+        ("DECR", "stock"))
+    site.wait_for_history()
+    site.shell.run(suggested(site.shell.run("kvapp inspect data --command srem")) + " --yes")
+    expect_equal(site.ask("GET", "stock"), b"4", "the later write")
+
+
+@case(timeout=60)
+def a_range_is_suggested_only_if_it_has_no_other_writes(env: Environment) -> None:
+    site = Site(env)
+    site.ask("MSET", "job:1", "old", "job:2", "old", "stock", 5)
+    start = site.revision()
+    ask(site.cluster, ("DEL", "job:1"), ("DECR", "stock"), ("DEL", "job:2"), ("SET", "job:3", 1))
+    search = "kvapp inspect data --command del --from %d --to %d" % (start, site.wait_for_history())
+    found = site.shell.run(search)
+    expect("kvapp undo" not in found and "revert other writes" in found, "no undo", found)
+    site.shell.undo(suggested(site.shell.run(search + " --pattern 'job:*'")))
+    expect_equal(site.ask("MGET", "job:1", "job:2", "stock"), [b"old", b"old", b"4"], "the values")
 
 
 @case(timeout=60)
