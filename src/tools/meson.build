@@ -100,6 +100,7 @@ tools_lib = static_library(
     'probe/probe.c',
     'recovery/data_dir_replace.c',
     'recovery/log_replay.c',
+    'recovery/later_log.c',
     'recovery/new_revisions.c',
     'recovery/recover.c',
     'recovery/recover_candidates.c',

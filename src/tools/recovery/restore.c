@@ -31,6 +31,7 @@
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
 #include "tools/recovery/data_dir_replace.h"
+#include "tools/recovery/later_log.h"
 #include "tools/recovery/new_revisions.h"
 
 #include <inttypes.h>
@@ -215,6 +216,7 @@ static int finish(struct restoring *restoring)
         printf("The cluster cannot start without server %" PRIu64 ", which is its first leader.\n",
                first_member(restoring));
     }
+    later_log_report(restoring->file.name);
     return EXIT_DONE;
 }
 

@@ -17,6 +17,7 @@ from cluster import Cluster, Environment, fill
 from regular_backups import write_file
 from small_disk import small_disk
 from tap import case, expect, expect_equal, run, wait_until
+from undoing import Shell, suggested
 
 Scenario = Callable[[Environment, Archive], None]
 
@@ -492,6 +493,33 @@ def a_restored_cluster_archives_to_place_without_harming_the_old_range(env: Envi
     expect_equal(ranges[:1], before, "the old range")
     archive.check(old, ranges[0], 3)
     archive.check(new, ranges[1], 3)
+
+
+@in_both_places
+def a_restore_from_place_suggests_the_rewind_that_includes_the_log(env: Environment,
+                                                                   archive: Archive) -> None:
+    cluster = env.cluster(size=1)
+    writes = Writes(cluster)
+    with archive.archiver(cluster):
+        archive.wait_for()
+        archive.wait_for(writes.add(20))
+    destroy_disks(cluster)
+    span, = archive.ranges()
+    shell = Shell(env, **archive.variables)
+    said = shell.run("kvapp restore %s --data-dir newest" % archive.place)
+    expect("%d more revisions, up to %d" % (span.last - span.first, span.last) in said,
+           "restore says what it leaves out", said)
+    by_name = "kvapp restore %s/%s --data-dir named" % (archive.place, archive.names(".backup")[0])
+    line = suggested(said, "rewind")
+    expect_equal(suggested(shell.run(by_name), "rewind"), line, "the suggestion for the file")
+    shell.run(line)
+    with restore(env, os.path.join(env.folder, line.split()[-1])).client() as client:
+        expect_equal(client.get(b"latest")[0], writes.done[-1].value, "the last write")
+    for name in archive.names(".log"):
+        archive.replace(name, None)
+    said = shell.run("kvapp restore %s --data-dir plain" % archive.place)
+    expect("rewind" not in said and "archive" not in said.replace(archive.place, ""),
+           "without a log, nothing is left out", said)
 
 
 if __name__ == "__main__":
