@@ -65,6 +65,9 @@ enum mutation {
     MUTATION_read_without_term = 51,    /* a follower confirms its own read, whatever its term */
     MUTATION_ignore_later_void = 52,    /* a rewind executes an entry that a later VOID cancels */
     MUTATION_rewind_into_series = 53,   /* a rewind may end in the middle of a series */
+    /* The writes of a transaction with a large reply also run on a copy, without a memory limit. */
+    MUTATION_execute_writes_again = 54,
+    MUTATION_freeze_whole_store = 55, /* a large reply keeps the whole store alive */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -337,8 +337,8 @@ static void take_continuation(struct client_connection *connection, struct writi
     } else {
         writing->answered.reply = NULL;
         writing->status = KV_ERR_OUTCOME_UNKNOWN;
-        writing->sentence = "the request was executed, but this server has fallen too far behind "
-                            "the leader to produce its reply";
+        writing->sentence = "the request was executed, but this server could not keep its reply: "
+                            "it is short of memory, or far behind the leader";
     }
 }
 

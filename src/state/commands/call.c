@@ -456,7 +456,7 @@ static uint32_t number_level(const struct command *call)
 uint32_t command_level(const struct command *command)
 {
     if (command->budget.work_max != 0) {
-        return LEVEL_WORK;
+        return command->budget.limits_held ? LEVEL_HELD : LEVEL_WORK;
     }
     if ((command->options & OPTION_LARGE_MEMBERS) != 0) {
         return LEVEL_LARGE_MEMBERS;

@@ -56,7 +56,7 @@ static void put_budget(const struct entry_budget *budget, struct buf *out)
     buf_put_u64(out, budget->evictable);
     if (budget->work_max != 0) {
         buf_put_u64(out, budget->work_max);
-        buf_put_u8(out, (uint8_t)budget->replies);
+        buf_put_u8(out, budget_mode(budget));
         if (budget->scratch != 0) {
             buf_put_u64(out, budget->scratch);
         }
@@ -70,7 +70,7 @@ static void read_budget(struct reader *reader, struct entry_budget *budget)
     reader->failed = reader->failed || budget->weight_max == 0;
     if (reader->left > 0) { /* The budget is the last part. */
         budget->work_max = reader_u64(reader);
-        budget->replies = (enum reply_mode)reader_u8(reader);
+        budget_set_mode(budget, reader_u8(reader));
         reader->failed = reader->failed || budget->work_max == 0 || budget->replies >= REPLY_MODES;
     }
     if (reader->left > 0) {

@@ -14,7 +14,7 @@
  *     │ [TARGET: size u32, bytes] │ [PATTERN: size u32, bytes] │ [COMMANDS: size u32, bytes]
  *     │ [ARGUMENTS: size u32, bytes]
  *     │ [BUDGET: weight_max u64, evictable u64; from LEVEL_WORK on: work_max u64, replies u8,
- *     │  [scratch u64, unless 0]]
+ *     │  [scratch u64, unless 0]]; `replies` is 3 for REPLIES_STREAMED with `limits_held`
  *
  * An operation's row in operations.c says which parts it needs and which ones it may have.
  */
@@ -149,6 +149,7 @@ struct expiry {
 enum {
     LEVEL_BUDGETS = 8, /* Entries have a memory budget. */
     LEVEL_WORK = 9,    /* The budget also has a work limit and a reply mode. */
+    LEVEL_HELD = 10,   /* The budget may have `limits_held`. */
 };
 
 /* What happens when the reply to an entry exceeds its size limit. */
@@ -166,7 +167,22 @@ struct entry_budget {
     uint64_t work_max;   /* in work units; 0: the entry follows the rules of a released level */
     uint64_t scratch; /* weight that a transaction or script may use in addition, until it ends */
     enum reply_mode replies;
+    bool limits_held; /* With REPLIES_STREAMED: what the reply holds must fit the budget, too. */
 };
+
+/* The byte that encodes `replies` and `limits_held`. */
+enum { MODE_STREAMED_WITH_LIMIT = 3 };
+
+static inline uint8_t budget_mode(const struct entry_budget *budget)
+{
+    return budget->limits_held ? MODE_STREAMED_WITH_LIMIT : (uint8_t)budget->replies;
+}
+
+static inline void budget_set_mode(struct entry_budget *budget, uint8_t mode)
+{
+    budget->limits_held = mode == MODE_STREAMED_WITH_LIMIT;
+    budget->replies = budget->limits_held ? REPLIES_STREAMED : (enum reply_mode)mode;
+}
 
 /*
  * A command. The slices are borrowed. Those that the operation does not use are empty.

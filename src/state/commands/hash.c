@@ -131,6 +131,14 @@ static void execute_hincrbyfloat(struct store *store, struct reader *arguments, 
 
 /* ---- reading fields ---- */
 
+void put_outlined_field(struct store *store, struct slice key, struct slice name)
+{
+    struct collection hash;
+    struct element field;
+    CHECK(collection_read(&store->map, key, TYPE_HASH, &hash) && hash_get(&hash, name, &field));
+    put_element_value(store, field_value(&field));
+}
+
 /* Opens the hash of the first argument. */
 static bool read_hash(struct store *store, struct reader *arguments, struct collection *ret_hash)
 {

@@ -8,6 +8,7 @@
 #include "state/commands/admin/follow.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/commands/executor/outline.h"
 #include "state/commands/large/large_elements.h"
 #include "state/values/hash_fields.h"
 
@@ -289,6 +290,7 @@ static void get_and_change(struct store *store, struct slice key, struct request
         !values_fit(store, &hash, request, reply)) {
         return;
     }
+    outline_begin(store, put_outlined_field);
     (void)reply_put_many(&store->page, VALUE_ARRAY, request->count);
     while (request->fields.left > 0) {
         const struct slice name = reader_sized(&request->fields);
@@ -298,7 +300,9 @@ static void get_and_change(struct store *store, struct slice key, struct request
             reply_put_null(&store->page);
             continue;
         }
+        outline_open(store);
         put_element_value(store, field_value(&field));
+        outline_close(store, key, name);
         if (deletes) {
             (void)hash_delete(&hash, name);
             has_changed = true;

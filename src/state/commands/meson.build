@@ -44,6 +44,8 @@ commands_sources = files(
     'executor/drain.c',
     'executor/executor.c',
     'executor/fork_notes.c',
+    'executor/outline.c',
+    'executor/reply_recorder.c',
     'executor/work.c',
     'geo/angles.c',
     'geo/area.c',

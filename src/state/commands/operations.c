@@ -209,8 +209,11 @@ bool result_fits(const struct store *store, struct reply *reply)
 {
     bool fits = store->page.size <= store->room;
     reply->status = fits ? 0 : KV_ERR_REPLY_TOO_LARGE;
-    return fits &&
-           (store->drain == NULL || !store->drain->has_overflowed || !store->drain->is_reply_only);
+    if (store->drain == NULL) {
+        return fits;
+    }
+    store->drain->has_result = true;
+    return fits && !store->drain->is_reply_only;
 }
 
 bool condition_holds(const struct command *command, const struct item *item, struct reply *reply)

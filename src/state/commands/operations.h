@@ -99,6 +99,11 @@ void keyspace_clear(struct store *store, const struct command *command, struct r
 void keyspace_count(struct store *store, const struct command *command, struct reply *reply);
 void keyspace_random(struct store *store, const struct command *command, struct reply *reply);
 
+/* ---- hash.c ---- */
+
+/* Puts the value of a field that exists: an outline_function (executor/outline.h). */
+void put_outlined_field(struct store *store, struct slice key, struct slice name);
+
 /* ---- collection_scan.c ---- */
 
 /* MATCH with a target: a page of a collection's elements. */
@@ -157,8 +162,8 @@ bool return_previous_value(struct store *store, const struct command *command,
                            const struct item *item, struct reply *reply);
 
 /* Whether the reply has room for the result of a call, which is in store->page. Returns false with
- * the status set: the command must then change nothing. Also returns false, without an error, if
- * only the reply is needed (is_reply_only in executor/drain.h). */
+ * the status set: the command must then change nothing. A write calls it before its first change.
+ * When a continuation produces the reply later, this returns false without an error. */
 bool result_fits(const struct store *store, struct reply *reply);
 
 /* Spends the command's work. Returns false, with the status set, if the work budget is too small:

@@ -4,6 +4,7 @@ values_sources = files(
     'element_value.c',
     'events.c',
     'hash_fields.c',
+    'held_values.c',
     'item_digest.c',
     'key_expiry.c',
     'links.c',

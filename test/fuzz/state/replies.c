@@ -152,6 +152,10 @@ static void check_same_one(const struct reply *a, const struct reply *b)
 void check_same_reply(const struct command *command, const struct reply *a, const struct reply *b)
 {
     CHECK(a->status == b->status && a->data.size == b->data.size);
+    if (a->is_continued) {
+        CHECK(b->is_continued && a->count == b->count); /* Only one may have a continuation. */
+        return;
+    }
     if (slice_equal(a->data, b->data)) {
         check_same_one(a, b);
         return;

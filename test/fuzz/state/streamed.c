@@ -85,6 +85,12 @@ static struct buf expected_replies(const struct run *run, const struct batch *ba
     return text;
 }
 
+static bool has_no_client(struct loans *loans)
+{
+    (void)loans;
+    return false;
+}
+
 /* Executes the batch as a server does. Returns its continuation, or NULL if it needs none. */
 static struct continuation *execute(struct run *run, struct command command,
                                     const struct entry_budget *budget)
@@ -95,6 +101,9 @@ static struct continuation *execute(struct run *run, struct command command,
     for (size_t i = 0; i < 2; i++) {
         loans_init(&loans[i]);
         kv_store(replicas[i])->loans = &loans[i];
+    }
+    if (generate_below(&run->generator, 2) == 0) {
+        loans[1].has_client = has_no_client; /* Keeping the replies must not change the effect. */
     }
     if (operation_is_write(command.operation)) {
         struct buf entry = {0};
@@ -123,8 +132,11 @@ static bool has_text(const struct buf *buf, const char *text)
 
 static void compare(struct run *run, const struct batch *batch, const struct command *command)
 {
-    const struct entry_budget budget = {
-        .weight_max = UINT64_MAX / 4, .work_max = UINT64_MAX / 4, .replies = REPLIES_STREAMED};
+    const struct entry_budget budget = {.weight_max = UINT64_MAX / 4,
+                                        .work_max = UINT64_MAX / 4,
+                                        .replies = REPLIES_STREAMED,
+                                        .limits_held = run->level >= LEVEL_HELD &&
+                                                       generate_below(&run->generator, 2) == 0};
     struct run before = {.leader = kv_fork(run->leader), .time_ms = run->time_ms};
     kv_store(before.leader)->map.notify = kv_map(run->leader)->notify;
     struct continuation *continuation = execute(run, *command, &budget);

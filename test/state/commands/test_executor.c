@@ -2,7 +2,9 @@
 #include "../machine/kv_snapshots.h"
 #include "../machine/kv_words.h"
 #include "state/commands/call.h"
+#include "state/commands/executor/continuation.h"
 #include "state/commands/executor/executor.h"
+#include "state/commands/large/loans.h"
 #include "state/commands/large/uploads.h"
 #include "state/values/savepoint.h"
 
@@ -159,6 +161,52 @@ static void a_transaction_deletes_nothing_that_it_cannot_return(void **state)
     assert_true(apply(driver, batch_of(&commands, 0, budget)).is_continued);
     assert_int_equal(kv_key_count(driver->kv), 0);
     buf_done(&commands);
+}
+
+/* Applies a transaction in which each read returns another version of a string of 1 MB. */
+static struct reply read_versions(struct driver *driver, int count, struct entry_budget budget)
+{
+    struct buf commands = {0};
+    const struct command get = command_read_key(0, text("string"), true);
+    const struct command append = {
+        .operation = OPERATION_APPEND, .key = text("string"), .value = text("x")};
+    for (int i = 0; i < count; i++) {
+        command_encode_into_batch(&get, &commands);
+        command_encode_into_batch(&append, &commands);
+    }
+    budget.work_max = UINT32_MAX;
+    budget.replies = REPLIES_STREAMED;
+    const struct reply reply = apply(driver, batch_of(&commands, 0, budget));
+    buf_done(&commands);
+    return reply;
+}
+
+static void the_versions_that_a_reply_holds_count_toward_the_budget(void **state)
+{
+    struct driver *driver = *state;
+    put_sized(driver, text("string"), MB);
+    const uint64_t digest = keys_digest(driver);
+    struct entry_budget budget = allowing(driver, 20 * MB);
+    budget.limits_held = true;
+    assert_int_equal(read_versions(driver, 40, budget).status, KV_ERR_FULL);
+    assert_int_equal(keys_digest(driver), digest);
+    assert_true(read_versions(driver, 15, budget).is_continued);
+}
+
+static void a_released_entry_takes_effect_even_if_its_reply_is_dropped(void **state)
+{
+    struct driver *driver = *state;
+    struct loans loans;
+    loans_init(&loans);
+    kv_store(driver->kv)->loans = &loans;
+    put_sized(driver, text("string"), MB);
+    const uint64_t weight = kv_weight(driver->kv);
+    const struct reply reply = read_versions(driver, 40, allowing(driver, 20 * MB));
+    assert_true(reply.is_continued);
+    assert_null(continuation_take(&loans, &reply));
+    assert_int_equal(kv_weight(driver->kv), weight + 40);
+    kv_store(driver->kv)->loans = NULL;
+    loans_done(&loans);
 }
 
 static void entries_in_flight_share_one_budget(void **state)
@@ -441,6 +489,8 @@ int main(void)
         TEST(a_transaction_with_scratch_memory_is_judged_by_its_net_growth),
         TEST(a_pipeline_ends_before_the_command_that_does_not_fit),
         TEST(a_transaction_deletes_nothing_that_it_cannot_return),
+        TEST(the_versions_that_a_reply_holds_count_toward_the_budget),
+        TEST(a_released_entry_takes_effect_even_if_its_reply_is_dropped),
         TEST(entries_in_flight_share_one_budget),
         TEST(values_that_a_transaction_overwrites_count_once),
         TEST(a_followed_put_needs_no_room_for_the_old_value),

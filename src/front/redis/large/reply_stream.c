@@ -30,6 +30,7 @@ struct reply_stream {
     struct reply_outlet outlet;
     struct buf out;
     bool is_computing; /* The fiber has paused in the middle of a chunk. */
+    bool uses_keys;    /* It reads this server's keys, which may change in a pause. */
 };
 
 struct reply_stream *reply_stream_new(struct client_connection *connection,
@@ -100,13 +101,16 @@ size_t reply_stream_memory(const struct reply_stream *stream)
 static void on_pause(struct pauser *pauser)
 {
     struct reply_stream *stream = CONTAINER_OF(pauser, struct reply_stream, pauser);
-    stream->is_computing = true;
-    fiber_pause(stream->fiber);
+    if (!stream->uses_keys) {
+        stream->is_computing = true;
+        fiber_pause(stream->fiber);
+    }
 }
 
 static bool on_flush(struct reply_outlet *outlet)
 {
     struct reply_stream *stream = CONTAINER_OF(outlet, struct reply_stream, outlet);
+    stream->uses_keys = false;
     fiber_pause(stream->fiber);
     return stream->connection != NULL;
 }
@@ -120,9 +124,11 @@ static void render_all(void *context)
         struct reply_form form;
         memcpy(&form, reader_bytes(&requests, sizeof form).data, sizeof form);
         const struct resp_writer writer = {.out = &stream->out, .version = reader_u8(&requests)};
+        /* A scan chooses its cursor before it writes anything, and its page is only a copy. */
+        stream->uses_keys = form.row != NULL && (form.row->flags & ROW_HAS_CURSOR) != 0;
         const struct rendering_context rendering = {
             .now_ms = stream->now_ms,
-            .map = continuation_map(stream->continuation),
+            .map = stream->uses_keys ? kv_map(view_keys(stream->connection->front->node)) : NULL,
             .notes = reader_sized(&requests),
             .loans = continuation_loans(stream->continuation),
             .outlet = &stream->outlet,
@@ -228,8 +234,14 @@ static bool can_run(struct reply_stream *stream)
     if (stream->connection == NULL) {
         return true;
     }
-    const bool is_tight = connection->front->memory->is_tight;
-    return send_buffer_size_ahead(&connection->out) < UNSENT_SIZE_MAX / (is_tight ? 4 : 1);
+    struct memory_account *memory = connection->front->memory;
+    const size_t unsent_size = send_buffer_size_ahead(&connection->out);
+    /* A held database keeps every value that other clients replace. Buffering the reply is usually
+     * much cheaper, so such a stream does not wait for its client while there is memory. */
+    return unsent_size < UNSENT_SIZE_MAX / (memory->is_tight ? 4 : 1) ||
+           (continuation_holds_database(stream->continuation) &&
+            unsent_size < (REPLY_COPIES - 1) * memory_reply_room(memory) &&
+            memory_pressure(memory) == PRESSURE_NONE);
 }
 
 /*

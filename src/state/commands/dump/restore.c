@@ -86,6 +86,7 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
         return;
     }
     if (store->drain != NULL && store->drain->kind == DRAIN_PROBE) {
+        store->drain->has_overflowed = true; /* The dump is produced when it is sent. */
         reply_put_null(page);
         return;
     }

@@ -186,7 +186,8 @@ struct run {
     uint64_t noted_max;
     bool is_alone;
     bool may_end_early;
-    enum reply_mode mode; /* REPLIES_DISCARDED after a continuation has taken over */
+    enum reply_mode mode;            /* REPLIES_DISCARDED after a continuation has taken over */
+    struct reply_recorder *recorder; /* keeps the replies from then on; or NULL */
     struct tally tally;
 };
 
@@ -215,10 +216,13 @@ static inline void execute(const struct run *run, const struct command *command,
     store->work.own = own_work(store, command);
     if (store->work.noted > run->noted_max && may_refuse(run, command)) {
         reply->status = KV_ERR_TOO_MUCH_WORK;
+        if (recorder_copies(run->recorder) != NULL) {
+            add_reply(recorder_copies(run->recorder), reply);
+        }
         return;
     }
     if (run->mode == REPLIES_DISCARDED) {
-        executor_discarded(store, command, reply);
+        recorder_execute(run->recorder, store, command, reply);
         return;
     }
     if (run->mode == REPLIES_BOUNDED) {
@@ -230,6 +234,14 @@ static inline void execute(const struct run *run, const struct command *command,
     const struct fork_mark before = fork_mark(store);
     dispatch(store, command, reply);
     fork_note(store, &before, command, bytes, reply);
+}
+
+/* A continuation takes over at a reply that is too large. If even that has no room, a batch that
+ * only reads fails. */
+static bool ends_if_too_large(const struct run *run)
+{
+    return run->mode == REPLIES_STREAMED ||
+           (run->recorder != NULL && run->batch->operation == OPERATION_READ_BATCH);
 }
 
 /* Executes commands until one ends the batch or needs a continuation, and returns its reply. That
@@ -252,7 +264,7 @@ static struct reply execute_all(struct run *run)
             const bool ends_at_limit =
                 run->may_end_early || (run->is_alone && store->budget.replies == REPLIES_STREAMED);
             if ((ends_at_limit && reply_exceeds_limit(&one)) || fails_batch(store, &one) ||
-                (run->mode == REPLIES_STREAMED && one.status == KV_ERR_REPLY_TOO_LARGE)) {
+                (ends_if_too_large(run) && one.status == KV_ERR_REPLY_TOO_LARGE)) {
                 run->commands = reader_of(slice_of(from, bytes.size + run->commands.left));
                 return one;
             }
@@ -268,25 +280,28 @@ static struct reply execute_all(struct run *run)
         } else if (!discards) {
             run->room -= executor_has_budget(store) ? BATCH_EMPTY_REPLY_SIZE + one.data.size : 0;
         }
-        const bool fails = command.operation == OPERATION_GUARD && one.status != 0;
-        run->left -= 1 + (fails ? batch_skip(&command, &run->commands, replies) : 0);
+        if (command.operation == OPERATION_GUARD && one.status != 0) {
+            run->left -= batch_skip(&command, &run->commands,
+                                    discards ? recorder_copies(run->recorder) : replies);
+        }
+        run->left--;
     }
     return (struct reply){0};
 }
 
-/* Leaves the remaining replies to a continuation. A log entry still has to apply its writes. */
+/* Executes the remaining commands, and leaves all replies to a continuation. */
 static void continue_batch(struct run *run, struct reply *reply)
 {
     const bool is_logged = run->batch->operation == OPERATION_BATCH;
-    const uint64_t number =
-        continuation_begin(run->store, slice_of(run->commands.at, run->commands.left), is_logged);
+    run->recorder =
+        recorder_new(run->store, slice_of(run->commands.at, run->commands.left), is_logged);
     run->mode = REPLIES_DISCARDED;
-    const struct reply failure = is_logged ? execute_all(run) : (struct reply){0};
+    run->noted_max = is_logged ? run->noted_max : UINT64_MAX;
+    const struct reply failure = execute_all(run);
     if (failure.status != 0) {
         *reply = failure;
-    } else {
-        continuation_refer(run->store, number, reply);
     }
+    recorder_finish(run->recorder, run->store, reply);
 }
 
 static struct run begin(struct store *store, const struct command *batch)
@@ -307,7 +322,7 @@ static struct run begin(struct store *store, const struct command *batch)
     }
     const bool is_logged = batch->operation == OPERATION_BATCH;
     if (run.mode == REPLIES_STREAMED) {
-        /* A continuation executes writes twice, so a log entry keeps more of its replies. */
+        /* The room of a log entry is fixed, because its work depends on it. */
         run.room = is_logged ? run.room + run.left * SMALL_REPLY_SIZE : run.room / 4;
     }
     if (!is_logged || run.may_end_early) {

@@ -1,103 +1,100 @@
-#include "state/commands/executor/continuation.h"
+#include "state/commands/executor/continuation_parts.h"
 
 #include "base/memory.h"
+#include "base/mutation.h"
 #include "base/pause.h"
-#include "state/commands/call.h"
-#include "state/commands/executor/drain.h"
 #include "state/commands/executor/executor.h"
-#include "state/commands/large/loans.h"
 #include "state/commands/operations.h"
 #include "state/commands/rendering.h"
-#include "state/commands/stream/stream_commands.h"
+#include "state/values/held_values.h"
 
 #include <stdlib.h>
 
-static const uint64_t NO_CONTINUATION = UINT64_MAX;
+/* ---- views: stores that have only held values ---- */
 
-struct continuation {
-    struct store *store;
-    struct loans loans;
-    struct buf replies; /* that need no execution: those before the freeze, or after a guard */
-    struct reader replies_left;
-    struct buf commands;
-    struct reader commands_left;
-    bool is_logged;
-    bool is_cancelled;
-    uint64_t work_max; /* of each command, until it produces its first chunk */
-
-    /* Of the running command: */
-    struct command command;
-    const struct value_sink *sink;
-    struct drain drain;
-    struct drain measured;
-    struct store *before; /* the state for measuring, if the command changes `store`; or NULL */
-};
-
-/* ---- frozen stores ---- */
-
-/* Returns a copy in which commands have the same results, but no effect on anything else. */
-static struct store *freeze(const struct store *store)
+/* Returns a store without keys, in which commands otherwise behave as in `store`. */
+static struct store *view_new(const struct store *store)
 {
-    struct store *copy = memory_new(1, sizeof *copy);
-    map_fork(&copy->map, &store->map);
-    copy->map.keeps_expired = store->map.keeps_expired;
-    copy->map.keeps_old_root = store->map.keeps_old_root;
-    copy->map.allocated = store->map.allocated;
-    copy->map.notify = store->map.notify;
-    copy->budget = store->budget;
-    copy->weight_before = store->weight_before;
-    copy->reads_may_lend = store->reads_may_lend;
-    copy->is_joined = store->is_joined;
-    copy->following = store->following;
-    return copy;
+    struct store *view = memory_new(1, sizeof *view);
+    view->map.revision = store->map.revision;
+    view->map.time_ms = store->map.time_ms;
+    memcpy(view->map.settings, store->map.settings, sizeof view->map.settings);
+    view->map.followed = store->map.followed;
+    view->map.usage = store->map.usage;
+    view->map.notify = store->map.notify;
+    view->map.changes.is_fork = true;
+    view->budget = store->budget;
+    view->budget.weight_max = executor_has_budget(store) ? UINT64_MAX / 4 : 0;
+    view->reads_may_lend = store->reads_may_lend;
+    view->is_joined = store->is_joined;
+    view->following = store->following;
+    return view;
 }
 
-static void free_frozen(struct store *store, struct elements_garbage *garbage)
+static void view_show(struct store *view, const struct part *part)
 {
-    for (unsigned i = 0; i < store->map.database_count; i++) {
-        elements_drop(store->map.databases[i].items.elements.root, garbage);
+    view->map.keeps_expired = part->keeps_expired;
+    held_values_show(buf_slice(&part->held), &view->map);
+}
+
+static void view_free(struct store *view, struct elements_garbage *garbage)
+{
+    for (unsigned i = 0; i < view->map.database_count; i++) {
+        elements_drop(view->map.databases[i].items.elements.root, garbage);
     }
-    executor_free_garbage(&store->map);
-    store_free_buffers(store);
-    free(store);
+    executor_free_garbage(&view->map);
+    store_free_buffers(view);
+    free(view);
 }
 
 /* ---- beginning and end ---- */
 
-uint64_t continuation_begin(struct store *store, struct slice commands, bool is_logged)
+struct continuation *continuation_new(const struct store *store, bool is_logged)
 {
-    struct loans *loans = store->loans;
-    if (loans == NULL) {
-        return NO_CONTINUATION;
-    }
-    if (is_logged && loans->has_client != NULL && !loans->has_client(loans)) {
-        loans_end_from(loans, loans->first_number);
-        return NO_CONTINUATION;
-    }
     struct continuation *continuation = memory_new(1, sizeof *continuation);
-    continuation->store = freeze(store);
+    list_init(&continuation->parts);
+    loans_init(&continuation->loans);
+    continuation->store = view_new(store);
     continuation->store->loans = &continuation->loans;
     continuation->is_logged = is_logged;
     continuation->work_max = is_logged ? UINT64_MAX : executor_single_work(store);
-    continuation->replies = store->replies;
-    continuation->replies_left = reader_of(buf_slice(&continuation->replies));
-    store->replies = (struct buf){0};
-    buf_append_slice(&continuation->commands, commands);
-    continuation->commands_left = reader_of(buf_slice(&continuation->commands));
-    loans_split(loans, &continuation->loans);
-    return loans_add_continuation(loans, continuation);
+    if (MUTATION(freeze_whole_store) || (MUTATION(execute_writes_again) && is_logged)) {
+        continuation->whole = view_new(store);
+        map_fork(&continuation->whole->map, &store->map);
+    }
+    return continuation;
 }
 
-void continuation_refer(struct store *store, uint64_t number, struct reply *reply)
+static size_t part_size(const struct part *part)
 {
-    buf_clear(&store->page);
-    buf_put_u8(&store->page, VALUE_LOAN);
-    buf_put_u64(&store->page, store->loans == NULL ? 0 : store->loans->server);
-    buf_put_u64(&store->page, number);
-    *reply = (struct reply){.is_continued = true,
-                            .revision = store->map.revision,
-                            .count = reply->count,
-                            .data = buf_slice(&store->page)};
+    return sizeof *part + part->bytes.capacity + part->held.capacity;
+}
+
+void continuation_add(struct continuation *continuation, const struct part *part)
+{
+    struct part *added = memory_new(1, sizeof *added);
+    *added = *part;
+    list_init(&added->link);
+    list_push(&continuation->parts, &added->link);
+    continuation->size += part_size(part);
+    continuation->database_count += part->holds_database;
+}
+
+static struct part *first_part(const struct continuation *continuation)
+{
+    return CONTAINER_OF(continuation->parts.next, struct part, link);
+}
+
+static void remove_first(struct continuation *continuation, struct elements_garbage *garbage)
+{
+    struct part *part = CONTAINER_OF(list_pop(&continuation->parts), struct part, link);
+    continuation->size -= part_size(part);
+    continuation->database_count -= part->holds_database;
+    continuation->has_begun = false;
+    held_values_release(buf_slice(&part->held), garbage);
+    buf_done(&part->held);
+    buf_done(&part->bytes);
+    free(part);
 }
 
 struct continuation *continuation_take(struct loans *loans, const struct reply *reply)
@@ -117,32 +114,46 @@ void continuation_drop(struct loans *loans, const struct reply *reply)
 
 void continuation_free(struct continuation *continuation, struct elements_garbage *garbage)
 {
-    if (continuation != NULL) {
-        loans_done(&continuation->loans);
-        free_frozen(continuation->store, garbage);
-        buf_done(&continuation->replies);
-        buf_done(&continuation->commands);
-        free(continuation);
+    if (continuation == NULL) {
+        return;
     }
+    loans_done(&continuation->loans);
+    view_free(continuation->store, garbage);
+    if (continuation->whole != NULL) {
+        view_free(continuation->whole, garbage);
+    }
+    while (!list_empty(&continuation->parts)) {
+        remove_first(continuation, garbage);
+    }
+    free(continuation);
 }
 
-/* ---- executing ---- */
+/* ---- producing replies ---- */
+
+/* Produces the reply to the running command. A write changes nothing: see result_fits. */
+static void produce(struct store *view, const struct command *command, struct drain *drain,
+                    struct reply *reply)
+{
+    view->room = DRAIN_ROOM;
+    view->drain = drain;
+    drain->is_reply_only = operation_is_write(command->operation);
+    (drain->is_reply_only ? operation_write : operation_read)(view, command, reply);
+}
 
 static bool on_measured_chunk(struct drain *drain)
 {
     return !CONTAINER_OF(drain, struct continuation, measured)->is_cancelled;
 }
 
-/* Executes the running command on another copy, to find the lengths of its arrays. */
+/* Produces the running command's reply in another view, to find the lengths of its arrays. */
 static void measure(struct continuation *continuation)
 {
-    if (continuation->before == NULL) {
-        continuation->before = freeze(continuation->store);
-    }
+    struct store *view = view_new(continuation->store);
     struct reply unused = {0};
-    continuation->before->work.shared = UINT64_MAX;
-    executor_drained(continuation->before, &continuation->command, &continuation->measured,
-                     &unused);
+    view_show(view, first_part(continuation));
+    view->work.shared = UINT64_MAX;
+    produce(view, &continuation->command, &continuation->measured, &unused);
+    view_free(view, &continuation->store->map.garbage);
     subject_set_command(&continuation->command);
 }
 
@@ -161,55 +172,92 @@ static bool on_chunk(struct drain *drain)
     return !continuation->is_cancelled;
 }
 
-static void execute(struct continuation *continuation, struct reply *reply)
+static struct reply next_of_commands(struct continuation *continuation)
 {
     struct store *store = continuation->store;
-    const struct command *command = &continuation->command;
-    /* No other command both changes the state and uses reply_open. */
-    if (command->operation == OPERATION_CALL && row_delivers_entries(call_row(command->number))) {
-        continuation->before = freeze(store);
-    }
-    continuation->drain = (struct drain){.kind = DRAIN_STREAM,
-                                         .on_chunk = on_chunk,
-                                         .is_reply_only = continuation->commands_left.left == 0};
-    continuation->measured = (struct drain){.kind = DRAIN_MEASURE, .on_chunk = on_measured_chunk};
-    store->work = (struct work_budget){.shared = continuation->work_max};
-    store->lacks_scratch = false;
-    executor_drained(store, command, &continuation->drain, reply);
-    if (reply->status == KV_ERR_REPLY_TOO_LARGE && store->lacks_scratch) {
-        reply->status = KV_ERR_NO_MEMORY;
+    struct reply reply = {0};
+    CHECK(command_next(&continuation->left, &continuation->command));
+    produce(store, &continuation->command, &continuation->drain, &reply);
+    if (reply.status == KV_ERR_REPLY_TOO_LARGE && store->lacks_scratch) {
+        reply.status = KV_ERR_NO_MEMORY;
     }
     buf_done(&continuation->measured.late_counts);
-    buf_clear(&store->map.events);
-    if (continuation->before != NULL) {
-        free_frozen(continuation->before, &store->map.garbage);
-        continuation->before = NULL;
+    return reply;
+}
+
+static struct reply next_of_copies(struct continuation *continuation)
+{
+    struct reply reply;
+    CHECK(reply_decode(reader_sized(&continuation->left), &reply) == 0);
+    return reply;
+}
+
+static struct reply next_of_previous(struct continuation *continuation)
+{
+    const struct reply string = next_of_commands(continuation);
+    struct reply reply = next_of_copies(continuation);
+    reply.data = string.data;
+    reply.is_loan = string.is_loan;
+    return reply;
+}
+
+static struct reply next_of_outline(struct continuation *continuation)
+{
+    struct store *store = continuation->store;
+    struct reader *left = &continuation->left;
+    map_select(&store->map, reader_u8(left));
+    const struct slice references = reader_bytes(left, reader_u64(left));
+    store->room = DRAIN_ROOM;
+    store->drain = &continuation->drain;
+    store->elements_may_lend = true;
+    buf_clear(&store->page);
+    outline_render(store, first_part(continuation)->put, reader_bytes(left, left->left),
+                   references);
+    return (struct reply){.revision = store->map.revision, .data = buf_slice(&store->page)};
+}
+
+typedef struct reply next_function(struct continuation *continuation);
+
+static next_function *const next_of[] = {
+    [PART_COPIES] = next_of_copies,
+    [PART_COMMANDS] = next_of_commands,
+    [PART_PREVIOUS] = next_of_previous,
+    [PART_OUTLINE] = next_of_outline,
+};
+
+/* Releases the values of the first part if it has no more replies, and shows those of the next one.
+ * Returns false at the end. */
+static bool advance(struct continuation *continuation)
+{
+    struct store *store = continuation->store;
+    if (continuation->has_begun && continuation->left.left == 0) {
+        map_drop(&store->map);
+        remove_first(continuation, &store->map.garbage);
+        executor_free_garbage(&store->map);
     }
-    executor_free_garbage(&store->map);
+    if (!continuation->has_begun && !list_empty(&continuation->parts)) {
+        continuation->has_begun = true;
+        continuation->left = reader_of(buf_slice(&first_part(continuation)->bytes));
+        view_show(store, first_part(continuation));
+    }
+    return continuation->has_begun;
 }
 
 struct reply continuation_next(struct continuation *continuation, const struct value_sink *sink)
 {
-    struct reply reply = {0};
     if (continuation->is_cancelled) {
         return (struct reply){.status = KV_ERR_CONNECTION};
     }
-    if (continuation->replies_left.left > 0) {
-        CHECK(reply_decode(reader_sized(&continuation->replies_left), &reply) == 0);
-        return reply;
-    }
-    buf_done(&continuation->replies);
-    if (!command_next(&continuation->commands_left, &continuation->command)) {
+    if (!advance(continuation)) {
         return (struct reply){.status = KV_ERR_MALFORMED};
     }
     continuation->sink = sink;
-    execute(continuation, &reply);
-    if (continuation->command.operation == OPERATION_GUARD && reply.status != 0) {
-        (void)batch_skip(&continuation->command, &continuation->commands_left,
-                         &continuation->replies);
-        continuation->replies_left = reader_of(buf_slice(&continuation->replies));
-    }
-    return reply;
+    continuation->drain = (struct drain){.kind = DRAIN_STREAM, .on_chunk = on_chunk};
+    continuation->measured = (struct drain){.kind = DRAIN_MEASURE, .on_chunk = on_measured_chunk};
+    continuation->store->work = (struct work_budget){.shared = continuation->work_max};
+    continuation->store->lacks_scratch = false;
+    buf_clear(&continuation->store->map.events);
+    return next_of[first_part(continuation)->kind](continuation);
 }
 
 struct loans *continuation_loans(struct continuation *continuation)
@@ -217,9 +265,9 @@ struct loans *continuation_loans(struct continuation *continuation)
     return &continuation->loans;
 }
 
-const struct map *continuation_map(const struct continuation *continuation)
+bool continuation_holds_database(const struct continuation *continuation)
 {
-    return &continuation->store->map;
+    return continuation->database_count > 0;
 }
 
 void continuation_limit_scratch(struct continuation *continuation, size_t size)
@@ -234,6 +282,5 @@ void continuation_cancel(struct continuation *continuation)
 
 size_t continuation_memory(const struct continuation *continuation)
 {
-    return continuation->replies.capacity + continuation->commands.capacity +
-           continuation->store->page.capacity;
+    return continuation->size + continuation->store->page.capacity;
 }

@@ -1,14 +1,17 @@
 /*
  * Replies of any size. When the reply to a request with REPLIES_STREAMED outgrows its room, the
- * executor freezes the state and sets the remaining commands aside as a *continuation*:
+ * executor continues to execute each command once, and the client's server collects the replies in
+ * a *continuation*. That has each reply in the cheapest of these forms:
  *
- *     every server           command 1 │ command 2 │ commands 3, 4: effects only
- *     the client's server    reply 1   │ reply 2   └─freeze─► commands 3, 4 again, on the frozen
- *                                                             state, as fast as the client reads
+ *     the reply to                 is kept as                      and produced by
+ *     any command, if it is small  a copy
+ *     a read                       the values that it names        executing the read
+ *     a pop, or SET with GET       the value before the write      the command, up to result_fits
+ *     XREADGROUP, XCLAIM, HGETDEL  that value, and an outline      outline_render
  *
- * Commands are deterministic, so the second execution returns what the first one would have. Its
- * writes only change the private copy. Other clients do not wait for it, and the reply never
- * crosses the network between servers.
+ * Values are held by reference (state/values/held_values.h), and released as the client reads. Only
+ * a command that does not name its keys, such as KEYS, holds a whole database. Other clients do not
+ * wait for the reply, and it never crosses the network between servers.
  *
  * The request's reply has `is_continued`, and its data name the continuation:
  *
@@ -23,19 +26,35 @@
 #include "state/commands/store.h"
 
 struct continuation;
+struct reply_recorder;
 struct value_sink;
 
-/* ---- for the executor ---- */
+/* ---- reply_recorder.c: for the executor ---- */
 
-/* Freezes the store for `commands`, which are encoded as in a batch. Takes over store->replies and
- * the loans of the request so far. Returns the continuation's number. Only the client's server
- * does that, because writes to frozen trees take memory. */
-uint64_t continuation_begin(struct store *store, struct slice commands, bool is_logged);
+/* Replies may hold this many strings of VALUE_SIZE_MAX bytes even if memory is full. */
+enum { HELD_FREE_VALUES = 4 };
 
-/* Makes `reply` refer to a continuation. */
-void continuation_refer(struct store *store, uint64_t number, struct reply *reply);
+/* Begins a continuation for the `commands` of a batch, or for a single command if empty. Takes over
+ * store->replies and the loans of the request so far. Returns NULL if this server has no use for
+ * the replies; the other functions accept that. */
+struct reply_recorder *recorder_new(struct store *store, struct slice commands, bool is_logged);
 
-/* ---- for the client's server ---- */
+/*
+ * Executes a command with the same effect as executor_discarded, and keeps its reply. The returned
+ * reply has no data. Its status is that of a limit if the replies need too much memory and the
+ * request can still fail without an effect.
+ */
+void recorder_execute(struct reply_recorder *recorder, struct store *store,
+                      const struct command *command, struct reply *reply);
+
+/* Returns the buffer for the replies to commands that are not executed (batch_add_reply), or NULL.
+ */
+struct buf *recorder_copies(struct reply_recorder *recorder);
+
+/* Frees the recorder. Unless the status of `reply` is an error, makes it name the continuation. */
+void recorder_finish(struct reply_recorder *recorder, struct store *store, struct reply *reply);
+
+/* ---- continuation.c: for the client's server ---- */
 
 /* Returns the continuation of a reply, which the caller then owns. Returns NULL if it has expired,
  * or belongs to another server. */
@@ -54,8 +73,8 @@ struct reply continuation_next(struct continuation *continuation, const struct v
 /* Returns the loans to which these replies refer. They do not expire. */
 struct loans *continuation_loans(struct continuation *continuation);
 
-/* Returns the frozen keys. */
-const struct map *continuation_map(const struct continuation *continuation);
+/* Whether a reply that is still to be produced holds a whole database. */
+bool continuation_holds_database(const struct continuation *continuation);
 
 /* Limits the scratch memory of a read. The commands of a log entry have no such limit here, because
  * the entry has already taken effect. */
@@ -67,7 +86,7 @@ void continuation_cancel(struct continuation *continuation);
 /* Returns the size of its buffers. */
 size_t continuation_memory(const struct continuation *continuation);
 
-/* No command may be running. The frozen trees go to `garbage`. Takes NULL. */
+/* No command may be running. The held values go to `garbage`. Takes NULL. */
 void continuation_free(struct continuation *continuation, struct elements_garbage *garbage);
 
 #endif

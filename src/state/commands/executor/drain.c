@@ -1,6 +1,7 @@
 #include "state/commands/executor/drain.h"
 
 #include "base/pause.h"
+#include "state/commands/executor/outline.h"
 
 bool drain_page(struct store *store)
 {
@@ -19,6 +20,10 @@ bool drain_page(struct store *store)
         store->room = 0;
         return false;
     }
+    struct outline *outline = outline_update(store);
+    if (outline != NULL) {
+        outline->page_size = drain->kept_size;
+    }
     drain->drained_size += size;
     store->page.size = drain->kept_size;
     return true;
@@ -30,6 +35,11 @@ size_t reply_open(struct store *store, enum reply_value_kind kind)
     const size_t at = reply_put_many(&store->page, kind, 0);
     if (store->drain == NULL) {
         return at;
+    }
+    struct outline *outline = outline_update(store);
+    if (outline != NULL) {
+        CHECK(store->drain->open_count < OUTLINE_DEPTH_MAX);
+        outline->counts[store->drain->open_count] = outline->text.size - sizeof(uint32_t);
     }
     store->drain->open_count++;
     return store->drain->drained_size + at;
@@ -43,6 +53,10 @@ void reply_close(struct store *store, size_t mark, size_t count)
         return;
     }
     drain->open_count--;
+    struct outline *outline = outline_update(store);
+    if (outline != NULL) {
+        reply_set_count(&outline->text, outline->counts[drain->open_count], count);
+    }
     if (mark >= drain->drained_size + drain->kept_size) {
         reply_set_count(&store->page, mark - drain->drained_size, count);
     } else if (drain->kind == DRAIN_MEASURE) {

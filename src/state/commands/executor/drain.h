@@ -4,7 +4,7 @@
  * the page whenever it holds a chunk, instead of enforcing store->room.
  *
  *     kind       each chunk is              used for
- *     DISCARD    dropped                    a write whose reply this server does not need
+ *     DISCARD    dropped                    a write, whose reply is produced later or not at all
  *     PROBE      the end of the command     a read, to learn whether it would exceed another limit
  *     MEASURE    dropped                    finding the counts that STREAM has to send in advance
  *     STREAM     passed to a callback       the reply to a client: continuation.h
@@ -22,14 +22,18 @@ static const size_t DRAIN_ROOM = LIMIT((size_t)1 << 34, 256 * 1024);
 
 enum drain_kind { DRAIN_DISCARD, DRAIN_PROBE, DRAIN_MEASURE, DRAIN_STREAM };
 
+struct outline;
+
 struct drain {
     enum drain_kind kind;
     /* Is called before the page is emptied, and returns false to stop the command; or NULL. */
     bool (*on_chunk)(struct drain *drain);
-    bool is_reply_only;  /* No later command sees the changes, so a pop need not make them. */
-    bool has_overflowed; /* The reply is larger than a chunk. */
-    bool has_stopped;    /* The command was told to stop. */
-    size_t kept_size;    /* DISCARD keeps the first chunk, which effects/verbatim.c may read. */
+    struct outline *outline; /* for a write to fill in: outline.h; or NULL */
+    bool is_reply_only;      /* The write has been executed, so it must stop at result_fits. */
+    bool has_result;         /* The command has called result_fits. */
+    bool has_overflowed;     /* The reply is larger than a chunk. */
+    bool has_stopped;        /* The command was told to stop. */
+    size_t kept_size;        /* DISCARD keeps the first chunk, which effects/verbatim.c may read. */
     size_t drained_size;
     size_t open_count;      /* arrays between reply_open and reply_close */
     struct buf late_counts; /* from MEASURE: the lengths of the arrays that span chunks */

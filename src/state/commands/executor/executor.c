@@ -8,6 +8,7 @@
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/drain.h"
 #include "state/commands/executor/fork_notes.h"
+#include "state/commands/executor/outline.h"
 #include "state/commands/internal_call.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
@@ -92,6 +93,26 @@ static bool may_exceed_room(const struct store *store, const struct command *tra
         }
     }
     return false;
+}
+
+/* Whether the values that the replies of a light transaction hold could exceed the budget. Each
+ * write may leave a version of a string behind: reply_recorder.c. */
+static bool may_hold_too_much(const struct store *store, const struct command *transaction)
+{
+    const uint64_t count_max = growth_left(store) / 2 / VALUE_SIZE_MAX + HELD_FREE_VALUES / 2;
+    if (!store->budget.limits_held || count_max > LIGHT_COUNT_MAX) {
+        return false;
+    }
+    struct reader commands = reader_of(transaction->commands);
+    uint64_t count = 0;
+    bool has_read = false;
+    for (struct command one; command_next(&commands, &one);) {
+        count +=
+            has_read && command_has(&one, ROW_DENYOOM) && !operation_has(one.operation, IS_TRIVIAL);
+        has_read =
+            has_read || (one.options & OPTION_RETURN) != 0 || !operation_is_write(one.operation);
+    }
+    return count > count_max;
 }
 
 /* Whether a call may find out that its reply is too large after it has changed something. */
@@ -307,47 +328,44 @@ void executor_write(struct store *store, const struct command *command, struct r
 void executor_drained(struct store *store, const struct command *command, struct drain *drain,
                       struct reply *reply)
 {
+    const bool is_read = !operation_is_write(command->operation);
     const size_t room = store->room;
     store->room = DRAIN_ROOM;
     store->drain = drain;
+    store->scratch_max = is_read ? least(growth_left(store), DRAIN_ROOM) + RESERVED_SCRATCH : 0;
     executor_one(store, command, reply);
+    (void)outline_update(store);
+    store->scratch_max = 0;
+    store->lacks_scratch = false;
     store->drain = NULL;
     store->room = room;
+    if (is_read && drain->has_overflowed) {
+        reply->status = 0;
+    }
 }
 
 void executor_discarded(struct store *store, const struct command *command, struct reply *reply)
 {
-    const bool is_read = !operation_is_write(command->operation);
-    struct drain drain = {.kind = is_read ? DRAIN_PROBE : DRAIN_DISCARD};
+    struct drain drain = {.kind =
+                              operation_is_write(command->operation) ? DRAIN_DISCARD : DRAIN_PROBE};
     struct loans *loans = store->loans;
     store->loans = NULL;
-    store->scratch_max = is_read ? least(growth_left(store), DRAIN_ROOM) + RESERVED_SCRATCH : 0;
     executor_drained(store, command, &drain, reply);
-    store->scratch_max = 0;
-    store->lacks_scratch = false;
     store->loans = loans;
-    const bool is_probed = is_read && drain.has_overflowed;
-    *reply = (struct reply){.status = is_probed ? 0 : reply->status,
-                            .revision = reply->revision,
-                            .count = reply->count};
+    *reply =
+        (struct reply){.status = reply->status, .revision = reply->revision, .count = reply->count};
 }
 
 void executor_continue(struct store *store, const struct command *command, struct reply *reply)
 {
     const bool is_write = operation_is_write(command->operation);
-    struct buf encoded = {0};
-    command_encode_into_batch(command, &encoded);
     buf_clear(&store->replies);
-    const uint64_t number = continuation_begin(store, buf_slice(&encoded), is_write);
-    buf_done(&encoded);
+    struct reply_recorder *recorder = recorder_new(store, slice_of(NULL, 0), is_write);
     *reply = (struct reply){0};
-    if (is_write) {
-        store->work.shared = executor_single_work(store);
-        executor_discarded(store, command, reply);
-    }
-    if (!reply_exceeds_limit(reply)) {
-        continuation_refer(store, number, reply);
-    }
+    store->work.shared = executor_single_work(store);
+    recorder_execute(recorder, store, command, reply);
+    reply->status = reply_exceeds_limit(reply) ? reply->status : 0;
+    recorder_finish(recorder, store, reply);
 }
 
 /* ---- entries ---- */
@@ -366,7 +384,7 @@ static __attribute__((noinline)) void
 run_transaction(struct store *store, const struct command *batch, struct reply *reply)
 {
     const bool limits_growth = may_exceed_budget(store, batch);
-    if (!limits_growth && !may_exceed_room(store, batch)) {
+    if (!limits_growth && !may_exceed_room(store, batch) && !may_hold_too_much(store, batch)) {
         batch_execute(store, batch, reply);
         return;
     }

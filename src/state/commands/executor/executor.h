@@ -44,7 +44,8 @@ void executor_write(struct store *store, const struct command *command, struct r
 /* The same for any command of a batch: a write, a read or a guard. */
 void executor_one(struct store *store, const struct command *command, struct reply *reply);
 
-/* The same with a drain in place of the limit on the reply's size. */
+/* The same with a drain that discards the reply to a write, or that probes a read. A read whose
+ * reply overflows has the status 0. */
 void executor_drained(struct store *store, const struct command *command, struct drain *drain,
                       struct reply *reply);
 

@@ -1,5 +1,6 @@
 /* Reads the arguments that several commands of streams have, and writes what several return. */
 #include "state/commands/admin/follow.h"
+#include "state/commands/executor/outline.h"
 #include "state/commands/large/large_elements.h"
 #include "state/commands/stream/stream_commands.h"
 
@@ -320,18 +321,10 @@ void put_id(struct store *store, struct stream_id id)
     reply_put_bytes(&store->page, slice_of(from, (size_t)(end - from)));
 }
 
-void put_entry_reply(struct store *store, const struct stream *stream,
-                     const struct stream_entry *entry)
-{
-    put_entry_with(store, stream, entry, 0);
-}
-
-void put_entry_with(struct store *store, const struct stream *stream,
-                    const struct stream_entry *entry, size_t more)
+static void put_id_and_fields(struct store *store, const struct stream *stream,
+                              const struct stream_entry *entry)
 {
     struct stream_entry rest = *entry;
-    note_new_work(store, WORK_ELEMENT + entry->field_count * 2 * WORK_ELEMENT_READ);
-    (void)reply_put_many(&store->page, VALUE_ARRAY, 2 + more);
     put_id(store, entry->id);
     (void)reply_put_many(&store->page, VALUE_ARRAY, 2 * entry->field_count);
     for (uint64_t i = 0; i < entry->field_count; i++) {
@@ -347,6 +340,37 @@ void put_entry_with(struct store *store, const struct stream *stream,
             put_element_value(store, stream_entry_large_value(stream, &rest));
         }
     }
+}
+
+void put_entry_reply(struct store *store, const struct stream *stream,
+                     const struct stream_entry *entry)
+{
+    put_entry_with(store, stream, entry, 0);
+}
+
+void put_entry_with(struct store *store, const struct stream *stream,
+                    const struct stream_entry *entry, size_t more)
+{
+    note_new_work(store, WORK_ELEMENT + entry->field_count * 2 * WORK_ELEMENT_READ);
+    (void)reply_put_many(&store->page, VALUE_ARRAY, 2 + more);
+    outline_open(store);
+    put_id_and_fields(store, stream, entry);
+    outline_close(store, stream->collection.key, slice_of(&entry->id, sizeof entry->id));
+}
+
+static void put_outlined_entry(struct store *store, struct slice key, struct slice name)
+{
+    struct stream stream;
+    struct stream_id id;
+    struct stream_entry entry;
+    memcpy(&id, name.data, sizeof id);
+    CHECK(read_stream(store, key, &stream) && stream_find(&stream, id, &entry));
+    put_id_and_fields(store, &stream, &entry);
+}
+
+void outline_entries(struct store *store)
+{
+    outline_begin(store, put_outlined_entry);
 }
 
 uint64_t put_entries(struct store *store, const struct stream *stream, struct stream_id from,

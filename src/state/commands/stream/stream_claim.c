@@ -255,6 +255,7 @@ static void claim(struct store *store, struct reader *arguments, struct claims *
         claims->has_changed = true;
     }
     event_rename(&store->map, NULL);
+    outline_entries(store);
     const size_t at = reply_open(store, VALUE_ARRAY);
     while (ids.left > 0 && !claims->is_full) {
         claim_one(store, claims, &options, next_checked_id(&ids));
@@ -388,6 +389,7 @@ static void put_autoclaim_reply(struct store *store, const struct claims *claims
 static void autoclaim(struct store *store, struct claims *claims, struct stream_id from,
                       uint64_t count)
 {
+    outline_entries(store);
     (void)reply_put_many(&store->page, VALUE_ARRAY, 3);
     claims->is_dry_run = true;
     put_id(store, claim_from(store, claims, from, count));

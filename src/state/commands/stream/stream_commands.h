@@ -67,6 +67,9 @@ bool xreadgroup_has_claim(struct reader arguments);
 bool read_stream(struct store *store, struct slice key, struct stream *ret_stream);
 bool open_stream(struct store *store, struct slice key, struct stream *ret_stream);
 
+/* Begins the reply of a write that returns entries: executor/outline.h. */
+void outline_entries(struct store *store);
+
 /* Finds the group, or puts NOGROUP and returns false. */
 bool require_group(struct store *store, const struct stream *stream, struct slice key,
                    struct slice name, struct stream_group *ret_group);

@@ -329,9 +329,8 @@ static uint64_t names_work(const struct store *store, const struct read_request 
     return executor_has_budget(store) ? request->streams * size * WORK_NAME_BYTE : 0;
 }
 
-/* Returns how many entries may become pending in each of so many streams. Streaming a reply
- * executes the command again, which must deliver the same entries. So this depends only on the
- * data, while growth_left also counts copied nodes. */
+/* Returns how many entries may become pending in each of so many streams. Released log entries
+ * rely on this not using growth_left, which also counts copied nodes. */
 static uint64_t pending_max(const struct store *store, size_t streams)
 {
     const uint64_t left = minus(store->budget.weight_max, map_weight(&store->map));
@@ -451,6 +450,7 @@ void execute_xreadgroup(struct store *store, struct reader *arguments, struct re
         if (may_fail_late) {
             savepoint_begin(&savepoint, &store->map);
         }
+        outline_entries(store);
         read_streams(store, request, reply);
         if (may_fail_late) {
             (reply->status == 0 ? savepoint_release : savepoint_rollback)(&savepoint, &store->map);
