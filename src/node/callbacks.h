@@ -14,8 +14,11 @@
 struct admin_request;
 struct caller;
 struct kvapp_node;
+struct loans;
 struct peers;
 struct request;
+
+enum { AHEAD_PENDING = 1, AHEAD_UNNEEDED = 2 }; /* see send_ahead */
 
 struct node_callbacks {
     /* The node has failed: ends all requests and closes everything. */
@@ -40,6 +43,10 @@ struct node_callbacks {
     bool (*forward)(const struct request *request, struct slice command, const uint64_t *users);
     bool (*forward_admin)(const struct request *request, const struct admin_request *admin);
     void (*release_scripts)(struct kvapp_node *node); /* forward_release_scripts */
+    /* Sends the reply to a forwarded script, and its loans, to the client's server. Call it again
+     * in later turns while it returns AHEAD_PENDING, or cancel with NULL for `request`. After 0 or
+     * AHEAD_UNNEEDED the effects may be logged. Fails with KV_ERR_BUSY or KV_ERR_FULL. */
+    int (*send_ahead)(struct kvapp_node *node, const struct request *request, struct loans *loans);
     /* Whether this server has forwarded the request in an entry, and waits for its reply. */
     bool (*has_forwarded)(const struct kvapp_node *node, struct slice payload);
     /* An entry of kind ENTRY_FORWARDED is applied: answers the client if it is connected to this

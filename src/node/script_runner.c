@@ -15,7 +15,7 @@
  * next turn. Meanwhile the server sends heartbeats, answers reads and receives requests, but
  * proposes no other write. If an entry comes in between nevertheless, as at a change of members,
  * the script is cancelled, and begins again. The same holds while large changes are logged in
- * parts.
+ * parts. Writes also wait while a large reply is sent to a follower (peers/replies_ahead.h).
  *
  * Many short scripts pause between two requests instead, and continue in the next turn, while the
  * entries so far are replicated. So each write batch has a result to adopt (script_results.h).
@@ -54,7 +54,9 @@ struct script_runner {
     bool is_between;      /* It has paused between two requests, and needs no entry applied. */
     bool may_pause;       /* The script is still queued, so the next batch continues it. */
     bool has_grown;       /* The script has needed more than MEMORY_MIN bytes. */
+    bool is_sending;      /* It waits until the client's server has the reply. */
     struct script_state state;
+    struct loans loans;  /* in the reply to the running request */
     struct slice script; /* the script that runs; invalid once it has ended or failed */
     struct buf copy;     /* holds `script`, unless the caller keeps its bytes */
     struct buf entries;  /* the commands that it logs, each with its size */
@@ -72,6 +74,13 @@ static void stage(struct script_runner *runner, struct request request)
 {
     struct kvapp_node *node = runner->node;
     struct caller *caller = request.caller;
+    if (runner->entries.size == 0) {
+        buf_put_sized(&runner->entries, command_encoded_purge());
+        fork_result_note_purge(runner->state.kv);
+        if (runner->state.messages.size == 0) {
+            request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
+        }
+    }
     const struct slice messages =
         runner->host.stage_messages(node, &runner->state.messages, &request);
     struct reader entries = reader_of(buf_slice(&runner->entries));
@@ -82,6 +91,10 @@ static void stage(struct script_runner *runner, struct request request)
                       entries.left > 0 ? NULL : &request);
         caller->write_index = runner->next_index;
         runner->next_index++;
+    }
+    if (!list_empty(&runner->loans.lent)) {
+        loans_hand_over(&runner->loans);
+        node->machine.lent_index = runner->next_index - 1;
     }
 }
 
@@ -121,6 +134,39 @@ static bool log_upload(struct script_runner *runner)
     }
     buf_done(&encoded);
     return goes_on;
+}
+
+/* Lets the client's server have the reply before the effects are logged. Returns as send_ahead
+ * does, but never AHEAD_PENDING. */
+static int send_reply(struct script_runner *runner, const struct request *request)
+{
+    struct kvapp_node *node = runner->node;
+    if (request->tag == 0 || (runner->entries.size == 0 && runner->state.messages.size == 0)) {
+        return AHEAD_UNNEEDED;
+    }
+    int status = node->shared.callbacks->send_ahead(node, request, &runner->loans);
+    while (status == AHEAD_PENDING) {
+        runner->is_sending = true;
+        status = node->shared.callbacks->send_ahead(node, pause_logging(runner) ? request : NULL,
+                                                    &runner->loans);
+    }
+    runner->is_sending = false;
+    return status;
+}
+
+/* Fails a request after send_reply. It cannot run again under the same tag, because the client's
+ * server may have a part of this reply. */
+static void fail_undelivered(const struct request *request, bool lacks_memory)
+{
+    const struct result result = {
+        .reply.status = lacks_memory ? KV_ERR_FULL : KV_ERR_BUSY,
+        .sentence = lacks_memory ? "this server has no memory for the reply, so the script's "
+                                   "changes were discarded: send it to the leader, or add memory"
+                                 : "the reply did not reach this server in time, so the script's "
+                                   "changes were discarded: try again",
+        .is_out_of_memory = lacks_memory,
+    };
+    request_finish(request, &result);
 }
 
 /* Sets runner->script to the first script of the queue, or to the request in its upload. Fails the
@@ -241,7 +287,15 @@ static bool run(struct script_runner *runner, struct request request)
     const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
                            (refusal != NULL && !is_first) ||
                            script_needs_level(node, buf_slice(entries));
-    const bool has_parts = !must_wait && log_upload(runner);
+    const int delivery =
+        must_wait || refusal != NULL ? AHEAD_UNNEEDED : send_reply(runner, &request);
+    const bool has_parts = !must_wait && delivery >= 0 && log_upload(runner);
+    if (delivery < 0 || (delivery == 0 && runner->state.is_cancelled)) {
+        request_queue_take(&node->proposer.scripts);
+        runner->host.end(node, &runner->state, false);
+        fail_undelivered(&request, delivery == KV_ERR_FULL);
+        return false;
+    }
     if (must_wait || runner->state.is_cancelled) {
         /* It stays in the queue. */
         runner->host.end(node, &runner->state, false);
@@ -264,13 +318,6 @@ static bool run(struct script_runner *runner, struct request request)
     }
     if (script_effects_rejected(node, &request, buf_slice(entries), runner->state.messages.size)) {
         return false; /* The state has changes that will not be logged. */
-    }
-    if (entries->size == 0) {
-        buf_put_sized(entries, command_encoded_purge());
-        fork_result_note_purge(runner->state.kv);
-        if (runner->state.messages.size == 0) {
-            request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
-        }
     }
     runner->answers_size += request.prepared->size;
     stage(runner, request);
@@ -322,6 +369,7 @@ static void run_all(void *context)
         keep_result(runner);
     }
     script_state_done(&runner->state);
+    loans_end_from(&runner->loans, 0); /* of a script that was not logged */
     buf_clear(&runner->copy);
     buf_clear(&runner->entries);
     buf_shrink(&runner->copy, KEPT_SIZE);
@@ -406,8 +454,10 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
         budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);
     }
     kv_fork_limit(state->kv, &budget);
-    kv_store(state->kv)->loans = &node->machine.loans;
     state->upload.id = io_random(node->io);
+    runner->loans.server = node->config.id;
+    runner->loans.next_number = LOAN_OF_SCRIPT | state->upload.id >> 2;
+    kv_store(state->kv)->loans = &runner->loans;
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
     fork_result_prepare(state->kv, node->machine.kv);
@@ -440,13 +490,9 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
     } else {
         begin(runner, time_ms);
     }
-    if (runner->state.time.used_us > 1000 * 1000) {
-        /* The replies of a long transaction may have loans, which must not expire meanwhile. */
-        node->machine.loans.aged_ms = node->machine.turn_ms;
-    }
     const uint64_t count = runner->next_index - first;
     /* No entry will wake the node for a script that goes on, or for those after a rejected one. */
-    node->shared.more_work = node->shared.more_work || runner->is_running || count == 0;
+    node->shared.more_work |= !runner->is_sending && (runner->is_running || count == 0);
     node->proposer.is_script_running = runner->is_running;
     request_queue_tidy(&node->proposer.scripts);
     return count;
@@ -523,6 +569,7 @@ void script_runner_start(struct kvapp_node *node, struct script_host host)
     node->scripts = memory_new(1, sizeof *node->scripts);
     node->scripts->node = node;
     node->scripts->host = host;
+    loans_init_for(&node->scripts->loans, &node->machine.loans);
     host.interpreter->guard = (struct memory_guard){has_room, node->scripts, MEMORY_MIN};
 }
 
@@ -533,6 +580,7 @@ void script_runner_stop(struct kvapp_node *node)
     if (runner->fiber != NULL) {
         fiber_free(runner->fiber);
     }
+    loans_done(&runner->loans);
     buf_done(&runner->copy);
     buf_done(&runner->entries);
     free(runner);

@@ -11,6 +11,7 @@ enum {
     READ_ALLOCATION_MAX = 16 * 1024 * 1024, /* largest allocation from the reserve */
     READ_REPLY_MAX = 4 * 1024 * 1024,       /* and the most by which a reply grows then */
     READ_WAIT_MS = 10 * 1000,               /* how long another read may wait for memory */
+    FROZEN_MS = 1000,                       /* by which a turn is later than any timer */
     LAST_BUDGET = 1000 * 1000 * 1000,       /* when the server ends: up to two seconds */
 };
 
@@ -70,8 +71,11 @@ void state_machine_begin_turn(struct state_machine *machine)
     machine->pauser.budget =
         machine->shared->config->timing.paced ? INT64_MAX : machine->turn_budget;
     machine->has_figures = false;
-    if (machine->present != STATE_CALL_NONE && machine->missing == 0) {
-        machine->busy_ms += shared_now_ms(machine->shared) - machine->turn_ms;
+    const uint64_t passed_ms = shared_now_ms(machine->shared) - machine->turn_ms;
+    const bool was_frozen = machine->turn_ms != 0 &&
+                            passed_ms > FROZEN_MS + machine->shared->config->timing.election_max_ms;
+    if (was_frozen || (machine->present != STATE_CALL_NONE && machine->missing == 0)) {
+        machine->busy_ms += passed_ms;
     }
     machine->turn_ms = shared_now_ms(machine->shared);
     if (machine->loans.server == 0) {
@@ -83,6 +87,8 @@ void state_machine_begin_turn(struct state_machine *machine)
         /* The loans of a paused call have no reader yet. */
         loans_renew(&machine->loans, machine->loans.first_number, UINT64_MAX);
     }
+    machine->loans.awaits_commit =
+        machine->lent_index != 0 && kv_applied_index(machine->kv) < machine->lent_index;
     if (!loans_step(&machine->loans, machine->turn_ms)) {
         machine->shared->more_work = true;
     }

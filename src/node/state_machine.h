@@ -42,12 +42,13 @@ struct state_machine {
     struct fiber *fiber;
     struct memory_reserve reserve;
     struct loans loans;
+    uint64_t lent_index;     /* the last entry of a script whose reply has loans here */
     bool has_figures;        /* kv_keep_figures was called in this turn. */
     enum state_call present; /* the call that has paused */
     bool has_returned;       /* It only waits for watchdog_end_alarm. */
     bool is_query;           /* The newest call is a query. */
     uint64_t turn_ms;        /* when the last turn began */
-    uint64_t busy_ms;        /* how long all calls together have taken more than a turn */
+    uint64_t busy_ms;        /* how long calls have taken more than a turn, or no turn came */
 
     size_t missing; /* bytes that could not be allocated, 0: there is enough memory */
     uint64_t missing_since_ms;
@@ -92,7 +93,8 @@ bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply)
 void state_machine_end_loans(struct state_machine *machine);
 
 /* The time for deadlines of requests. It stands still while a command takes longer than a turn,
- * since the requests behind it wait for that command, and not for another server. */
+ * since the requests behind it wait for that command, and not for another server. It also
+ * stands still while the process is frozen: its requests may well have been executed meanwhile. */
 uint64_t state_machine_request_ms(const struct state_machine *machine);
 
 /* Whether the present call waits for memory, so that this server cannot lead. */

@@ -176,6 +176,9 @@ static void end(struct kvapp_node *node, struct forwarded *forwarded, const stru
         client.prepared = memory_new(1, sizeof *client.prepared);
         buf_move(client.prepared, &parts);
     }
+    if (forwarded->ahead != NULL) {
+        replies_ahead_end(forwarded->ahead, &client, result->reply.status == 0);
+    }
     *forwarded = (struct forwarded){0};
     node->peers->forwards.free_slots[node->peers->forwards.free_count++] =
         (uint32_t)(forwarded - node->peers->forwards.slots);
@@ -184,8 +187,7 @@ static void end(struct kvapp_node *node, struct forwarded *forwarded, const stru
     buf_done(&parts);
 }
 
-/* Returns the request with this tag. NULL: it has ended already, or an earlier process sent it. */
-static struct forwarded *find(const struct kvapp_node *node, uint64_t tag)
+struct forwarded *forward_find(const struct kvapp_node *node, uint64_t tag)
 {
     const struct forwards *forwards = &node->peers->forwards;
     const size_t slot = tag & (SLOTS_MAX - 1);
@@ -249,7 +251,7 @@ int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice p
     if (response.tag == 0) {
         forward_extend(node, from, state_machine_request_ms(&node->machine) + TIMEOUT_MS);
     }
-    struct forwarded *forwarded = find(node, response.tag);
+    struct forwarded *forwarded = forward_find(node, response.tag);
     if (forwarded == NULL || forwarded->to != from) {
         return 0;
     }
@@ -315,7 +317,8 @@ static bool leader_answers(struct kvapp_node *node, const struct forwarded *forw
 bool forward_is_pending(const struct kvapp_node *node, struct slice payload)
 {
     struct forwarded_command logged;
-    return forwarded_command_decode(payload, &logged) == 0 && find(node, logged.tag) != NULL;
+    return forwarded_command_decode(payload, &logged) == 0 &&
+           forward_find(node, logged.tag) != NULL;
 }
 
 const struct caller *forward_applied(struct kvapp_node *node, struct slice payload,
@@ -323,7 +326,7 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
 {
     struct forwarded_command logged;
     CHECK(forwarded_command_decode(payload, &logged) == 0);
-    struct forwarded *forwarded = find(node, logged.tag);
+    struct forwarded *forwarded = forward_find(node, logged.tag);
     if (forwarded == NULL) {
         return NULL;
     }
@@ -336,7 +339,8 @@ const struct caller *forward_applied(struct kvapp_node *node, struct slice paylo
         forward_take_own_reply(node, forwarded, reply);
         request_note(&forwarded->client, STEP_APPLIED, node->config.id);
         end_applied(node, forwarded);
-    } else if (forwarded->client.is_script && reply->status == 0 && logged.answer.size == 0) {
+    } else if (forwarded->client.is_script && reply->status == 0 && logged.answer.size == 0 &&
+               forwarded->ahead == NULL) {
         forwarded->is_applied = true; /* The leader knows the answer. */
     } else if ((may_be_held(logged.command) || forwarded->client.is_traced) &&
                leader_answers(node, forwarded)) {
@@ -357,7 +361,7 @@ void forward_release_scripts(struct kvapp_node *node)
 {
     struct forwards *forwards = &node->peers->forwards;
     for (size_t i = 0; i < forwards->kept_script_count && i < KEPT_SCRIPTS_MAX; i++) {
-        struct forwarded *forwarded = find(node, forwards->kept_scripts[i]);
+        struct forwarded *forwarded = forward_find(node, forwards->kept_scripts[i]);
         if (forwarded != NULL) {
             request_note(&forwarded->client, STEP_APPLIED, node->config.id);
             end_applied(node, forwarded);
@@ -546,7 +550,10 @@ static void cap_deadlines(struct kvapp_node *node)
     uint64_t deadline_ms = state_machine_request_ms(&node->machine) + DEPOSED_TIMEOUT_MS;
     for (size_t i = 0; i < node->peers->forwards.capacity; i++) {
         struct forwarded *forwarded = &node->peers->forwards.slots[i];
-        if (forwarded->tag != 0 && node->core.leader != 0 && forwarded->to != node->core.leader) {
+        const bool is_of_leader = forwarded->client.caller == &node->peers->forwards.ahead.caller &&
+                                  node->core.role == RAFT_LEADER;
+        if (forwarded->tag != 0 && node->core.leader != 0 && forwarded->to != node->core.leader &&
+            !is_of_leader) {
             give_up_leader(node, forwarded, deadline_ms);
         }
     }
@@ -584,5 +591,6 @@ void forwards_start(struct kvapp_node *node, uint64_t random)
     forwards->caller.has_many_clients = true;
     caller_init(&forwards->markers_caller, node, on_marker_result);
     forward_admin_start(node);
+    replies_ahead_start(node);
     forwards->next_count = (random >> SLOT_BITS) / 2 + 1;
 }

@@ -6,6 +6,7 @@
 
 #include "node/request.h"
 #include "peers/messages.h"
+#include "peers/replies_ahead.h"
 #include "protocol/native/frame.h"
 
 struct admin_request;
@@ -23,7 +24,8 @@ struct forwarded {
     uint64_t held_revision; /* not 0: the leader has answered, and this entry is not applied here */
     struct buf
         reply; /* of the log or of the leader, encoded; empty: this server does not know it */
-    struct buf parts; /* of the data of a response that is larger than a frame */
+    struct buf parts;          /* of the data of a response that is larger than a frame */
+    struct reply_ahead *ahead; /* of a script; or NULL */
     uint64_t deadline_ms;
     uint32_t level; /* not 0: not sent, since the leader does not understand this feature level */
 };
@@ -61,6 +63,7 @@ struct forwards {
     /* The tags of the newest scripts whose replies this server has kept, as a ring. */
     uint64_t kept_scripts[KEPT_SCRIPTS_MAX];
     size_t kept_script_count;
+    struct ahead_sender ahead;
 };
 
 void forwards_start(struct kvapp_node *node, uint64_t random);
@@ -91,6 +94,9 @@ static inline bool forward_send(const struct request *client, struct slice comma
 {
     return forward_send_checked(client, command, NULL);
 }
+
+/* Returns the request with this tag. NULL: it has ended already, or an earlier process sent it. */
+struct forwarded *forward_find(const struct kvapp_node *node, uint64_t tag);
 
 int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice payload);
 

@@ -3,7 +3,8 @@
  * (state/commands/large/loans.h). They would be lost with the leader while the client reads. So the
  * follower waits until it has applied the entry, uses its own reply, and ends the leader's loans.
  *
- * A continued reply (state/commands/executor/continuation.h) is always the follower's own.
+ * A continued reply (state/commands/executor/continuation.h) is always the follower's own. The
+ * loans of a script are sent to the follower: replies_ahead.h.
  */
 #include "peers/forward.h"
 
@@ -95,8 +96,8 @@ static struct reply kept_reply(const struct forwarded *forwarded)
 bool forward_prefers_own_reply(struct kvapp_node *node, struct forwarded *forwarded,
                                const struct reply *of_leader)
 {
-    if (!of_leader->is_continued &&
-        (forwarded->client.is_script || !may_have_loans(of_leader) || reads_need_leader(node))) {
+    if (!of_leader->is_continued && (forwarded->client.is_script || !may_have_loans(of_leader) ||
+                                     forwarded->client.is_behind)) {
         return false;
     }
     if (forwarded->is_applied) {

@@ -91,6 +91,9 @@ int forward_take_request(struct kvapp_node *node, uint64_t from, struct slice pa
     if (err == 0 && request.command.size > 0 && request.command.data[0] == FORWARD_LOAN) {
         return send_piece(node, from, &request);
     }
+    if (err == 0 && request.command.size > 0 && request.command.data[0] == FORWARD_AHEAD) {
+        return replies_ahead_take(node, from, request.tag, request.command);
+    }
     if (err == 0 && request.command.size > 0 && request.command.data[0] == FORWARD_ADMIN) {
         return forward_take_admin(node, from, request.tag, request.command);
     }

@@ -17,6 +17,7 @@ peers_lib = static_library(
     'outbound.c',
     'peers.c',
     'replace_lost.c',
+    'replies_ahead.c',
     'reports.c',
     'snapshot_receive.c',
     'snapshot_send.c',

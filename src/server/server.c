@@ -191,6 +191,7 @@ static const struct node_callbacks callbacks = {
     .forward = forward_send_checked,
     .forward_admin = forward_admin,
     .release_scripts = forward_release_scripts,
+    .send_ahead = replies_ahead_send,
     .has_forwarded = forward_is_pending,
     .on_forwarded_applied = forward_applied,
     .measure_clients = measure_clients,

@@ -23,6 +23,7 @@ enum feature_level {
     LEVEL_SMALL_DISKS = 8,   /* A member reports that its disk limits a cache. */
     LEVEL_QUARANTINE = 8,    /* ENTRY_DECISION, and the reports of quarantine/quarantine.h */
     LEVEL_READ_TERMS = 9,    /* A request for the read index has the follower's term. */
+    LEVEL_AHEAD = 10,        /* A script's reply precedes its effects: peers/replies_ahead.h. */
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };

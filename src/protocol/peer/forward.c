@@ -102,6 +102,33 @@ int loan_question_decode(struct slice command, struct loan_question *ret_questio
     return 0;
 }
 
+void ahead_chunk_encode(const struct ahead_chunk *chunk, struct buf *out)
+{
+    buf_put_u8(out, FORWARD_AHEAD);
+    buf_put_u64(out, chunk->tag);
+    buf_put_u64(out, chunk->size);
+    buf_put_u64(out, chunk->offset);
+    buf_put_u64(out, chunk->loan);
+    buf_append_slice(out, chunk->bytes);
+}
+
+int ahead_chunk_decode(struct slice command, struct ahead_chunk *ret_chunk)
+{
+    struct reader reader = reader_of(command);
+    const bool is_chunk = reader_u8(&reader) == FORWARD_AHEAD;
+    struct ahead_chunk chunk = {.tag = reader_u64(&reader)};
+    chunk.size = reader_u64(&reader);
+    chunk.offset = reader_u64(&reader);
+    chunk.loan = reader_u64(&reader);
+    chunk.bytes = reader_bytes(&reader, reader.left);
+    if (!is_chunk || reader.failed || chunk.bytes.size == 0 || chunk.offset > chunk.size ||
+        chunk.bytes.size > chunk.size - chunk.offset) {
+        return KV_ERR_MALFORMED;
+    }
+    *ret_chunk = chunk;
+    return 0;
+}
+
 bool forward_response_split(struct forward_response *response, struct forward_response *ret_part)
 {
     const struct slice data = response->reply.data;

@@ -20,6 +20,11 @@
  *
  *     FORWARD_LOAN u8 │ number u64 │ last u64 │ offset u32 │ size u32
  *
+ * With FORWARD_AHEAD the leader sends a chunk of a script's reply before it logs the effects
+ * (peers/replies_ahead.h). The response confirms it with the status 0.
+ *
+ *     FORWARD_AHEAD u8 │ tag u64 │ size u64 │ offset u64 │ loan u64 │ bytes
+ *
  * Behind the byte FORWARD_ADMIN stands the payload of an operator's request (admin.h). A reply
  * without an error has the payload of the response as its data.
  */
@@ -31,7 +36,7 @@
 #include "state/commands/command.h"
 
 /* No operation of the store has these numbers, and no script. */
-enum { FORWARD_ADMIN = 240, FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
+enum { FORWARD_ADMIN = 240, FORWARD_AHEAD = 248, FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
 
 enum { LOAN_PIECE_MAX = LIMIT(256 * 1024, 2048) };
 
@@ -40,6 +45,14 @@ struct loan_question {
     uint64_t last; /* The question also renews the loans from `number` to this one. */
     uint32_t offset;
     uint32_t size; /* at most LOAN_PIECE_MAX; may be 0 */
+};
+
+struct ahead_chunk {
+    uint64_t tag;    /* of the request with the script */
+    uint64_t size;   /* of all chunks together */
+    uint64_t offset; /* the size of the earlier ones */
+    uint64_t loan; /* the number of the loan that the bytes continue; 0: they continue the reply */
+    struct slice bytes;
 };
 
 struct forward_request {
@@ -68,6 +81,9 @@ int forward_response_decode(struct slice payload, struct forward_response *ret_r
 
 void loan_question_encode(const struct loan_question *question, struct buf *out);
 int loan_question_decode(struct slice command, struct loan_question *ret_question);
+
+void ahead_chunk_encode(const struct ahead_chunk *chunk, struct buf *out);
+int ahead_chunk_decode(struct slice command, struct ahead_chunk *ret_chunk);
 
 /* Takes the first part off a response that does not fit a frame. Returns false if it fits. */
 bool forward_response_split(struct forward_response *response, struct forward_response *ret_part);

@@ -12,7 +12,7 @@ foreach file : [
     'clients/test_large_strings.py', 'clients/test_newer.py', 'clients/test_pipelines.py',
     'clients/test_large_replies.py', 'clients/test_request_jobs.py',
     'clients/test_long_pipelines.py',
-    'clients/test_draining.py',
+    'clients/test_draining.py', 'clients/test_reply_delivery.py', 'clients/test_reply_memory.py',
     'clients/test_reclaim.py', 'clients/test_scaling.py', 'clients/test_sentinel.py',
     'clients/test_work.py',
     'test_admin.py', 'test_connections.py', 'test_databases.py', 'test_differential.py',

@@ -757,6 +757,26 @@ static void a_question_for_a_loan_that_is_cut_or_asks_too_much_is_malformed(void
     buf_done(&bytes);
 }
 
+static void a_chunk_of_a_reply_must_lie_within_the_whole(void **state)
+{
+    (void)state;
+    struct ahead_chunk chunk = {
+        .tag = 7, .size = 10, .offset = 7, .loan = 3, .bytes = slice_of_string("abc")};
+    struct ahead_chunk decoded = {0};
+    struct buf bytes = {0};
+    ahead_chunk_encode(&chunk, &bytes);
+    assert_int_equal(ahead_chunk_decode(buf_slice(&bytes), &decoded), 0);
+    assert_memory_equal(&decoded, &chunk, offsetof(struct ahead_chunk, bytes));
+    assert_true(slice_equal(decoded.bytes, chunk.bytes));
+    for (size_t size = 0; size <= bytes.size - chunk.bytes.size; size++) {
+        assert_int_equal(ahead_chunk_decode(slice_of(bytes.data, size), &decoded),
+                         KV_ERR_MALFORMED);
+    }
+    buf_put_u8(&bytes, 'd');
+    assert_int_equal(ahead_chunk_decode(buf_slice(&bytes), &decoded), KV_ERR_MALFORMED);
+    buf_done(&bytes);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -784,6 +804,7 @@ int main(void)
         cmocka_unit_test(reads_that_contradict_themselves_are_malformed),
         cmocka_unit_test(runs_that_do_not_add_up_are_malformed),
         cmocka_unit_test(a_question_for_a_loan_that_is_cut_or_asks_too_much_is_malformed),
+        cmocka_unit_test(a_chunk_of_a_reply_must_lie_within_the_whole),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -8,7 +8,7 @@
  *
  * So a client needs three pieces of memory at most, however slowly it reads. If the server that has
  * the loan dies, the reply cannot be completed, and the connection is closed. A follower therefore
- * uses its own loans where it can: see large_replies_expected and peers/forward_loans.c.
+ * has its own loans for every write: see peers/forward_loans.c and peers/replies_ahead.h.
  */
 #include "base/memory.h"
 #include "front/front.h"
@@ -330,7 +330,7 @@ static bool serve(struct large_replies *all, struct large_reply *reply, uint64_t
     if (question.size == 0 && now_ms < reply->renewed_ms + RENEW_MS) {
         return false;
     }
-    if (reply->writer.loan.server == front_of(all->caller.node)->loans->server) {
+    if (loans_own(front_of(all->caller.node)->loans, &reply->writer.loan)) {
         read_here(reply, &question, now_ms);
         return true;
     }

@@ -53,11 +53,16 @@ static struct lent *lent_of(struct list *link)
     return CONTAINER_OF(link, struct lent, link);
 }
 
+static struct elements_garbage *garbage_of(struct loans *loans)
+{
+    return loans->server_loans != NULL ? &loans->server_loans->garbage : &loans->garbage;
+}
+
 static void end(struct loans *loans, struct lent *lent)
 {
     list_remove(&lent->link);
     hash_table_remove(&loans->numbers, &lent->by_number);
-    string_value_drop(&lent->string, &loans->garbage);
+    string_value_drop(&lent->string, garbage_of(loans));
     continuation_free(lent->continuation, &loans->garbage);
     free(lent);
 }
@@ -66,11 +71,13 @@ void loans_init(struct loans *loans)
 {
     *loans = (struct loans){0};
     list_init(&loans->lent);
+    list_init(&loans->of_scripts);
 }
 
 void loans_done(struct loans *loans)
 {
     size_t nodes = SIZE_MAX;
+    list_move(&loans->lent, &loans->of_scripts);
     loans_end_from(loans, 0);
     hash_table_done(&loans->numbers);
     (void)elements_free_step(&loans->garbage, &nodes);
@@ -154,22 +161,29 @@ bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size
     if (size > 0) {
         string_value_read(&string, from, size, buf_extend(out, size));
     }
-    string_value_drop(&string, &loans->garbage);
+    string_value_drop(&string, garbage_of(loans));
     return true;
 }
 
 void loans_renew(struct loans *loans, uint64_t first, uint64_t last)
 {
     struct lent *lent = find(loans, first);
-    for (struct list *at = lent == NULL ? &loans->lent : &lent->link;
-         at != &loans->lent && lent_of(at)->by_number.hash <= last; at = at->next) {
+    const struct list *head = (first & LOAN_OF_SCRIPT) != 0 ? &loans->of_scripts : &loans->lent;
+    for (struct list *at = lent == NULL ? NULL : &lent->link;
+         at != NULL && at != head && lent_of(at)->by_number.hash <= last; at = at->next) {
         lent_of(at)->unused_seconds = 0;
     }
 }
 
+bool loans_own(const struct loans *loans, const struct loan *loan)
+{
+    return loan->server == loans->server ||
+           ((loan->number & LOAN_OF_SCRIPT) != 0 && find(loans, loan->number) != NULL);
+}
+
 void loans_end(struct loans *loans, const struct loan *loan)
 {
-    struct lent *lent = loan->server == loans->server ? find(loans, loan->number) : NULL;
+    struct lent *lent = loans_own(loans, loan) ? find(loans, loan->number) : NULL;
     if (lent != NULL) {
         end(loans, lent);
     }
@@ -185,22 +199,81 @@ void loans_end_from(struct loans *loans, uint64_t first)
     }
 }
 
+static void age(struct loans *loans, struct list *list)
+{
+    for (struct list *at = list->next; at != list;) {
+        struct lent *lent = lent_of(at);
+        at = at->next;
+        if (++lent->unused_seconds > LOAN_SECONDS) {
+            end(loans, lent);
+        }
+    }
+}
+
 /* However long the server has stood still, loans become only a second older: their readers had no
  * chance to renew them. */
 bool loans_step(struct loans *loans, uint64_t now_ms)
 {
     if (now_ms - loans->aged_ms >= 1000) {
         loans->aged_ms = now_ms;
-        for (struct list *at = loans->lent.next; at != &loans->lent;) {
-            struct lent *lent = lent_of(at);
-            at = at->next;
-            if (++lent->unused_seconds > LOAN_SECONDS) {
-                end(loans, lent);
-            }
+        age(loans, &loans->lent);
+        if (!loans->awaits_commit) {
+            age(loans, &loans->of_scripts);
         }
     }
     size_t nodes = FREED_NODES;
     return loans->garbage.count == 0 || elements_free_step(&loans->garbage, &nodes);
+}
+
+/* ---- the loans of a script ---- */
+
+void loans_init_for(struct loans *loans, struct loans *server_loans)
+{
+    loans_init(loans);
+    loans->server_loans = server_loans;
+}
+
+void loans_hand_over(struct loans *loans)
+{
+    struct loans *to = loans->server_loans;
+    for (struct list *at; (at = list_pop(&loans->lent)) != NULL;) {
+        struct hash_node *node = &lent_of(at)->by_number;
+        hash_table_remove(&loans->numbers, node);
+        hash_table_insert(&to->numbers, node, node->hash);
+        list_push(&to->of_scripts, at);
+    }
+}
+
+struct loan loans_first(const struct loans *loans)
+{
+    const struct lent *lent = lent_of(loans->lent.next);
+    return (struct loan){
+        .server = loans->server, .number = lent->by_number.hash, .size = (uint32_t)lent->size};
+}
+
+uint64_t loans_size(const struct loans *loans)
+{
+    uint64_t size = 0;
+    for (struct list *at = loans->lent.next; at != &loans->lent; at = at->next) {
+        size += lent_of(at)->size;
+    }
+    return size;
+}
+
+bool loans_append(struct loans *loans, uint64_t number, struct slice bytes)
+{
+    struct lent *lent = find(loans, number);
+    if ((number & LOAN_OF_SCRIPT) == 0 ||
+        (lent == NULL ? 0 : lent->size) + bytes.size > STRING_SIZE_MAX) {
+        return false;
+    }
+    if (lent == NULL) {
+        lent = memory_new(1, sizeof *lent);
+        insert(loans, lent, number);
+    }
+    string_value_write(&lent->string, lent->size, bytes);
+    lent->size += bytes.size;
+    return true;
 }
 
 /* ---- forms ---- */

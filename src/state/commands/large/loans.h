@@ -8,6 +8,10 @@
  *
  * Loans are no part of the state, and outlive a state that a snapshot replaces. One ends when its
  * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
+ *
+ * The loans of a script's transaction are collected apart, and then handed over to the loans of the
+ * leader, or of the client's server (peers/replies_ahead.h). Their numbers have LOAN_OF_SCRIPT and
+ * are random, so they remain valid on another server.
  */
 #ifndef STATE_COMMANDS_LARGE_LOANS_H
 #define STATE_COMMANDS_LARGE_LOANS_H
@@ -19,6 +23,8 @@
 struct continuation;
 
 enum { LOAN_SIZE = 21, LOAN_SECONDS = 15 };
+
+static const uint64_t LOAN_OF_SCRIPT = UINT64_C(1) << 63;
 
 /* What the client gets. */
 enum loan_form {
@@ -41,8 +47,11 @@ bool loan_decode(struct slice bytes, struct loan *ret_loan);
 struct loans {
     uint64_t server;
     uint64_t next_number;
-    uint64_t first_number; /* of the request that is being executed */
-    struct list lent;      /* in the order of their numbers */
+    uint64_t first_number;      /* of the request that is being executed */
+    struct list lent;           /* in the order of their numbers */
+    struct list of_scripts;     /* those that were handed over, in the same order for each script */
+    bool awaits_commit;         /* These do not age, because a script's client is still waiting. */
+    struct loans *server_loans; /* see loans_init_for; or NULL */
     struct hash_table numbers;
     uint64_t aged_ms; /* when they last became a second older */
     struct elements_garbage garbage;
@@ -52,6 +61,22 @@ struct loans {
 
 void loans_init(struct loans *loans);
 void loans_done(struct loans *loans);
+
+/* Initializes a collection of loans that do not expire until loans_hand_over moves them to those of
+ * the server. It remains usable afterwards. */
+void loans_init_for(struct loans *loans, struct loans *server_loans);
+void loans_hand_over(struct loans *loans);
+
+/* For sending such a collection: its first loan, which must exist, and the size of all strings. */
+struct loan loans_first(const struct loans *loans);
+uint64_t loans_size(const struct loans *loans);
+
+/* For receiving it: appends bytes to a loan, which is created if necessary. Returns false if it
+ * would be too large, or the number is invalid. */
+bool loans_append(struct loans *loans, uint64_t number, struct slice bytes);
+
+/* Whether a loan can only be read here, and not from another server. */
+bool loans_own(const struct loans *loans, const struct loan *loan);
 
 /* Lends `size` bytes of a string, from `from` on. With NULL for `loans` nobody can read them. */
 struct loan loans_add(struct loans *loans, const struct string_value *string, size_t from,

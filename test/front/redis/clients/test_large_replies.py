@@ -1,4 +1,4 @@
-"""Replies of any size: they are streamed from a frozen state, by the server that has the client."""
+"""Replies of any size: they are streamed by the server that has the client."""
 
 import os
 import socket

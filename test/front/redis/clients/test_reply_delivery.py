@@ -1,0 +1,150 @@
+"""Data that a request has removed reaches its client, even if a server stops or is frozen."""
+
+import os
+import sys
+import time
+from typing import Any, Callable, NamedTuple, Sequence
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path[:0] = [os.path.join(HERE, "../../../lib")]
+
+import resp
+from cluster import Cluster, Environment, Server
+from tap import case, expect, expect_equal, run, wait_until
+
+MB = 1000 * 1000
+LARGE = [b"0123456789" * (12 * MB // 10)]
+SMALL = [b"%09d," % number * 100 for number in range(12000)]
+TAKE = "return redis.call('LPOP', KEYS[1], 100000)"
+LIBRARY = "#!lua name=jobs\nredis.register_function('take', function(KEYS) %s end)" % TAKE
+PATIENT = ["--election-timeout-min", "1000", "--election-timeout-max", "1500"]
+
+
+class Take(NamedTuple):
+    """Requests that remove all jobs from a list, and the reply to the last one."""
+    key: str
+    jobs: list[bytes]
+    requests: Sequence[Sequence[Any]]
+    reply: Any
+
+
+def takes() -> list[Take]:
+    found = []
+    for name, jobs in ("large", LARGE), ("small", SMALL):
+        keys = [name + str(number) for number in range(5)]
+        found += [
+            Take(keys[0], jobs, [("EVAL", TAKE, 1, keys[0])], jobs),
+            Take(keys[1], jobs, [("FCALL", "take", 1, keys[1])], jobs),
+            Take(keys[2], jobs, [("MULTI",), ("LPOP", keys[2], 100000), ("EVAL", "return 7", 0),
+                                 ("EXEC",)], [jobs, 7]),
+            Take(keys[3], jobs, [("LPOP", keys[3], 100000)], jobs),
+            Take(keys[4], jobs, [("BLMPOP", 0, 1, keys[4], "LEFT", "COUNT", 100000)],
+                 [keys[4].encode(), jobs]),
+        ]
+    return found
+
+
+def prepare(cluster: Cluster, take: Take, server: Server) -> resp.Connection:
+    """Fills the list, and returns a connection that has sent all but the last request."""
+    with resp.Connection(cluster.wait_leader().client_address, 60) as producer:
+        producer.ask("FUNCTION", "LOAD", "REPLACE", LIBRARY)
+        for first in range(0, len(take.jobs), 1000):
+            producer.ask("RPUSH", take.key, *take.jobs[first:first + 1000])
+    worker = resp.Connection(server.client_address, 60)
+    expect_equal(worker.ask("LLEN", take.key), len(take.jobs))
+    worker.pipeline(take.requests[:-1])
+    return worker
+
+
+def wait_until_taken(server: Server, take: Take) -> None:
+    with resp.Connection(server.client_address, 30) as client:
+        wait_until(lambda: client.ask("EXISTS", take.key) == 0, 30, "the jobs are taken")
+
+
+def expect_jobs(worker: resp.Connection, take: Take) -> None:
+    with worker:
+        reply = worker.receive()
+        expect(reply == take.reply, "the jobs", take.key, str(reply)[:200])
+
+
+def check_loss_of_leader(env: Environment, stop: Callable[[Server], Any]) -> None:
+    """The last worker's effects have only just been applied when the leader stops."""
+    cluster = env.cluster(arguments=PATIENT)
+    leader, follower = cluster.wait_settled(), cluster.followers()[0]
+    workers = [(prepare(cluster, take, follower), take) for take in reversed(takes())]
+    for worker, take in workers:
+        worker.send(resp.encode(*take.requests[-1]))
+        wait_until_taken(leader, take)
+    stop(leader)
+    for worker, take in workers:
+        expect_jobs(worker, take)
+    if leader.paused:
+        leader.resume()
+
+
+@case(timeout=120)
+def workers_get_their_jobs_if_the_leader_shuts_down(env: Environment) -> None:
+    check_loss_of_leader(env, lambda leader: leader.terminate(30))
+
+
+@case(timeout=120)
+def workers_get_their_jobs_if_the_leader_is_killed(env: Environment) -> None:
+    check_loss_of_leader(env, Server.kill)
+
+
+@case(timeout=120)
+def workers_get_their_jobs_if_the_leader_is_frozen(env: Environment) -> None:
+    check_loss_of_leader(env, Server.pause)
+
+
+def send_and_freeze(leader: Server, follower: Server,
+                    workers: Sequence[tuple[resp.Connection, Take]]) -> None:
+    """An endless script delays the workers' requests until their server is frozen."""
+    with resp.Connection(leader.client_address, 30) as busy, \
+            resp.Connection(leader.client_address, 30) as other:
+        busy.send(resp.encode("EVAL", "while true do end", 0))
+        wait_until(lambda: other.ask("FUNCTION", "KILL").startswith(b"BUSY"), 30, "the script")
+        for worker, take in workers:
+            worker.send(resp.encode(*take.requests[-1]))
+        time.sleep(0.5)
+        follower.pause()
+        other.ask("SCRIPT", "KILL")
+
+
+@case(timeout=120)
+def a_script_has_no_effect_if_its_reply_cannot_reach_the_server(env: Environment) -> None:
+    cluster = env.cluster(arguments=PATIENT)
+    leader, follower = cluster.wait_settled(), cluster.followers()[0]
+    take = Take("jobs", SMALL, [("EVAL", TAKE, 1, "jobs")], SMALL)
+    worker = prepare(cluster, take, follower)
+    send_and_freeze(leader, follower, [(worker, take)])
+    with resp.Connection(leader.client_address, 30) as other:
+        expect_equal(other.ask("SET", "other", 1), b"OK")
+        expect_equal(other.ask("LLEN", "jobs"), len(SMALL))
+        follower.resume()
+        with worker:
+            reply = worker.receive()
+        # The follower retries, unless that has taken too long.
+        expect(reply == SMALL or isinstance(reply, resp.Error), "the reply", str(reply)[:200])
+        expect_equal(other.ask("LLEN", "jobs"), 0 if reply == SMALL else len(SMALL))
+
+
+@case(timeout=120)
+def a_server_that_was_frozen_delivers_what_was_removed_meanwhile(env: Environment) -> None:
+    """It stands still for longer than a forwarded request or a loan may wait."""
+    cluster = env.cluster(arguments=PATIENT)
+    leader, follower = cluster.wait_settled(), cluster.followers()[0]
+    workers = [(prepare(cluster, take, follower), take) for take in takes()]
+    scripts, pops = ([one for one in workers if ("POP" in one[1].requests[0][0]) == is_pop]
+                     for is_pop in (False, True))
+    for worker, take in scripts:
+        worker.send(resp.encode(*take.requests[-1]))
+        wait_until_taken(leader, take)
+    send_and_freeze(leader, follower, pops)
+    time.sleep(17)
+    follower.resume()
+    for worker, take in workers:
+        expect_jobs(worker, take)
+
+
+run()
