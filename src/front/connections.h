@@ -113,6 +113,7 @@ struct client_connection {
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
     bool is_at_etcd_port;
+    bool renews_leases;   /* It has sent an etcd keepalive, so a busy node does not pause it. */
     struct spare *spare;  /* NULL: the connection is within the limits */
     uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
     uint8_t first_byte;   /* which tells the prefaces apart */

@@ -55,6 +55,8 @@ struct node_callbacks {
                                                  const struct reply *reply);
 
     /* ---- clients ---- */
+    /* Leader: may add the server's own writes to the batch that is being staged: submit_now. */
+    void (*stage_duties)(struct kvapp_node *node);
     /* Adds up the memory that clients hold on this server. Changes nothing. */
     struct client_totals (*measure_clients)(const struct kvapp_node *node);
 };

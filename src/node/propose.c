@@ -301,13 +301,68 @@ static bool peek_write(struct kvapp_node *node, struct request *ret_request,
     return request_queue_peek(&node->proposer.writes, ret_request, ret_command);
 }
 
+bool submit_now_has_room(const struct kvapp_node *node)
+{
+    enum { COMMAND_SIZE = 128 };
+    return node->proposer.duty_room.next_index < node->proposer.duty_room.end_index &&
+           disk_full_has_room(&node->disk_full, COMMAND_SIZE);
+}
+
+uint64_t submit_now(struct request request, const struct command *command)
+{
+    struct kvapp_node *node = request.caller->node;
+    struct duty_room *room = &node->proposer.duty_room;
+    struct buf bytes = {0};
+    CHECK(submit_now_has_room(node));
+    command_encode(command, &bytes);
+    request.started_us = io_now_us(node->io);
+    request.size = (uint32_t)bytes.size;
+    request_accept(&request);
+    struct entry entry = {.time_ms = room->time_ms, .payload = buf_slice(&bytes)};
+    if (!needs_no_entry(node, &request, entry.payload, 0)) {
+        const struct entry_budget budget = entry_budget_for(node, entry.payload);
+        entry.index = room->next_index++;
+        stage_request(node, entry, slice_of(NULL, 0), &request, &budget);
+    }
+    buf_done(&bytes);
+    return entry.index;
+}
+
+/* Returns the number of entries that the server's duties have staged. */
+static uint64_t stage_duties(struct kvapp_node *node, uint64_t first, uint64_t room,
+                             uint64_t time_ms)
+{
+    struct proposer *proposer = &node->proposer;
+    proposer->duty_room = (struct duty_room){first, first + room, time_ms};
+    proposer->was_full = room == 0;
+    node->shared.callbacks->stage_duties(node);
+    proposer->duty_room.end_index = 0;
+    return proposer->duty_room.next_index - first;
+}
+
+/* Duties usually follow the queued writes, which may be keepalives. They come first if they might
+ * otherwise never get a turn: when writes fill every batch, or failovers interrupt every script. */
+static bool duties_come_first(struct kvapp_node *node)
+{
+    struct proposer *proposer = &node->proposer;
+    if (request_queue_size(&proposer->scripts) > 0 &&
+        proposer->scripts_term != raft_term(node->core.raft)) {
+        proposer->scripts_term = raft_term(node->core.raft);
+        return !proposer->is_script_running;
+    }
+    return proposer->was_full && !proposer->is_script_running;
+}
+
 /* Stages as many queued writes as there is room for; returns their number. */
 static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
 {
     const uint64_t first = raft_last_index(node->core.raft) + 1;
     const uint64_t time_ms = cluster_clock_now_ms(node);
     uint64_t count = 0;
-    if (may_run_scripts(node)) {
+    if (duties_come_first(node)) {
+        count = stage_duties(node, first, room, time_ms);
+    }
+    if (count == 0 && may_run_scripts(node)) {
         count = script_runner_batch(node, first, time_ms, room);
     }
     if (node->proposer.is_script_running) {
@@ -347,6 +402,7 @@ static uint64_t stage_writes(struct kvapp_node *node, uint64_t room)
         take_first(&node->proposer);
     }
     buf_done(&scratch);
+    count += stage_duties(node, first + count, room - count, time_ms);
     /* Behind the writes, so that the keys which they write stay. */
     count += count < room ? eviction_stage(node, first + count, time_ms) : 0;
     return count < room ? count + stage_purge(node, first, count, time_ms) : count;

@@ -26,6 +26,14 @@ struct proposer {
                               UINT64_MAX: the batch has no client's write */
     /* leader: index of the newest entry that was logged because a key expires */
     uint64_t purge_index;
+    /* Where submit_now stages entries, during callbacks->stage_duties. */
+    struct duty_room {
+        uint64_t next_index;
+        uint64_t end_index;
+        uint64_t time_ms;
+    } duty_room;
+    bool was_full;         /* The last batch had no room for duties. */
+    uint64_t scripts_term; /* the last term in which this leader has had scripts to run */
 };
 
 void propose_batch(struct kvapp_node *node);

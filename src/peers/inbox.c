@@ -133,11 +133,16 @@ static bool is_for_waits(uint8_t type)
     return type == FRAME_WAIT || type == FRAME_WAIT_END || type == FRAME_WAIT_OFFER;
 }
 
+static bool is_for_leases(uint8_t type)
+{
+    return type == FRAME_RENEW_REQUEST || type == FRAME_RENEW_RESPONSE || type == FRAME_RENEWAL_SET;
+}
+
 bool inbox_accepts(uint8_t type)
 {
     return is_for_raft(type) || (takers[type] != NULL && type != FRAME_SNAPSHOT_OFFER) ||
-           is_for_waits(type) || type == FRAME_SUBSCRIPTIONS || type == FRAME_PUBLICATION ||
-           type == FRAME_PUBSUB_PROGRESS;
+           is_for_waits(type) || is_for_leases(type) || type == FRAME_SUBSCRIPTIONS ||
+           type == FRAME_PUBLICATION || type == FRAME_PUBSUB_PROGRESS;
 }
 
 static int take_message(struct kvapp_node *node, uint64_t from, const struct frame *frame)
@@ -150,6 +155,9 @@ static int take_message(struct kvapp_node *node, uint64_t from, const struct fra
     }
     if (is_for_waits(frame->type)) {
         return waits_received(node, from, frame);
+    }
+    if (is_for_leases(frame->type)) {
+        return node->peers->on_lease_frame(node->front, from, frame);
     }
     /* Subscriptions are void if their connection was lost meanwhile. */
     const bool is_void =

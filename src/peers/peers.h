@@ -391,6 +391,8 @@ bool empty_log_ignores(struct kvapp_node *node, const struct raft_message *messa
 struct peers {
     struct kvapp_node *node;
     const struct peer_events *events; /* of src/state/redis */
+    /* Takes a message of protocol/peer/leases.h, as `events` takes those of pub/sub. */
+    int (*on_lease_frame)(struct front *front, uint64_t from, const struct frame *frame);
     struct outbound outbounds[OUTBOUNDS_MAX];
     struct snapshot_send snapshot_sends[OUTBOUNDS_MAX]; /* to the same servers */
     size_t outbound_count;                              /* slots that are or were in use */

@@ -21,6 +21,7 @@ protocol_lib = static_library(
     'native/timeline.c',
     'peer/admission.c',
     'peer/forward.c',
+    'peer/leases.c',
     'peer/membership.c',
     'peer/peer.c',
     'peer/pubsub.c',

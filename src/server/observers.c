@@ -7,7 +7,7 @@
     OBSERVER(script_messages_observer) /* what scripts have published */                           \
     OBSERVER(tracking_observer)        /* client-side caches */                                    \
     OBSERVER(replication_observer)     /* the stream for Redis replicas */                         \
-    OBSERVER(etcd_users_observer)      /* etcd's users and roles */
+    OBSERVER(etcd_observer)            /* etcd's users, and keepalives that are applied late */
 
 #define DECLARE(name) extern const struct observer name;
 #define ADD(name) observe_entries(node, &(name));

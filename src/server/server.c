@@ -194,6 +194,7 @@ static const struct node_callbacks callbacks = {
     .send_ahead = replies_ahead_send,
     .has_forwarded = forward_is_pending,
     .on_forwarded_applied = forward_applied,
+    .stage_duties = etcd_duties_stage,
     .measure_clients = measure_clients,
 };
 
@@ -264,6 +265,7 @@ static void init_rooms(struct kvapp_node *node)
     node->user_changes.checked = &node->front->users->accounts.digest;
     observers_add_all(node);
     node->peers->events = &pubsub_peer_events;
+    node->peers->on_lease_frame = renewals_take_frame;
     node->peers->reports.write_own = http_cluster_write_own;
     node->peers->histories.write_own = history_write_own;
     if (node->server->owns_io) {

@@ -11,8 +11,10 @@ import contextlib
 import errno
 import os
 import subprocess
+from collections.abc import Iterator
 
-from tap import Skip, expect_equal
+from cluster import Cluster, Server
+from tap import Skip, expect, expect_equal
 
 DISK_MIB = 64
 
@@ -43,6 +45,32 @@ def small_disks(cluster):
         finally:
             for server in cluster.running:
                 server.kill()  # It may be making a segment, and would miss its directory.
+
+
+@contextlib.contextmanager
+def own_volumes(cluster: Cluster) -> Iterator[None]:
+    """Gives each server of a cluster that has not started a volume that `frozen` can stall."""
+    with contextlib.ExitStack() as mounted:
+        for server in cluster.servers:
+            path = server.data
+            done = subprocess.run(
+                f"mkdir {path} && truncate -s 1G {path}.img && mkfs.ext4 -q {path}.img && "
+                f"mount -o loop {path}.img {path}", shell=True, capture_output=True, check=False)
+            if done.returncode != 0:
+                raise Skip("no volume can be mounted: %s" % done.stderr.decode().strip())
+            mounted.callback(subprocess.run, ["umount", "--lazy", path], check=False)
+        yield
+
+
+@contextlib.contextmanager
+def frozen(server: Server) -> Iterator[None]:
+    """The shell thaws the volume when its input closes, even if this test is killed."""
+    path = server.data
+    with subprocess.Popen(f"fsfreeze -f {path} && echo && read line; fsfreeze -u {path}",
+                          shell=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          start_new_session=True) as freezer:
+        expect(freezer.stdout.readline(), "the volume is frozen")
+        yield
 
 
 def ballast(server):

@@ -300,6 +300,13 @@ bool etcd_call_has_room(struct etcd_call *call)
 
 /* ---- messages from the client ---- */
 
+/* A client that renews leases must be heard while the writes of others wait for a script. */
+bool calls_must_pause(const struct client_connection *connection)
+{
+    const struct kvapp_node *node = connection->front->node;
+    return connection->renews_leases ? node_is_overloaded(node) : node_is_busy(node);
+}
+
 bool call_takes_message(struct etcd_call *call)
 {
     struct open_call *open = open_call_of(call);

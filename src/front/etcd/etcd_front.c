@@ -7,6 +7,7 @@
 #include "front/etcd/http2/http2.h"
 #include "front/etcd/services.h"
 #include "front/front.h"
+#include "node/interface/observe.h"
 
 #include <stdlib.h>
 
@@ -23,6 +24,7 @@ void etcd_front_init(struct front *front)
     etcd_duties_init(&etcd->duties, front->node);
     etcd->services = memory_new(1, sizeof *etcd->services);
     etcd_submitter_init(&etcd->services->submitter, front);
+    list_init(&etcd->services->keep_alives.waiting);
     etcd_watches_init(&etcd->services->watches, front);
 }
 
@@ -36,10 +38,21 @@ void etcd_front_done(struct front *front)
     free(etcd->services);
     call_stats_done(&etcd->stats);
     etcd_users_done(front);
-    caller_done(&etcd->duties.caller);
+    etcd_duties_done(&etcd->duties);
     free(etcd->token_uses);
     free(etcd);
 }
+
+static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
+{
+    struct front *front = front_of(node);
+    (void)etcd_users(front); /* The next entry may pause, and then the map cannot be read. */
+    if (entry->is_own && entry->command.size > 0 && command_is_call(entry->command.data[0])) {
+        renewals_note_applied(front, entry);
+    }
+}
+
+const struct observer etcd_observer = {.before_reply = on_applied};
 
 /* Whether the cluster has committed entries for which this follower's disk has no room. */
 static bool is_stuck(const struct front *front)
@@ -56,6 +69,7 @@ static void step_services(struct front *front)
         return;
     }
     etcd_submitter_step(&services->submitter);
+    keep_alives_step(front);
     if (!list_empty(&front->etcd->calls.open) && is_stuck(front)) {
         calls_end(&front->etcd->calls, CALLS_LASTING, ETCD_ERR_TIMEOUT);
     }
@@ -106,5 +120,6 @@ void etcd_front_stop(struct kvapp_node *node)
     struct etcd_services *services = etcd_services_of(front);
     calls_end(&front->etcd->calls, CALLS_LASTING, ETCD_ERR_STOPPED);
     etcd_submitter_stop(&services->submitter);
+    keep_alives_stop(front);
     services->watches.progress_ms = UINT64_MAX;
 }

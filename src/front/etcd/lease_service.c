@@ -1,6 +1,6 @@
 /*
- * The service Lease. Keepalives are logged like grants, so every server knows when a lease ends,
- * and a new leader has nothing to guess.
+ * The service Lease. The end of each lease is replicated state, so every server knows it.
+ * keep_alive.c has the method LeaseKeepAlive.
  */
 #include "front/etcd/services.h"
 
@@ -43,42 +43,6 @@ static void on_revoked(struct etcd_call *call, const struct etcd_reply *reply)
 static void on_revoke(struct etcd_call *call, struct slice request)
 {
     etcd_submit_request(call, ETCD_LEASE_REVOKE, request, ETCD_OK, on_revoked);
-}
-
-/* ---- LeaseKeepAlive ---- */
-
-struct keep_alives {
-    size_t unanswered;
-    bool has_last;
-};
-
-static void finish_if_answered(struct etcd_call *call)
-{
-    const struct keep_alives *state = call->state;
-    if (state->has_last && state->unanswered == 0) {
-        etcd_call_finish(call, CALL_OK, NULL);
-    }
-}
-
-static void on_kept_alive(struct etcd_call *call, const struct etcd_reply *reply)
-{
-    struct keep_alives *state = call->state;
-    etcd_send(call, reply->revision, reply->fields);
-    state->unanswered--;
-    finish_if_answered(call);
-}
-
-static void on_keep_alive(struct etcd_call *call, struct slice request)
-{
-    struct keep_alives *state = call->state;
-    state->unanswered++;
-    etcd_submit_request(call, ETCD_LEASE_KEEP_ALIVE, request, ETCD_OK, on_kept_alive);
-}
-
-static void on_last_keep_alive(struct etcd_call *call)
-{
-    ((struct keep_alives *)call->state)->has_last = true;
-    finish_if_answered(call);
 }
 
 /* ---- LeaseTimeToLive and LeaseLeases, whose long lists grow in steps ---- */
@@ -137,6 +101,9 @@ static void tell_time_left(struct etcd_call *call)
         state->heartbeats++ < RESTART_HEARTBEATS_MAX) {
         etcd_await_turn(call, call->front->config->timing.heartbeat_ms, tell_time_left);
         return;
+    }
+    if (renewals_cover(call->front, (uint64_t)state->id)) {
+        lease.end_ms = UINT64_MAX;
     }
     const int64_t left =
         exists ? etcd_lease_seconds_left(&lease, view_time_ms(call->front->node)) : -1;
@@ -213,9 +180,9 @@ static const struct etcd_method methods[] = {
     {.path = "/etcdserverpb.Lease/LeaseKeepAlive",
      .takes_stream = true,
      .returns_stream = true,
-     .state_size = sizeof(struct keep_alives),
-     .on_message = on_keep_alive,
-     .on_last_message = on_last_keep_alive},
+     .state_size = sizeof(struct keep_alive_stream),
+     .on_message = keep_alive_on_message,
+     .on_last_message = keep_alive_on_last_message},
     {.path = "/etcdserverpb.Lease/LeaseTimeToLive",
      .state_size = sizeof(struct listing),
      .on_message = on_time_to_live,

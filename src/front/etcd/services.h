@@ -3,11 +3,13 @@
 #define FRONT_ETCD_SERVICES_H
 
 #include "front/etcd/call.h"
+#include "front/etcd/keep_alive.h"
 #include "front/etcd/submit.h"
 #include "front/etcd/watch/watches.h"
 
 struct etcd_services {
     struct etcd_submitter submitter;
+    struct keep_alives keep_alives;
     struct etcd_watches watches;
     struct buf piece;    /* a piece of a response, while it is made */
     uint64_t range_work; /* that Ranges have taken in this turn for their first steps */

@@ -23,7 +23,8 @@ struct pending {
     struct list link;
     struct etcd_call *call; /* NULL: see etcd_submit_cleanup */
     etcd_step *step;
-    etcd_on_reply *on_reply; /* if there is no `step` */
+    etcd_on_reply *on_reply;      /* if there is no `step` */
+    struct etcd_attempt *attempt; /* if there is neither */
     enum etcd_error expected;
     struct pending *next; /* of a part of an upload: what is sent when the part is stored */
     uint64_t upload_id;   /* of the call that follows the parts; 0: it has no upload */
@@ -64,7 +65,8 @@ static struct pending *pending_end(struct buf bytes, struct etcd_call *call)
 
 static bool is_unwanted(const struct pending *pending)
 {
-    return pending->call != NULL && pending->call->is_over;
+    return (pending->call != NULL && pending->call->is_over) ||
+           (pending->attempt != NULL && pending->attempt->is_unwanted);
 }
 
 /* Each request gets the whole time, also late in an outage. Clients retry a limited number of times
@@ -164,12 +166,14 @@ static void end(struct pending *pending, const struct result *result)
     if (status != 0 && call != NULL && pending->size > 0 && !pending->is_read) {
         call->front->etcd->stats.failed_writes++;
     }
-    if (call != NULL && !call->is_over && !(pending->is_read && has_old_rights(pending))) {
+    struct etcd_reply reply = {0};
+    if (call != NULL && !is_unwanted(pending) && !(pending->is_read && has_old_rights(pending))) {
         if (status == 0 && pending->step != NULL) {
             pending->step(call);
         } else if (status == 0) {
-            const struct etcd_reply reply = etcd_reply_decode(result->reply.data);
-            if (reply.error == pending->expected || !etcd_fail(call, reply.error)) {
+            reply = etcd_reply_decode(result->reply.data);
+            if ((reply.error == pending->expected || !etcd_fail(call, reply.error)) &&
+                pending->on_reply != NULL) {
                 pending->on_reply(call, &reply);
             }
         } else if (!etcd_fail(call, error_of(status))) {
@@ -177,6 +181,9 @@ static void end(struct pending *pending, const struct result *result)
                              result->sentence != NULL ? result->sentence
                                                       : kvapp_err_sentence(status));
         }
+    }
+    if (pending->attempt != NULL) {
+        pending->attempt->on_end(pending->attempt, is_unwanted(pending) ? NULL : &reply);
     }
     if (status != 0 && call != NULL && pending->upload_id != 0) {
         drop_upload(call->front, pending->upload_id);
@@ -247,7 +254,8 @@ static void send_now(struct front *front, struct pending *pending)
         .reads = pending->is_stale ? KVAPP_READS_STALE : front_reads(front),
         .is_read = pending->is_read,
         .waits_for_outcome = true,
-        .waits_until_applied = true, /* A serializable read at this server then sees the write. */
+        /* A serializable read at this server then sees the keys that were written. */
+        .waits_until_applied = pending->attempt == NULL,
         .fails_without_leader = true,
         .fails_if_behind = pending->is_read, /* It then fails, and its client moves on. */
         .has_large_reply = true,
@@ -387,6 +395,19 @@ void etcd_pass_request(struct etcd_call *call, struct slice request)
 {
     etcd_submit_request(call, (enum etcd_kind)call->method->operation, request, ETCD_OK,
                         etcd_pass_reply);
+}
+
+void etcd_submit_attempt(struct etcd_call *call, const struct etcd_client *client,
+                         enum etcd_call_number number, struct slice request,
+                         struct etcd_attempt *attempt)
+{
+    const struct slice no_upload = {0};
+    const bool extends = view_level(call->front->node) >= LEVEL_ETCD_EXTENDED;
+    struct pending *pending =
+        prepare_call(call->front, call, client, number, request, extends ? &no_upload : NULL);
+    pending->attempt = attempt;
+    pending->retry.is_idempotent = true;
+    send_now(call->front, pending);
 }
 
 void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,

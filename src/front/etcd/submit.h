@@ -40,6 +40,19 @@ void etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct sli
                          enum etcd_error expected, etcd_on_reply *on_reply);
 /* The on_message of a method that only submits its request. `operation` is the etcd_kind. */
 void etcd_pass_request(struct etcd_call *call, struct slice request);
+/* An attempt to log a request that its call may also answer in another way. */
+struct etcd_attempt {
+    /* Is called once. `reply` is NULL if the attempt is unwanted, or an error has ended the call.
+     */
+    void (*on_end)(struct etcd_attempt *attempt, const struct etcd_reply *reply);
+    bool is_unwanted; /* Its owner may set this. Errors then leave the call open. */
+};
+
+/* Submits a small request that changes no key, and that may be executed twice. The caller has
+ * checked it and the client. */
+void etcd_submit_attempt(struct etcd_call *call, const struct etcd_client *client,
+                         enum etcd_call_number number, struct slice request,
+                         struct etcd_attempt *attempt);
 /* Submits an ETCD_CALL_AUTH for a client who is root, or with NULL for the server. */
 void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,
                       etcd_on_reply *on_reply);

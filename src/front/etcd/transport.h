@@ -75,4 +75,7 @@ enum call_group {
 
 void calls_end(struct calls *calls, enum call_group group, enum etcd_error error);
 
+/* Whether the node is too busy for more of the connection's requests. */
+bool calls_must_pause(const struct client_connection *connection);
+
 #endif

@@ -24,6 +24,7 @@ enum feature_level {
     LEVEL_QUARANTINE = 8,    /* ENTRY_DECISION, and the reports of quarantine/quarantine.h */
     LEVEL_READ_TERMS = 9,    /* A request for the read index has the follower's term. */
     LEVEL_AHEAD = 10,        /* A script's reply precedes its effects: peers/replies_ahead.h. */
+    LEVEL_RENEWALS = 10,     /* Keepalives of etcd's leases need not wait for the log. */
     LEVEL_AUTOMATIC_MAX = 7, /* Released versions let requests raise the level this far. */
     LEVEL_NEWEST = PEER_PROTOCOL_MAX,
 };

@@ -22,6 +22,11 @@ bool node_has_room(const struct kvapp_node *node)
     return node->shared.waiting_bytes <= memory_share(&node->memory, NODE_WAITING_MAX) / 2;
 }
 
+bool node_is_overloaded(const struct kvapp_node *node)
+{
+    return node->shared.waiting_bytes / 2 > memory_share(&node->memory, NODE_WAITING_MAX);
+}
+
 /* ---- commands ---- */
 
 /* Chooses between this server and the leader. A follower answers reads itself, unless its state is

@@ -27,6 +27,8 @@ void node_wake(struct kvapp_node *node);
 /* Whether the node holds as many bytes of requests as it may, or at most half of that. */
 bool node_is_busy(const struct kvapp_node *node);
 bool node_has_room(const struct kvapp_node *node);
+/* Whether it has also used up the margin that is reserved for clients which renew leases. */
+bool node_is_overloaded(const struct kvapp_node *node);
 
 /* ---- commands ---- */
 
@@ -42,6 +44,14 @@ void submit_here(const struct request *request, struct slice command);
 
 /* Encodes, accepts and submits a command of the server itself. */
 void submit_own(struct request request, const struct command *command);
+
+/*
+ * For callbacks->stage_duties, while submit_now_has_room holds: submits a small write that needs no
+ * new feature level. It skips the queue, so nothing can come between the decision to write and the
+ * entry. Returns the index of the entry, or 0 if the write was refused.
+ */
+uint64_t submit_now(struct request request, const struct command *command);
+bool submit_now_has_room(const struct kvapp_node *node);
 
 /* Submits a linearizable read without a result. It ends with status 0 when this server has applied
  * every entry that is committed now. */

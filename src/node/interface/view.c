@@ -78,6 +78,29 @@ const struct map *view_map(const struct kvapp_node *node)
                                                                     : kv_map(node->machine.kv);
 }
 
+const struct map *view_lease_map(const struct kvapp_node *node)
+{
+    const bool is_readable = node->machine.kv != NULL && !node->load.has_dropped_state &&
+                             !state_machine_lacks_memory(&node->machine);
+    return is_readable ? kv_map_unchecked(node->machine.kv) : NULL;
+}
+
+bool view_logged_entry(const struct kvapp_node *node, uint64_t index,
+                       struct logged_entry *ret_entry)
+{
+    struct slice encoded;
+    if (index <= raft_base_index(node->core.raft) ||
+        storage_get(node->core.storage, index, &encoded) != 0) {
+        return false;
+    }
+    const struct slice payload =
+        slice_of(encoded.data + ENTRY_HEADER_SIZE, entry_size_at(encoded.data) - ENTRY_HEADER_SIZE);
+    *ret_entry = (struct logged_entry){
+        .time_ms = get_u64(encoded.data + ENTRY_TIME_OFFSET),
+        .command = entry_command((enum entry_kind)encoded.data[ENTRY_KIND_OFFSET], payload)};
+    return true;
+}
+
 void view_query(struct kvapp_node *node, const struct command *read, struct reply *ret_reply)
 {
     kv_query(node->machine.kv, read, REPLY_SIZE_MAX, ret_reply);
@@ -150,6 +173,25 @@ struct members view_members(const struct kvapp_node *node)
         members.committed_voter_count += committed->members[i].voter;
     }
     return members;
+}
+
+bool view_is_quorum(const struct kvapp_node *node, const uint64_t *ids, size_t count)
+{
+    const struct raft_membership *newest = newest_members(node);
+    int lead = 0; /* the voters among the servers, minus the other voters */
+    int old_lead = 0;
+    bool is_joint = false;
+    for (size_t i = 0; i < newest->count; i++) {
+        const struct raft_member *member = &newest->members[i];
+        int vote = -1;
+        for (size_t k = 0; k < count; k++) {
+            vote = ids[k] == member->id ? 1 : vote;
+        }
+        lead += member->voter ? vote : 0;
+        old_lead += member->voter_old ? vote : 0;
+        is_joint = is_joint || member->voter_old;
+    }
+    return lead > 0 && (old_lead > 0 || !is_joint);
 }
 
 /* ---- space ---- */

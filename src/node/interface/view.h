@@ -74,6 +74,21 @@ const struct kv *view_keys(const struct kvapp_node *node);
 /* Returns its map, or NULL while an entry has paused or a snapshot is being loaded. */
 const struct map *view_map(const struct kvapp_node *node);
 
+/* The same for reading only etcd's leases and revision, and its users unless the next entry changes
+ * them. This also works while a command has paused, unless it waits for memory. The paused entry
+ * may already have had a part of its effect. */
+const struct map *view_lease_map(const struct kvapp_node *node);
+
+struct logged_entry {
+    uint64_t time_ms;
+    struct slice command; /* encoded, and valid in this turn; empty if the entry has none */
+};
+
+/* Finds an entry of the log, whether it is committed or not. Returns false if it is not in memory.
+ */
+bool view_logged_entry(const struct kvapp_node *node, uint64_t index,
+                       struct logged_entry *ret_entry);
+
 /* Executes a small read on the map, which must exist. The reply is valid until the next one. */
 void view_query(struct kvapp_node *node, const struct command *read, struct reply *ret_reply);
 
@@ -155,6 +170,10 @@ struct members {
 };
 
 struct members view_members(const struct kvapp_node *node);
+
+/* Whether these servers are a quorum of the newest membership; if that is joint, of both its sets.
+ */
+bool view_is_quorum(const struct kvapp_node *node, const uint64_t *ids, size_t count);
 
 /* ---- space: call these when view_keys exists ---- */
 

@@ -82,6 +82,10 @@ enum frame_type {
     FRAME_USERS_APPLIED = 45, /* Between servers: protocol/peer/peer.h. */
     FRAME_KEY_USES = 46,
     FRAME_QUARANTINE_REPORT = 47, /* Between servers: protocol/peer/quarantine.h. */
+    /* Between servers: protocol/peer/leases.h. */
+    FRAME_RENEW_REQUEST = 50,
+    FRAME_RENEW_RESPONSE = 51,
+    FRAME_RENEWAL_SET = 52,
 };
 
 struct frame {

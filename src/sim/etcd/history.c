@@ -75,14 +75,14 @@ static void apply_request(struct etcd_history *history, const struct record *rec
                      record->index, number, TEXT(note->answer));
 }
 
-/* The leader logs a keepalive for each lease after an outage, and compacts the history that a jump
- * of the clock has made old. */
+/* Keepalives have no request number, because servers repeat them and make their own. The leader
+ * also compacts the history that a jump of the clock has made old. */
 static void apply_duty(struct etcd_history *history, const struct record *record,
                        enum api_call call, struct slice request)
 {
     buf_clear(&history->expected);
     etcd_model_write(&history->model, call, request, record, &history->expected);
-    SIMULATION_TRACE(history->simulation, "etcd", "entry %" PRIu64 " has the leader's %s: %.*s",
+    SIMULATION_TRACE(history->simulation, "etcd", "entry %" PRIu64 " has a server's %s: %.*s",
                      record->index, api_path(call), TEXT(history->expected));
 }
 
@@ -94,7 +94,7 @@ void etcd_history_apply(struct etcd_history *history, const struct record *recor
     const bool has_client = arguments.left > 0;
     if (command->number == ETCD_CALL_END_LEASES) {
         end_leases(history, record);
-    } else if (command->number == ETCD_CALL_LEASE_KEEP_ALIVE && !has_client) {
+    } else if (command->number == ETCD_CALL_LEASE_KEEP_ALIVE) {
         apply_duty(history, record, API_KEEP_ALIVE, request);
     } else if (command->number == ETCD_CALL_COMPACT && !has_client) {
         apply_duty(history, record, API_COMPACT, request);
@@ -146,6 +146,26 @@ static void check_read(struct etcd_history *history, const struct etcd_note *not
                     TEXT(history->expected));
 }
 
+/* A keepalive may be acknowledged before it is logged, so it only has to agree with some moment
+ * while it was in flight. lease_holders.c checks that its TTL is kept. */
+static void check_keep_alive(struct etcd_history *history, const struct etcd_note *note,
+                             struct slice response)
+{
+    const struct etcd_model *model = &history->model;
+    const int64_t id = api_number(buf_slice(&note->request.bytes), LEASE_ASKED);
+    const int64_t ttl = api_number(response, LEASE_TTL);
+    history->simulation->result->answered++;
+    for (size_t moment = note->known; moment < model->moment_count; moment++) {
+        if (api_number(response, LEASE_ID) == id && model->moments[moment].leases[id].ttl == ttl) {
+            return;
+        }
+    }
+    simulation_fail(history->simulation, "etcd",
+                    "request %" PRIu64 ", a keepalive, gets a TTL of %" PRId64
+                    ", which lease %" PRId64 " never had while it was in flight",
+                    note->number, ttl, id);
+}
+
 static void check_found(struct etcd_history *history, const struct etcd_note *note,
                         int64_t revision)
 {
@@ -164,6 +184,10 @@ void etcd_history_check_response(struct etcd_history *history, const struct etcd
 {
     const enum api_call call = note->request.call;
     const int64_t revision = api_revision(response);
+    if (call == API_KEEP_ALIVE) {
+        check_keep_alive(history, note, response);
+        return;
+    }
     const int64_t asked =
         call == API_RANGE ? api_number(buf_slice(&note->request.bytes), RANGE_REVISION) : 0;
     if (asked != 0 && asked < revision) {
@@ -191,10 +215,7 @@ void etcd_history_check_error(struct etcd_history *history, struct etcd_note *no
                               const char *message)
 {
     struct simulation *simulation = history->simulation;
-    /* Losing the leader ends a require-leader stream, even if its keepalive is already logged. */
-    const bool is_cut_off =
-        note->request.call == API_KEEP_ALIVE && strcmp(message, "etcdserver: no leader") == 0;
-    note->is_refused = is_refusal(status, message) && !is_cut_off;
+    note->is_refused = is_refusal(status, message);
     if (note->is_refused && note->applied != 0) {
         simulation_fail(simulation, "exactly-once",
                         "etcd request %" PRIu64 " was applied, but gets \"%s\"", note->number,

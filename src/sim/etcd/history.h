@@ -5,6 +5,7 @@
  *     none if it was refused.
  *   - A read gets the answer of some moment. Unless it is serializable, that moment is not older
  *     than any answer or event that a client had got when the read was sent.
+ *   - A keepalive gets the TTL that its lease had at such a moment.
  *   - A lease ends only after its time, by cluster time and by the true time.
  */
 #ifndef SIM_ETCD_HISTORY_H

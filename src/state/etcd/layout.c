@@ -81,22 +81,54 @@ const struct item *layout_locate(struct map *map, unsigned database, struct slic
     return items_find(&map->database->items, key, ret_place);
 }
 
+/* The leader reads leases and the revision while an entry has paused (view_lease_map), so no pause
+ * may split a change of their trees. */
+static bool is_read_in_pauses(unsigned database)
+{
+    return database == ETCD_LEASES_DATABASE || database == ETCD_FACTS_DATABASE;
+}
+
+/* Returns the budget for end_change. */
+static int64_t begin_change(unsigned database, struct slice key)
+{
+    enum { CHANGE_WORK = 1000 };
+    if (!is_read_in_pauses(database)) {
+        return 0;
+    }
+    pause_point(CHANGE_WORK + key.size);
+    const int64_t budget = pausing.budget;
+    pausing.budget = INT64_MAX;
+    return budget;
+}
+
+static void end_change(unsigned database, int64_t budget)
+{
+    /* If the change has waited for memory, a later turn has brought a new budget. */
+    if (is_read_in_pauses(database) && pausing.budget > INT64_MAX / 2) {
+        pausing.budget = budget;
+    }
+}
+
 void layout_put(struct map *map, unsigned database, struct slice key, struct slice value,
                 uint64_t stamp)
 {
     const struct item item = {
         .key = key, .value = value, .facts = {.create = stamp, .modify = stamp, .version = 1}};
     struct item_place place;
+    const int64_t budget = begin_change(database, key);
     (void)layout_locate(map, database, key, &place);
     map_put_with_facts(map, &place, &item);
+    end_change(database, budget);
 }
 
 void layout_remove(struct map *map, unsigned database, struct slice key)
 {
     struct item_place place;
+    const int64_t budget = begin_change(database, key);
     if (layout_locate(map, database, key, &place) != NULL) {
         map_delete_at(map, &place);
     }
+    end_change(database, budget);
 }
 
 bool layout_key_fits(struct slice key)

@@ -479,6 +479,11 @@ const struct map *kv_map(const struct kv *kv)
     return kv->is_suspended ? NULL : &kv->store.map;
 }
 
+const struct map *kv_map_unchecked(const struct kv *kv)
+{
+    return &kv->store.map;
+}
+
 struct store *kv_store(struct kv *kv)
 {
     CHECK(!kv->is_suspended);

@@ -178,6 +178,8 @@ struct slice kv_take_written(struct kv *kv, enum map_waits waits);
 
 /* Returns the keys, for reading until the next entry; NULL while a call is suspended. */
 const struct map *kv_map(const struct kv *kv);
+/* The same during a suspended call. The caller must know that its part of the map is consistent. */
+const struct map *kv_map_unchecked(const struct kv *kv);
 
 /* Returns what commands work on, for the questions of state/commands/waits.h. No call is suspended.
  */

@@ -1,7 +1,8 @@
 # etcd's API on real servers, with Debian's etcdctl and plain HTTP. etcd.py has what the tests share.
 foreach file : [
     'test_auth.py', 'test_carriers.py', 'test_cluster.py', 'test_gateway.py', 'test_grpc.py',
-    'test_limits.py', 'test_outage.py', 'test_restart.py', 'test_services.py', 'test_trouble.py',
+    'test_leases.py', 'test_limits.py', 'test_outage.py', 'test_restart.py', 'test_services.py',
+    'test_trouble.py',
 ]
     test(
         'etcd-' + fs.stem(file).substring(5),

@@ -16,7 +16,7 @@ import resp
 from cluster import Cluster, Environment, Server
 from container import make_group
 from control_group import containers
-from small_disk import fill, small_disks
+from small_disk import fill, frozen, small_disks
 from tap import Skip, case, expect, expect_equal, release_of, run, wait_until
 
 CONTAINER = ("unshare --pid --fork --kill-child --mount-proc "
@@ -188,17 +188,6 @@ def follower_on_own_volume(cluster: Cluster) -> Iterator[Server]:
             os.stat(path).st_dev, os.stat(path + "/CRASHES").st_ino)), [], "leftovers")
     finally:
         subprocess.run(["umount", "--lazy", path], check=False)
-
-
-@contextlib.contextmanager
-def frozen(server: Server) -> Iterator[None]:
-    """The shell thaws the volume when its input closes, even if this test is killed."""
-    path = server.data
-    with subprocess.Popen(f"fsfreeze -f {path} && echo && read line; fsfreeze -u {path}",
-                          shell=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          start_new_session=True) as freezer:
-        expect(freezer.stdout.readline(), "the volume is frozen")
-        yield
 
 
 @case(timeout=120)

@@ -443,6 +443,28 @@ static void wait_answer_text(const struct message *message, struct buf *out)
     }
 }
 
+static void lease_text(const struct message *message, struct buf *out)
+{
+    if (message->kind == MESSAGE_RENEW_REQUEST) {
+        NUMBER(&message->renew, tag);
+        NUMBER(&message->renew, asked_ms);
+        NUMBER(&message->renew, lease);
+        BYTES(&message->renew, caller);
+    } else if (message->kind == MESSAGE_RENEW_RESPONSE) {
+        NUMBER(&message->renewed, tag);
+        NUMBER(&message->renewed, asked_ms);
+        NUMBER(&message->renewed, ttl);
+        NUMBER(&message->renewed, revision);
+    } else {
+        NUMBER(&message->renewals, term);
+        NUMBER(&message->renewals, version_term);
+        NUMBER(&message->renewals, version_round);
+        text_put_number(out, "reply", message->renewals.is_reply);
+        text_put_number(out, "all", message->renewals.has_all);
+        BYTES(&message->renewals, leases);
+    }
+}
+
 static void forward_text(const struct forward_request *request, struct buf *out)
 {
     NUMBER(request, tag);
@@ -648,6 +670,11 @@ void message_text(const struct message *message, struct buf *out)
         return;
     case MESSAGE_ACTIVITY_RESPONSE:
         activity_text(&message->activity, out);
+        return;
+    case MESSAGE_RENEW_REQUEST:
+    case MESSAGE_RENEW_RESPONSE:
+    case MESSAGE_RENEWAL_SET:
+        lease_text(message, out);
         return;
     case MESSAGE_LOG_REQUEST:
         log_request_text(&message->log, out);

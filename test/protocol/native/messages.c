@@ -17,6 +17,7 @@ STATIC_CHECK((int)MESSAGE_WAIT_OFFER == (int)FRAME_WAIT_OFFER, "kinds are frame 
 STATIC_CHECK((int)MESSAGE_REPORT_RESPONSE == (int)FRAME_REPORT_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_TIMELINE == (int)FRAME_TIMELINE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_LOG_RESPONSE == (int)FRAME_LOG_RESPONSE, "kinds are frame types");
+STATIC_CHECK((int)MESSAGE_RENEWAL_SET == (int)FRAME_RENEWAL_SET, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
              "kinds are frame types");
 
@@ -526,6 +527,29 @@ static void any_wait(struct prng *prng, struct buf *arena, struct message *messa
     }
 }
 
+static void any_lease_message(struct prng *prng, struct buf *arena, struct message *message)
+{
+    if (message->kind == MESSAGE_RENEW_REQUEST) {
+        message->renew.tag = any_u64(prng);
+        message->renew.asked_ms = any_u64(prng);
+        message->renew.lease = any_u64(prng);
+        message->renew.caller = any_bytes(prng, arena, 0, 40);
+    } else if (message->kind == MESSAGE_RENEW_RESPONSE) {
+        message->renewed.tag = any_u64(prng);
+        message->renewed.asked_ms = any_u64(prng);
+        message->renewed.ttl = any_id(prng);
+        message->renewed.revision = any_u64(prng);
+    } else {
+        const size_t size = 8 * prng_between(prng, 0, 20);
+        message->renewals.term = any_id(prng);
+        message->renewals.version_term = message->renewals.term - prng_between(prng, 0, 1);
+        message->renewals.version_round = any_u64(prng);
+        message->renewals.is_reply = prng_between(prng, 0, 1) == 1;
+        message->renewals.has_all = prng_between(prng, 0, 1) == 1;
+        message->renewals.leases = any_bytes(prng, arena, size, size);
+    }
+}
+
 static void any_quarantine(struct prng *prng, struct quarantine_report *report)
 {
     report->held_index = any_u64(prng);
@@ -690,6 +714,11 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
         return;
     case MESSAGE_LOG_RESPONSE:
         any_log_response(prng, arena, &message->log_answer);
+        return;
+    case MESSAGE_RENEW_REQUEST:
+    case MESSAGE_RENEW_RESPONSE:
+    case MESSAGE_RENEWAL_SET:
+        any_lease_message(prng, arena, message);
         return;
     case MESSAGE_QUARANTINE_REPORT:
         any_quarantine(prng, &message->quarantine);
@@ -893,6 +922,12 @@ static void encode_newest(const struct message *message, struct buf *out)
         log_request_encode(&message->log, out);
     } else if (message->kind == MESSAGE_LOG_RESPONSE) {
         log_response_encode(&message->log_answer, out);
+    } else if (message->kind == MESSAGE_RENEW_REQUEST) {
+        renew_request_encode(&message->renew, out);
+    } else if (message->kind == MESSAGE_RENEW_RESPONSE) {
+        renew_response_encode(&message->renewed, out);
+    } else if (message->kind == MESSAGE_RENEWAL_SET) {
+        renewal_set_encode(&message->renewals, out);
     } else if (message->kind == MESSAGE_ADMISSION_REQUEST) {
         admission_request_encode(&message->admission, out);
     } else if (message->kind == MESSAGE_ADMISSION_RESPONSE) {
@@ -1028,6 +1063,12 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return wait_end_message_decode(frame->payload, &ret_message->wait_end);
     case MESSAGE_WAIT_OFFER:
         return wait_offer_decode(frame->payload, &ret_message->wait_offer);
+    case MESSAGE_RENEW_REQUEST:
+        return renew_request_decode(frame->payload, &ret_message->renew);
+    case MESSAGE_RENEW_RESPONSE:
+        return renew_response_decode(frame->payload, &ret_message->renewed);
+    case MESSAGE_RENEWAL_SET:
+        return renewal_set_decode(frame->payload, &ret_message->renewals);
     case MESSAGE_REPORT_REQUEST:
         return report_request_decode(frame->payload, &ret_message->report_tag);
     case MESSAGE_QUARANTINE_REPORT:

@@ -15,6 +15,7 @@
 #include "protocol/native/timeline.h"
 #include "protocol/peer/admission.h"
 #include "protocol/peer/forward.h"
+#include "protocol/peer/leases.h"
 #include "protocol/peer/peer.h"
 #include "protocol/peer/pubsub.h"
 #include "protocol/peer/quarantine.h"
@@ -72,6 +73,9 @@ enum message_kind {
     MESSAGE_QUARANTINE_REPORT,
     MESSAGE_LOG_REQUEST,
     MESSAGE_LOG_RESPONSE,
+    MESSAGE_RENEW_REQUEST,
+    MESSAGE_RENEW_RESPONSE,
+    MESSAGE_RENEWAL_SET,
     MESSAGE_KIND_COUNT,
 };
 
@@ -112,6 +116,9 @@ struct message {
         struct wait_message wait;
         struct wait_end_message wait_end;
         struct wait_offer wait_offer;
+        struct renew_request renew;
+        struct renew_response renewed;
+        struct renewal_set renewals;
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;

@@ -609,6 +609,21 @@ static void record_waits(struct buf *out)
     record(out, "wait_offer", "the second key of the wait has an element", &message);
 }
 
+static void record_leases(struct buf *out)
+{
+    static const uint8_t leases[16] = {7, [8] = 9};
+    struct message message = {.kind = MESSAGE_RENEW_REQUEST};
+    message.renew = (struct renew_request){.tag = 12, .asked_ms = 5000, .lease = 7};
+    record(out, "renew_request", "a keepalive of lease 7 is waiting for the log", &message);
+    message = (struct message){.kind = MESSAGE_RENEWAL_SET};
+    message.renewals = (struct renewal_set){
+        .term = 5, .version_term = 5, .version_round = 40, .leases = {leases, sizeof leases}};
+    record(out, "renewal_set", "the leader has renewed the leases 7 and 9", &message);
+    message = (struct message){.kind = MESSAGE_RENEW_RESPONSE};
+    message.renewed = (struct renew_response){.tag = 12, .asked_ms = 5000, .ttl = 3, .revision = 2};
+    record(out, "renew_response", "a quorum has the renewal", &message);
+}
+
 static void record_reports(struct buf *out)
 {
     struct message message = {.kind = MESSAGE_REPORT_REQUEST, .report_tag = 12};
@@ -741,6 +756,7 @@ static void peer_messages_are_as_recorded(struct buf *out)
     record_pubsub(out);
     record_waits(out);
     record_reports(out);
+    record_leases(out);
     record_admissions(out);
 }
 

@@ -24,12 +24,3 @@ const struct items *etcd_users(struct front *front)
     }
     return users;
 }
-
-/* The next entry may pause, and then the map cannot be read. */
-static void on_applied(struct kvapp_node *node, const struct applied_entry *entry)
-{
-    (void)entry;
-    (void)etcd_users(front_of(node));
-}
-
-const struct observer etcd_users_observer = {.before_reply = on_applied};

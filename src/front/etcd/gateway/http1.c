@@ -326,8 +326,7 @@ static int take(struct client_connection *connection, struct slice bytes)
         return FRAME_READER_PAUSE;
     }
     proceed(gateway_of(connection));
-    return takes_more(connection) && !node_is_busy(connection->front->node) ? 0
-                                                                            : FRAME_READER_PAUSE;
+    return takes_more(connection) && !calls_must_pause(connection) ? 0 : FRAME_READER_PAUSE;
 }
 
 /* A call has ended or has room again, or bytes were sent. */

@@ -14,6 +14,7 @@
 #include "front/etcd/http2/headers.h"
 #include "front/etcd/http2/http2.h"
 #include "front/etcd/http2/stream.h"
+#include "front/etcd/transport.h"
 #include "front/front.h"
 #include "protocol/native/frame_reader.h"
 
@@ -261,8 +262,7 @@ static int take(struct client_connection *connection, struct slice bytes)
         return FRAME_READER_PAUSE;
     }
     connection_mark_dirty(connection);
-    return takes_more(connection) && !node_is_busy(connection->front->node) ? 0
-                                                                            : FRAME_READER_PAUSE;
+    return takes_more(connection) && !calls_must_pause(connection) ? 0 : FRAME_READER_PAUSE;
 }
 
 static void flush(struct client_connection *connection)

@@ -21,7 +21,8 @@ static void on_done(struct caller *caller, const struct request *request,
         front->etcd->duties.restart.count--;
     }
     duty->passed = request->index > request->context ? request->index - request->context - 1 : 0;
-    if (result->reply.status != 0 || view_stats(front->node).is_disk_full) {
+    if (result->reply.status != 0 ||
+        (request->id != DUTY_RENEW_LEASES && view_stats(front->node).is_disk_full)) {
         duty->next_us = io_now_us(front->io) +
                         (view_stats(front->node).is_disk_full ? FULL_DISK_PAUSE_US : RETRY_US);
     }
@@ -35,22 +36,51 @@ void etcd_duties_init(struct etcd_duties *duties, struct kvapp_node *node)
     duties->caller.has_many_clients = true;
 }
 
-void duty_submit(struct front *front, enum etcd_duty duty, enum etcd_call_number call,
-                 uint64_t number)
+void etcd_duties_done(struct etcd_duties *duties)
+{
+    caller_done(&duties->caller);
+    renewals_done(&duties->renewals);
+}
+
+static struct command command_of(enum etcd_call_number call, uint64_t number, struct buf *arguments)
 {
     struct buf message = {0};
-    struct buf arguments = {0};
     protobuf_put_number(&message, 1, number);
-    const struct command command = etcd_call_make(call, buf_slice(&message), 0, &arguments);
-    const struct request request = {
+    const struct command command = etcd_call_make(call, buf_slice(&message), 0, arguments);
+    buf_done(&message);
+    return command;
+}
+
+static struct request open_request(struct front *front, enum etcd_duty duty)
+{
+    front->etcd->duties.duties[duty].open++;
+    return (struct request){
         .caller = &front->etcd->duties.caller,
         .id = duty,
         .context = kv_applied_index(view_keys(front->node)),
     };
-    front->etcd->duties.duties[duty].open++;
-    submit_own(request, &command);
-    buf_done(&message);
+}
+
+void duty_submit(struct front *front, enum etcd_duty duty, enum etcd_call_number call,
+                 uint64_t number)
+{
+    struct buf arguments = {0};
+    const struct command command = command_of(call, number, &arguments);
+    submit_own(open_request(front, duty), &command);
     buf_done(&arguments);
+}
+
+uint64_t duty_stage(struct front *front, enum etcd_duty duty, enum etcd_call_number call,
+                    uint64_t number)
+{
+    if (!submit_now_has_room(front->node)) {
+        return 0;
+    }
+    struct buf arguments = {0};
+    const struct command command = command_of(call, number, &arguments);
+    const uint64_t index = submit_now(open_request(front, duty), &command);
+    buf_done(&arguments);
+    return index;
 }
 
 void duty_wake_at(struct etcd_duties *duties, uint64_t moment_us)
@@ -78,24 +108,42 @@ void etcd_duties_step(struct kvapp_node *node)
 {
     struct front *front = front_of(node);
     struct etcd_duties *duties = &front->etcd->duties;
-    const struct map *map = kv_map(view_keys(front->node));
     const bool ends_outage = outage_step(&duties->outage, front);
     duties->wake_us = UINT64_MAX;
-    if (!view_is_leader(front->node) || !view_is_serving(front->node)) {
+    if (!view_is_leader(node) || !view_is_serving(node)) {
+        duties->expiry.is_ready = false;
         return;
     }
-    if (ends_outage || duties->term != view_of(front->node).term) {
-        duties->term = view_of(front->node).term;
+    const uint64_t term = view_of(node).term;
+    if (duties->term != term) {
+        renewals_begin_term(front);
+    }
+    if (ends_outage || duties->term != term) {
+        duties->term = term;
         duties->bytes_max = UINT64_MAX;
         lease_expiry_begin_leading(front);
     }
-    if (map == NULL || !etcd_is_used(map) ||
-        view_space(front->node).expiry_us > io_now_us(front->io)) {
+    const struct map *leases = view_lease_map(node);
+    if (leases != NULL && !etcd_is_used(leases) && !duties->renewals.is_gathering) {
         return;
     }
-    const bool is_making_room = history_compaction_make_room(front, map);
-    lease_expiry_step(front, map, is_making_room);
-    history_compaction_step(front, map);
+    const struct map *map = view_map(node);
+    if (map != NULL && etcd_is_used(map) && view_space(node).expiry_us <= io_now_us(front->io)) {
+        duties->is_making_room = history_compaction_make_room(front, map);
+        history_compaction_step(front, map);
+    }
+    renewals_step(front, leases);
+    lease_expiry_step(front, leases);
+}
+
+void etcd_duties_stage(struct kvapp_node *node)
+{
+    struct front *front = front_of(node);
+    const struct etcd_duties *duties = &front->etcd->duties;
+    if ((duties->renewals.has_unlogged || duties->expiry.is_ready) &&
+        duties->term == view_of(node).term && renewals_stage(front) && duties->expiry.is_ready) {
+        lease_expiry_stage(front);
+    }
 }
 
 uint64_t etcd_duties_next_us(struct kvapp_node *node)

@@ -11,6 +11,17 @@ uint64_t outage_min_ms(const struct front *front)
     return elections_ms > OUTAGE_MS_MIN ? elections_ms : OUTAGE_MS_MIN;
 }
 
+uint64_t outage_hiccup_ms(const struct front *front)
+{
+    return outage_min_ms(front) / 2;
+}
+
+bool outage_is_led_since(const struct outage *outage, const struct front *front, uint64_t since_ms)
+{
+    return outage->hiccup_ms <= since_ms &&
+           front_now_ms(front) - outage->led_ms < outage_hiccup_ms(front);
+}
+
 bool outage_step(struct outage *outage, const struct front *front)
 {
     if (view_leader(front->node) == 0) {
@@ -18,6 +29,9 @@ bool outage_step(struct outage *outage, const struct front *front)
     }
     const uint64_t now_ms = front_now_ms(front);
     outage->gap_ms = now_ms - outage->led_ms;
+    if (outage->gap_ms >= outage_hiccup_ms(front)) {
+        outage->hiccup_ms = now_ms;
+    }
     const bool has_ended = outage->term == 0 || outage->gap_ms >= outage_min_ms(front);
     if (has_ended || outage->term != view_of(front->node).term || view_is_leader(front->node) ||
         view_freshness(front->node).fresh_ms == UINT64_MAX) {
