@@ -38,6 +38,8 @@ sim_lib = static_library(
     'etcd/clients.c',
     'etcd/grpc_link.c',
     'etcd/history.c',
+    'etcd/lease_faults.c',
+    'etcd/lease_holders.c',
     'etcd/lock_clients.c',
     'etcd/model.c',
     'etcd/requests.c',

@@ -149,6 +149,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(ETCD_PROGRESS, "an etcd watch that got a progress notification")                             \
     X(ETCD_WATCH_COMPACTED, "an etcd watch canceled because its revision was compacted")           \
     X(ETCD_LEASE_KEYS, "an etcd lease that ended with several keys")                               \
+    X(ETCD_EARLY_RENEWAL, "an etcd keepalive acknowledged before it was committed")                \
     X(ETCD_LEASE_INHERITED, "an etcd lease ended by a later leader")                               \
     X(ETCD_AUTH_ALONE,                                                                             \
       "an etcd client without a token refused by a restarted server without a leader")             \

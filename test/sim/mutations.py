@@ -29,7 +29,8 @@ HEADER = os.path.join(ROOT, "src", "base", "mutation.h")
 SECONDS = 300
 SEED_LAST = 10**9
 # These need too many seeds for the rotation.
-SLOW = ["ignore_sync_error", "keep_conflicting_log", "no_step_down", "stop_at_once", "void_unasked"]
+SLOW = ["ignore_sync_error", "keep_conflicting_log", "no_step_down", "stop_at_once", "void_unasked",
+        "failover_forgets_renewals", "failover_restarts_leases", "renew_despite_expiry"]
 # What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {
     "watch_misses_deletes": (

@@ -30,9 +30,10 @@ static const struct kind_row {
     {&upload_kind, .network = 17, .percent = 12},
     {&job_kind, .network = 23, .stage = STAGE_CRASH_FAULTS, .percent = 15, .skips_calm = true},
     {&generated_kind, .network = 18, .stage = STAGE_CRASH_FAULTS, .skips_calm = true},
-    /* No run may have both of the next two kinds: each claims all of etcd's entries. */
+    /* No run may have two of the next three kinds: each claims all of etcd's entries. */
     {&etcd_kind, .network = 20, .period = 13, .remainder = 12, .skips_calm = true},
     {&lock_kind, .network = 22, .period = 13, .remainder = 6, .skips_calm = true},
+    {&lease_kind, .network = 29, .period = 13, .remainder = 3, .skips_calm = true},
     {&login_kind, .network = 21, .period = 7, .remainder = 6, .skips_calm = true},
     {&large_message_kind, .network = 19, .percent = 8, .skips_calm = true},
     {&cache_kind, .network = 12, .stage = STAGE_MEMORY_FAULTS},
