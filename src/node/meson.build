@@ -74,6 +74,7 @@ node_lib = static_library(
     'waits/stream_waits.c',
     'waits/wait_command.c',
     'waits/wait_messages.c',
+    'waits/wait_order.c',
     'waits/wait_queue.c',
     'waits/wait_serve.c',
     'waits/waits.c',

@@ -12,12 +12,14 @@
  * An entry is *opaque* if it may change a waited key in any other way, or change a user. Until it
  * is applied, later writes are not expected, so their elements are offered when they are applied.
  * Thus no client is sent to a key that is about to be deleted, or for which it is about to lose
- * permission.
+ * permission. A wrong guess could also send a client with several keys to the wrong one, so only
+ * unconditional pushes are expected for such clients: ZADD and XADD do not tell what they will add.
  */
 #include "base/amounts.h"
 #include "node/node.h"
 #include "node/waits/queued_wait.h"
 #include "state/commands/call.h"
+#include "state/tree/item.h"
 
 /* A record in waited_key.expected. They are in the order of the log. */
 struct expected_write {
@@ -54,35 +56,63 @@ uint64_t waited_key_expect(const struct kvapp_node *node, struct waited_key *key
 
 /* ---- staged writes ---- */
 
-static bool is_opaque(const struct wait_queue *queue, const struct command *command)
+/* Returns the waited key to which the write adds elements, and sets their number; or NULL. */
+static struct waited_key *filled_key(const struct wait_queue *queue, const struct command *command,
+                                     uint64_t *ret_count)
 {
+    struct command_keys keys;
+    struct slice bytes;
     unsigned type;
+    *ret_count = wait_added_elements(command, &type);
+    if (*ret_count == 0) {
+        return NULL;
+    }
+    command_keys_begin(&keys, command);
+    CHECK(command_keys_next(&keys, &bytes));
+    return waited_key_find(queue, keys.database, type, bytes);
+}
+
+/* Whether the write may change the type of a destination, which decides whether a move fails. */
+static bool retypes_destination(const struct wait_queue *queue, const struct command *command)
+{
+    struct command_keys keys;
+    struct slice key;
+    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+        if (waited_key_find(queue, keys.database, TYPE_DESTINATION, key) != NULL) {
+            return !command_is_call(command->operation) ||
+                   strcmp(call_row(command->number)->group, "list") != 0;
+        }
+    }
+    return command_has(command, ROW_STORES);
+}
+
+/* `is_guarded`: the entry may skip the command. */
+static bool is_opaque(const struct wait_queue *queue, const struct command *command,
+                      bool is_guarded)
+{
+    uint64_t count;
     if (!operation_is_write(command->operation) || operation_is_guard(command->operation) ||
         operation_is_purge(command->operation)) {
         return false;
     }
-    if (command_has(command, ROW_CHANGES_USERS) || operation_has(command->operation, RUNS_UPLOAD)) {
+    if (command_has(command, ROW_CHANGES_USERS) || operation_has(command->operation, RUNS_UPLOAD) ||
+        (queue->move_count > 0 && retypes_destination(queue, command))) {
         return true;
     }
+    const struct waited_key *key = filled_key(queue, command, &count);
+    if (key != NULL) {
+        return key->shared > 0 && (key->type != TYPE_LIST || is_guarded);
+    }
     /* The pops of waiting clients are accounted for in the queue. */
-    return wait_queue_is_written_by(queue, command) && !command_has(command, ROW_BLOCKING) &&
-           wait_added_elements(command, &type) == 0;
+    const bool is_wait = command_has(command, ROW_BLOCKING) && command->last != 0;
+    return count == 0 && !is_wait && wait_queue_is_written_by(queue, command);
 }
 
 static void expect(struct kvapp_node *node, uint64_t index, const struct command *command)
 {
     struct wait_queue *queue = &node->waits.queue;
-    struct command_keys keys;
-    struct slice bytes;
-    unsigned type;
-    const struct expected_write write = {.index = index,
-                                         .count = wait_added_elements(command, &type)};
-    if (write.count == 0) {
-        return;
-    }
-    command_keys_begin(&keys, command);
-    CHECK(command_keys_next(&keys, &bytes));
-    struct waited_key *key = waited_key_find(queue, keys.database, type, bytes);
+    struct expected_write write = {.index = index};
+    struct waited_key *key = filled_key(queue, command, &write.count);
     if (key == NULL) {
         return;
     }
@@ -101,11 +131,13 @@ static void expect(struct kvapp_node *node, uint64_t index, const struct command
 static bool has_opaque(const struct wait_queue *queue, const struct command *entry)
 {
     struct command command;
+    bool is_guarded = false;
     if (!operation_is_batch(entry->operation)) {
-        return is_opaque(queue, entry);
+        return is_opaque(queue, entry, false);
     }
     for (struct reader commands = reader_of(entry->commands); command_next(&commands, &command);) {
-        if (is_opaque(queue, &command)) {
+        is_guarded = is_guarded || operation_is_guard(command.operation);
+        if (is_opaque(queue, &command, is_guarded)) {
             return true;
         }
     }

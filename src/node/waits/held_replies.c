@@ -106,7 +106,8 @@ void held_replies_release_scripts(struct wait_queue *queue)
  * the same kind, such as DEL with several keys, and must not be cut in two. */
 static bool may_end_between(const struct command *one, enum operation next)
 {
-    return one->operation != next || (command_is_call(next) && operation_is_write(next));
+    return one->operation != next || next == OPERATION_RENAME || next == OPERATION_COPY ||
+           (command_is_call(next) && operation_is_write(next));
 }
 
 struct slice held_replies_cut(const struct wait_queue *queue, struct slice bytes,

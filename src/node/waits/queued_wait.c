@@ -1,5 +1,6 @@
 #include "node/waits/queued_wait.h"
 
+#include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/mutation.h"
@@ -37,6 +38,37 @@ struct waited_key *waited_key_find(const struct wait_queue *queue, uint8_t datab
                                    struct slice key)
 {
     return find_key(queue, database, type, key, 0);
+}
+
+bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct slice key)
+{
+    return waited_key_find(queue, database, TYPE_LIST, key) != NULL ||
+           waited_key_find(queue, database, TYPE_SORTED_SET, key) != NULL ||
+           waited_key_find(queue, database, TYPE_STREAM, key) != NULL;
+}
+
+bool wait_queue_is_written_by(const struct wait_queue *queue, const struct command *command)
+{
+    struct command_keys keys;
+    struct slice key;
+    if (!operation_is_write(command->operation)) {
+        return false;
+    }
+    bool has_keys = false;
+    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
+        has_keys = true;
+        if (wait_queue_has_key(queue, keys.database, key)) {
+            return true;
+        }
+    }
+    /* The destination of an option such as STORE is not among the keys. */
+    struct reader arguments = reader_of(command->arguments);
+    while (command_has(command, ROW_STORES) && arguments.left > 0) {
+        if (wait_queue_has_key(queue, command->database, reader_sized(&arguments))) {
+            return true;
+        }
+    }
+    return !has_keys; /* FLUSHALL and SWAPDB change all keys. */
 }
 
 static struct waited_key *add_key(struct wait_queue *queue, uint8_t database, unsigned type,
@@ -106,7 +138,10 @@ void waited_key_mark(struct wait_queue *queue, struct waited_key *key, uint64_t 
         list_push(&queue->ready, &key->ready);
         key->cause = NO_CAUSE;
     }
-    key->cause = cause < key->cause ? cause : key->cause;
+    key->cause = least(key->cause, cause);
+    if (cause != NO_CAUSE) {
+        key->newest_cause = larger(key->newest_cause, cause);
+    }
 }
 
 /* ---- waits ---- */
@@ -125,6 +160,7 @@ void queued_wait_begin(struct wait_queue *queue, struct queued_wait *wait, struc
     wait->is_served = true;
     wait->is_late = false;
     wait->served_key = key;
+    wait->takes = wait_order_takes(queue->caller.node, wait);
     wait->cause = key->cause;
     list_remove(&wait->serving);
     list_push(wait->takes_offers ? &queue->offered : &queue->logged, &wait->serving);
@@ -188,12 +224,21 @@ void queued_wait_remove(struct wait_queue *queue, struct queued_wait *wait)
         struct waited_key *key = wait->keys[i].key;
         key->last = key->last == &wait->keys[i].link ? &key->waits : key->last;
         list_remove(&wait->keys[i].link);
+        key->cursor.at = NULL;
         key->count--;
+        (key->parent != NULL ? key->parent : key)->shared -= wait->key_count > 1;
+        key->wanted -= wait->count;
         key->older -= !wait->takes_offers;
         if (list_empty(&key->waits)) {
             remove_key(queue, key);
         } else {
             waited_key_mark(queue, key, cause);
+        }
+    }
+    if (wait->destination != NULL) {
+        queue->move_count--;
+        if (--wait->destination->count == 0) {
+            free_key(queue, wait->destination);
         }
     }
     hash_table_remove(&queue->waits, &wait->node);
@@ -233,7 +278,26 @@ static void link_key(struct key_link *link)
     insert_before(&link->link, next);
     link->key->last = &link->link;
     link->key->count++;
+    (link->key->parent != NULL ? link->key->parent : link->key)->shared +=
+        link->wait->key_count > 1;
+    link->key->wanted += link->wait->count;
     link->key->older += !link->wait->takes_offers;
+}
+
+/* Returns when the client began to wait, on this server's clock. A message that was delayed makes
+ * its wait look shorter, so a server's later waits, which have higher ids, never begin earlier. */
+static uint64_t begin_ms(const struct kvapp_node *node, uint64_t from,
+                         const struct wait_message *message)
+{
+    const struct list *order = &node->waits.queue.order;
+    const uint64_t own_ms = minus(shared_now_ms(&node->shared), message->waited_ms);
+    for (const struct list *at = order->prev; at != order; at = at->prev) {
+        const struct queued_wait *other = CONTAINER_OF(at, struct queued_wait, order);
+        if (other->from == from || other->since_ms <= own_ms) {
+            return other->id < message->id ? larger(other->since_ms, own_ms) : own_ms;
+        }
+    }
+    return own_ms;
 }
 
 struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
@@ -242,14 +306,15 @@ struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
     struct command command;
     struct command_keys keys;
     struct slice key;
-    const uint64_t now_ms = shared_now_ms(&node->shared);
     CHECK(command_decode(message->command, &command) == 0);
     const struct command_row *row = call_row(command.number);
     const size_t count = command_waited_keys(&command);
     struct queued_wait *wait = memory_new(1, sizeof *wait + count * sizeof wait->keys[0]);
     wait->id = message->id;
     wait->from = from;
-    wait->since_ms = now_ms > message->waited_ms ? now_ms - message->waited_ms : 0;
+    wait->since_ms = begin_ms(node, from, message);
+    wait->count = wait_taken_elements(&command);
+    wait->key_count = count;
     wait->is_new = true;
     wait->takes_offers = message->takes_offers && !MUTATION(take_unasked);
     wait->cause = NO_CAUSE;
@@ -260,8 +325,8 @@ struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
     }
     const uint64_t reader_hash = reader_hash_of(wait);
     command_keys_begin(&keys, &command);
-    while (wait->key_count < count && command_keys_next(&keys, &key)) {
-        struct key_link *link = &wait->keys[wait->key_count++];
+    for (struct key_link *link = wait->keys; link < wait->keys + count; link++) {
+        CHECK(command_keys_next(&keys, &key));
         list_init(&link->link);
         link->wait = wait;
         link->key = add_key(&node->waits.queue, keys.database, row->waits_for, key, 0);
@@ -270,6 +335,11 @@ struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
         }
         link_key(link);
         waited_key_mark(&node->waits.queue, link->key, NO_CAUSE);
+    }
+    if (command_keys_next(&keys, &key)) {
+        wait->destination = add_key(&node->waits.queue, keys.database, TYPE_DESTINATION, key, 0);
+        wait->destination->count++;
+        node->waits.queue.move_count++;
     }
     list_init(&wait->order);
     list_push(&node->waits.queue.order, &wait->order);

@@ -9,6 +9,17 @@
 
 #define NO_CAUSE UINT64_MAX /* No reply is held for the wait (held_replies.h). */
 
+/* The type of a waited_key that only stands for the destination of moves such as BLMOVE. */
+enum { TYPE_DESTINATION = UINT8_MAX };
+
+/* How far the waits of a key have been served. It is kept while another key is served first. */
+struct key_cursor {
+    struct list *at; /* in waited_key.waits; NULL: begin with the longest wait */
+    uint64_t left;   /* elements that the waits before `at` leave */
+    bool is_other;   /* The key has another type. */
+    bool is_next;    /* All waits before `at` have sent their commands. */
+};
+
 /*
  * A key for which clients wait. A stream has no waits itself, but a child for each kind of reader
  * (struct group_reader). All waits of a child find the same, so serving it takes constant time.
@@ -24,9 +35,14 @@ struct waited_key {
     struct list ready;    /* in wait_queue.ready */
     uint64_t cause; /* while the key is in wait_queue.ready: the first entry that may have given it
                        elements */
-    size_t count;   /* of `waits` */
-    size_t older;   /* waits of servers that take no offers */
-    size_t parked;  /* waits whose commands are parked */
+    uint64_t newest_cause; /* the last such entry */
+    struct key_cursor cursor;
+    bool is_deferred; /* in this call of wait_queue_serve: see wait_order.c */
+    size_t count;     /* of `waits`; for a destination, of its moves */
+    size_t shared;    /* waits that have other keys, too; a stream counts those of its children */
+    uint64_t wanted;  /* elements that all waits together would take */
+    size_t older;     /* waits of servers that take no offers */
+    size_t parked;    /* waits whose commands are parked */
     struct buf expected;     /* writes that will add elements: expected_elements.c */
     uint64_t expected_count; /* of their elements */
     uint8_t database;
@@ -48,17 +64,20 @@ struct queued_wait {
     uint64_t from; /* the server whose client waits */
     uint64_t since_ms;
     struct buf command;
-    struct group_reader reader;    /* of an XREADGROUP */
-    struct list serving;           /* in wait_queue.offered or wait_queue.logged */
-    uint64_t cause;                /* the entry for which it is being served, or NO_CAUSE */
-    uint64_t late_ms;              /* when the offer will be late */
-    struct waited_key *served_key; /* the key that has an element for this wait */
-    bool takes_offers;             /* Its server understands offers. */
-    bool is_served;                /* An offer or a log entry is on the way. */
-    bool is_late;                  /* The offer was not answered in time. */
-    bool is_parked;                /* The command has arrived, but longer waits come first. */
-    struct request request;        /* of the parked command */
-    struct buf parked;             /* the bytes of the parked command */
+    uint64_t count; /* the most elements that its command takes */
+    uint64_t takes; /* while it is served: how many it removes from the key, at most */
+    struct waited_key *destination; /* of a move; else NULL */
+    struct group_reader reader;     /* of an XREADGROUP */
+    struct list serving;            /* in wait_queue.offered or wait_queue.logged */
+    uint64_t cause;                 /* the entry for which it is being served, or NO_CAUSE */
+    uint64_t late_ms;               /* when the offer will be late */
+    struct waited_key *served_key;  /* the key that has an element for this wait */
+    bool takes_offers;              /* Its server understands offers. */
+    bool is_served;                 /* An offer or a log entry is on the way. */
+    bool is_late;                   /* The offer was not answered in time. */
+    bool is_parked;                 /* The command has arrived, but longer waits come first. */
+    struct request request;         /* of the parked command */
+    struct buf parked;              /* the bytes of the parked command */
     /* for servers of earlier versions: */
     bool is_new;       /* No log entry has tried to serve it yet. */
     bool has_given_up; /* The client gave up while a log entry was on the way. */
@@ -95,6 +114,23 @@ void queued_wait_end(struct queued_wait *wait);
 void queued_wait_park(struct queued_wait *wait, const struct request *request,
                       struct slice command);
 void queued_wait_unpark(struct queued_wait *wait);
+
+/* ---- wait_order.c ---- */
+
+/* Returns how many elements the key has, including expected ones. Returns 0 and sets *ret_is_other
+ * if the key has another type. */
+uint64_t waited_key_count(struct kvapp_node *node, struct waited_key *key, bool *ret_is_other);
+/* Returns the most elements that the wait's command would remove from its key now. A move removes
+ * none if its destination is the source, or has the wrong type. */
+uint64_t wait_order_takes(struct kvapp_node *node, const struct queued_wait *wait);
+/* Returns a key that the client named before this one, and whose elements are yet to be offered; or
+ * NULL. */
+struct waited_key *wait_order_preferred(struct kvapp_node *node, const struct key_link *link);
+/* Whether the key must be deferred at this wait, because of a move or of another stream. */
+bool wait_order_follows_move(const struct wait_queue *queue, const struct key_link *link);
+bool wait_order_follows_stream(const struct key_link *link);
+
+/* ---- wait_queue.c and wait_serve.c ---- */
 
 /* Tells the server of an earlier version about its wait. */
 void wait_queue_tell_end(struct kvapp_node *node, uint64_t to, uint64_t id,

@@ -6,9 +6,11 @@
  *     waited key a             wait 1 ─ wait 2
  *     waited key b             wait 2 ─ wait 3
  *
- * When a key has n elements, its first n waits are offered one each. A wait whose server does not
- * answer an offer in time keeps its place, but the next one is offered the element, too.
- * Elements count as soon as the write that adds them is in the leader's log (expected_elements.c).
+ * A key's elements are offered to its first waits, as many to each as its command takes. A wait
+ * with several keys gets the first one that has elements left for it (wait_order.c). A wait whose
+ * server does not answer an offer in time keeps its place, but the next one is offered the element,
+ * too. Elements count as soon as the write that adds them is in the leader's log
+ * (expected_elements.c).
  *
  * Servers of earlier versions take no offers. For their waits the leader logs the command itself,
  * and they learn of it from the log. So such a wait ends without an element only when the leader
@@ -45,7 +47,9 @@ struct wait_queue {
     bool notes_written;   /* see kv_note_written */
     /* No further elements are expected until this entry is applied: expected_elements.c. */
     uint64_t opaque_index;
-    bool has_expected; /* Elements became expected since wait_queue_serve. */
+    bool has_expected;       /* Elements became expected since wait_queue_serve. */
+    size_t move_count;       /* waits that have a destination */
+    uint64_t deferred_cause; /* of the list that this call of wait_queue_serve deferred last */
     struct served_waits served;
     struct held_replies held;
 };

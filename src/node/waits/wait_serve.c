@@ -1,4 +1,5 @@
 /* Decides which wait gets which element: see wait_queue.h. */
+#include "base/amounts.h"
 #include "node/node.h"
 #include "node/waits/queued_wait.h"
 #include "state/commands/call.h"
@@ -118,30 +119,72 @@ static void submit_parked(struct queued_wait *wait)
     submit_here(&wait->request, buf_slice(&wait->parked));
 }
 
-/* Serves as many waits for the key as it has elements. A new wait of an earlier version's server is
- * also served if the key has another type, since its client gets an error. */
-static void serve_key(struct kvapp_node *node, struct waited_key *key)
+/* Whether the client has named the key before, so that its wait has two adjacent links. */
+static bool is_repeated(const struct key_link *link)
 {
-    bool is_other = false;
-    bool is_next = true; /* All longer waits have sent their commands. */
-    uint64_t left = wait_element_count(kv_store(node->machine.kv), key->database,
-                                       slice_of(key->bytes, key->size), key->type, &is_other);
-    left += is_other ? 0 : waited_key_expect(node, key);
-    for (struct list *at = key->waits.next;
-         at != &key->waits && (left > 0 || (is_other && key->older > 0) || key->parked > 0);
-         at = at->next) {
-        const struct key_link *link = CONTAINER_OF(at, struct key_link, link);
+    return link->link.prev != &link->key->waits &&
+           CONTAINER_OF(link->link.prev, struct key_link, link)->wait == link->wait;
+}
+
+/* Offers the key to the wait, or defers the key. Returns a key that must be served first, or NULL.
+ */
+static struct waited_key *offer_in_order(struct kvapp_node *node, const struct key_link *link)
+{
+    const uint64_t from = link->wait->from;
+    if (from != node->config.id && shared_send_buffer(&node->shared, from) == NULL) {
+        return NULL; /* It gets no offer from any key, so it must not hold this one back. */
+    }
+    struct waited_key *preferred = wait_order_preferred(node, link);
+    if (wait_order_follows_move(&node->waits.queue, link) ||
+        (preferred != NULL && preferred->is_deferred)) {
+        link->key->is_deferred = true;
+        return NULL;
+    }
+    if (preferred == NULL) {
+        offer(node, link, OFFER_ELEMENT);
+    }
+    return preferred;
+}
+
+/*
+ * Serves as many waits for the key as it has elements. A new wait of an earlier version's server is
+ * also served if the key has another type, since its client gets an error. Returns a key that must
+ * be served before this one continues, or NULL.
+ */
+static struct waited_key *serve_key(struct kvapp_node *node, struct waited_key *key)
+{
+    struct key_cursor cursor = key->cursor;
+    key->cursor.at = NULL;
+    if (cursor.at == NULL) {
+        cursor = (struct key_cursor){.at = key->waits.next, .is_next = true};
+        cursor.left = waited_key_count(node, key, &cursor.is_other);
+        /* An empty key keeps its place among the ready keys if a move may still fill it. */
+        const struct key_link *first = CONTAINER_OF(cursor.at, struct key_link, link);
+        key->is_deferred = cursor.left == 0 && wait_order_follows_move(&node->waits.queue, first);
+    }
+    for (; cursor.at != &key->waits &&
+           (cursor.left > 0 || (cursor.is_other && key->older > 0) || key->parked > 0);
+         cursor.at = cursor.at->next) {
+        const struct key_link *link = CONTAINER_OF(cursor.at, struct key_link, link);
         struct queued_wait *wait = link->wait;
-        if (wait->is_parked && wait->served_key == key && is_next) {
+        if (is_repeated(link)) {
+            continue;
+        }
+        if (wait->is_parked && wait->served_key == key && cursor.is_next) {
             submit_parked(wait);
-        } else if (!wait->is_served && wait->takes_offers && left > 0) {
-            offer(node, link, OFFER_ELEMENT);
-        } else if (!wait->is_served && !wait->takes_offers && (left > 0 || wait->is_new)) {
+        } else if (!wait->is_served && wait->takes_offers && cursor.left > 0) {
+            struct waited_key *preferred = offer_in_order(node, link);
+            if (preferred != NULL) {
+                key->cursor = cursor;
+                return preferred;
+            }
+        } else if (!wait->is_served && !wait->takes_offers && (cursor.left > 0 || wait->is_new)) {
             serve(node, wait, key);
         }
-        is_next = is_next && !is_awaited(wait, key);
-        left -= left > 0 && is_taking(wait, key);
+        cursor.is_next = cursor.is_next && !is_awaited(wait, key);
+        cursor.left = key->is_deferred ? 0 : minus(cursor.left, is_taking(wait, key) * wait->takes);
     }
+    return NULL;
 }
 
 /* Notes when a client of XREADGROUP with CLAIM may find an entry that has become idle. */
@@ -212,9 +255,17 @@ static void serve_stream(struct kvapp_node *node, struct waited_key *key)
          at = at->next) {
         const struct key_link *link = CONTAINER_OF(at, struct key_link, link);
         if (!link->wait->is_served) {
+            if (state == GROUP_HAS_ENTRIES && wait_order_follows_stream(link)) {
+                key->is_deferred = true;
+                return;
+            }
             offer(node, link, reasons[state]);
         }
         if (state == GROUP_HAS_ENTRIES && is_taking(link->wait, key)) {
+            /* With COUNT, it may leave entries for the next consumer. The replies to older writes
+             * need not wait for that, or a busy stream would hold them forever. */
+            key->is_deferred = key->count > 1;
+            key->cause = key->cause == NO_CAUSE ? NO_CAUSE : key->newest_cause;
             return;
         }
     }
@@ -256,12 +307,14 @@ static bool has_element_for(struct kvapp_node *node, uint8_t database, unsigned 
     uint64_t left =
         wait_element_count(kv_store(node->machine.kv), database, bytes, type, &is_other);
     const struct waited_key *key = waited_key_find(&node->waits.queue, database, type, bytes);
-    if (is_other || key == NULL || wait != NULL || left > key->count) {
+    if (is_other || key == NULL || wait != NULL || left > key->wanted) {
         return is_other || left > 0; /* The client of a key with another type gets an error. */
     }
     for (const struct list *at = key->waits.next; at != &key->waits && left > 0; at = at->next) {
         const struct queued_wait *other = CONTAINER_OF(at, struct key_link, link)->wait;
-        left -= is_taking(other, key) || (!other->is_served && !is_silent(node, other->from));
+        if (is_taking(other, key) || (!other->is_served && !is_silent(node, other->from))) {
+            left = minus(left, other->count);
+        }
     }
     return left > 0;
 }
@@ -391,27 +444,31 @@ static void stream_written(struct kvapp_node *node, struct waited_key *stream, u
     }
 }
 
-/* A command such as FLUSHALL may have written every key. */
-static void all_written(struct kvapp_node *node, uint64_t cause)
-{
-    for (struct list *at = node->waits.queue.order.next; at != &node->waits.queue.order;
-         at = at->next) {
-        struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
-        queued_wait_mark(&node->waits.queue, wait, cause);
-        for (size_t i = 0; i < wait->key_count && wait->keys[i].key->type == TYPE_STREAM; i++) {
-            if (is_stream_lost(node, wait->keys[i].key)) {
-                tell_lost(node, &wait->keys[i]);
-            }
-        }
-    }
-}
-
 static bool has_something(struct kvapp_node *node, const struct waited_key *key)
 {
     bool is_other = false;
     return key->type == TYPE_STREAM ||
            wait_element_count(kv_store(node->machine.kv), key->database,
                               slice_of(key->bytes, key->size), key->type, &is_other) > 0;
+}
+
+/* A command such as SWAPDB may have written every key. Empty keys do not become ready, since that
+ * would change the order in which moves fill them. */
+static void all_written(struct kvapp_node *node, uint64_t cause)
+{
+    for (struct list *at = node->waits.queue.order.next; at != &node->waits.queue.order;
+         at = at->next) {
+        struct queued_wait *wait = CONTAINER_OF(at, struct queued_wait, order);
+        for (const struct key_link *link = wait->keys; link < wait->keys + wait->key_count;
+             link++) {
+            if (has_something(node, link->key)) {
+                waited_key_mark(&node->waits.queue, link->key, cause);
+            }
+            if (link->key->type == TYPE_STREAM && is_stream_lost(node, link->key)) {
+                tell_lost(node, link);
+            }
+        }
+    }
 }
 
 static bool is_served_from(const struct queued_wait *wait, const struct waited_key *key)
@@ -452,30 +509,6 @@ uint64_t wait_queue_written(struct kvapp_node *node, uint64_t index)
     return is_waited ? cause : 0;
 }
 
-bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct slice key)
-{
-    return waited_key_find(queue, database, TYPE_LIST, key) != NULL ||
-           waited_key_find(queue, database, TYPE_SORTED_SET, key) != NULL ||
-           waited_key_find(queue, database, TYPE_STREAM, key) != NULL;
-}
-
-bool wait_queue_is_written_by(const struct wait_queue *queue, const struct command *command)
-{
-    struct command_keys keys;
-    struct slice key;
-    if (!operation_is_write(command->operation)) {
-        return false;
-    }
-    bool has_keys = false;
-    for (command_keys_begin(&keys, command); command_keys_next(&keys, &key);) {
-        has_keys = true;
-        if (wait_queue_has_key(queue, keys.database, key)) {
-            return true;
-        }
-    }
-    return !has_keys; /* FLUSHALL and SWAPDB change all keys. */
-}
-
 void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
                         const struct reply *reply)
 {
@@ -496,6 +529,42 @@ void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
 
 /* ---- the turn ---- */
 
+static void put_first(struct list *list, struct waited_key *key)
+{
+    list_remove(&key->ready);
+    list_push(list->next, &key->ready);
+}
+
+/* Serves the ready keys in their order. Deferred keys stay ready. */
+static void serve_ready(struct kvapp_node *node)
+{
+    struct wait_queue *queue = &node->waits.queue;
+    struct list deferred;
+    list_init(&deferred);
+    queue->deferred_cause = NO_CAUSE;
+    for (struct list *at = list_pop(&queue->ready); at != NULL; at = list_pop(&queue->ready)) {
+        struct waited_key *key = CONTAINER_OF(at, struct waited_key, ready);
+        struct waited_key *preferred = NULL;
+        if (key->type == TYPE_STREAM) {
+            serve_stream(node, key);
+        } else {
+            preferred = serve_key(node, key);
+            queue->deferred_cause = key->is_deferred ? key->cause : queue->deferred_cause;
+        }
+        if (preferred != NULL) {
+            put_first(&queue->ready, key);
+            put_first(&queue->ready, preferred);
+        } else if (key->is_deferred) {
+            list_remove(&key->ready);
+            list_push(&deferred, &key->ready);
+        }
+    }
+    for (struct list *at = deferred.next; at != &deferred; at = at->next) {
+        CONTAINER_OF(at, struct waited_key, ready)->is_deferred = false;
+    }
+    list_move(&queue->ready, &deferred);
+}
+
 void wait_queue_serve(struct kvapp_node *node)
 {
     struct wait_queue *queue = &node->waits.queue;
@@ -512,8 +581,5 @@ void wait_queue_serve(struct kvapp_node *node)
     }
     expire_offers(node);
     mark_claims(node);
-    for (struct list *at = list_pop(&queue->ready); at != NULL; at = list_pop(&queue->ready)) {
-        struct waited_key *key = CONTAINER_OF(at, struct waited_key, ready);
-        (key->type == TYPE_STREAM ? serve_stream : serve_key)(node, key);
-    }
+    serve_ready(node);
 }

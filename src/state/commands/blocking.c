@@ -3,6 +3,8 @@
  * logs the command when one of its keys has elements. So here they do what their siblings without a
  * B do, on the first key that has some. Without one they return null, also within a transaction.
  */
+#include "base/amounts.h"
+#include "base/number.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/commands/effects/verbatim.h"
@@ -114,6 +116,21 @@ uint64_t wait_added_elements(const struct command *command, unsigned *ret_type)
         return 1;
     }
     return 0;
+}
+
+uint64_t wait_taken_elements(const struct command *command)
+{
+    struct reader arguments = reader_of(command->arguments);
+    int64_t count = 1;
+    if (call_row(command->number)->key_count_at != 0) {
+        /* BLMPOP, BZMPOP: timeout numkeys key... end COUNT count */
+        const uint64_t before = command_waited_keys(command) + 4;
+        if (reader_count_sized(arguments) == before + 1) {
+            (void)take_arguments(&arguments, before);
+            (void)number_parse(reader_sized(&arguments), &count);
+        }
+    }
+    return count < 1 ? 1 : least((uint64_t)count, UINT32_MAX);
 }
 
 bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type)

@@ -19,6 +19,10 @@ uint64_t wait_element_count(struct store *store, uint8_t database, struct slice 
  * and sets *ret_type then. The write may still fail. 0: it is no plain push, ZADD or XADD. */
 uint64_t wait_added_elements(const struct command *command, unsigned *ret_type);
 
+/* Returns the most elements that a blocking command takes from a list or sorted set: its COUNT, or
+ * 1. Never more than UINT32_MAX, so that sums cannot overflow. */
+uint64_t wait_taken_elements(const struct command *command);
+
 bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type);
 
 /* Encodes the XREAD with the present last id of the stream in place of each "$", and of the "+" of

@@ -8,6 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
+import blocked_clients
 import differential
 import resp
 from normal import NEWER
@@ -24,9 +25,9 @@ NEWER_SYNTAX = NEWER_ARITY | {b"client|kill", b"hscan", b"zscan", b"xadd", b"xre
                               b"zinter", b"zinterstore", b"zunion", b"zunionstore"}
 
 
-def sides(env, size=1):
+def sides(env, size=1, arguments=()):
     redis = differential.RedisServer(env.ports.take(), env.folder, *differential.UNLIMITED)
-    return env.cluster(size=size, arguments=["--redis-mode", "standalone"]), redis
+    return env.cluster(size=size, arguments=["--redis-mode", "standalone", *arguments]), redis
 
 
 def compare(env, seed, protocol, size=1, count=COUNT):
@@ -53,6 +54,29 @@ def replies_in_resp3_equal_those_of_redis(env):
 @case(timeout=60)
 def replies_of_any_of_three_servers_equal_those_of_redis(env):
     compare(env, random.randrange(2 ** 32), random.choice([2, 3]), size=3)
+
+
+def compare_blocked(env, seed: int, size: int, count: int) -> None:
+    # A client loses its turn if its server is silent for six heartbeats, as it may be under load.
+    cluster, redis = sides(env, size, ["--heartbeat-interval", "250", "--election-timeout-min",
+                                       "1200", "--election-timeout-max", "1500"])
+    print("# blocked clients by seed %d, %d servers" % (seed, size))
+    try:
+        cluster.wait_settled()
+        found = blocked_clients.compare(cluster.client_addresses, redis.address, seed, count)
+    finally:
+        redis.stop()
+    expect(found is None, found)
+
+
+@case(timeout=60)
+def blocked_clients_are_served_as_in_redis(env):
+    compare_blocked(env, FIXED_SEED, size=1, count=300)
+
+
+@case(timeout=60)
+def blocked_clients_of_three_servers_are_served_as_in_redis(env):
+    compare_blocked(env, FIXED_SEED + 1, size=3, count=200)
 
 
 @case()
