@@ -71,6 +71,8 @@ enum mutation {
     MUTATION_failover_forgets_renewals = 57, /* a new leader drops early renewals of leases */
     MUTATION_failover_restarts_leases = 58,  /* each new leader gives all leases their TTL again */
     MUTATION_renew_despite_expiry = 59,      /* renew a lease whose expiry is already logged */
+    MUTATION_discard_needed_log = 60,   /* a full follower discards entries that a quorum needs */
+    MUTATION_log_without_snapshot = 61, /* it takes entries before it has a snapshot again */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

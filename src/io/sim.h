@@ -331,6 +331,9 @@ int sim_disk_break(struct sim_host *host, const char *path, uint64_t offset);
  * random data. */
 uint64_t sim_disk_damage(const struct sim_host *host);
 
+/* Returns the bytes that files use, as `space` counts them. */
+uint64_t sim_disk_used(const struct sim_host *host);
+
 /* Empties the disk. No process may run. */
 void sim_disk_wipe(struct sim_host *host);
 

@@ -17,7 +17,8 @@
  *   - If the disks of a majority are full, the leader rejects the same writes, even if its own disk
  *     has space.
  *   - Each server takes a snapshot as soon as the disk has room for one, and gives up its older one
- *     if it must. That frees segments, and the log goes on in them (compaction.c).
+ *     if it must. That frees segments, and the log goes on in them (compaction.c). A follower
+ *     that has no room for a snapshot discards its log first (discard.h).
  *
  * A leader also waits for the next segment before it uses the reserve, since the disk may turn out
  * to be full.
@@ -27,6 +28,7 @@
  */
 #include "node/disk_full.h"
 
+#include "base/mutation.h"
 #include "node/node.h"
 #include "state/commands/admin/backups.h"
 #include "state/commands/executor/executor.h"
@@ -110,7 +112,13 @@ void disk_full_note_expiry(struct kvapp_node *node)
 bool disk_full_ignores(struct kvapp_node *node, size_t size)
 {
     const uint64_t reserve = size <= SMALL_ENTRY ? reserve_of(node) / 2 : reserve_of(node);
-    if (node->disk_full.is_paused && size > SMALL_ENTRY) {
+    if (size > 0 && storage_snapshot_is_missing(node->core.storage) &&
+        !MUTATION(log_without_snapshot)) {
+        node->disk_full.has_ignored_entries = true;
+        return true;
+    }
+    if ((node->disk_full.is_paused && size > SMALL_ENTRY) ||
+        (size > 0 && discard_stands_aside(node))) {
         return true;
     }
     if (!node->disk_full.is_full || size == 0 ||
@@ -178,16 +186,17 @@ void disk_full_step(struct kvapp_node *node)
     /* A snapshot may make room within milliseconds, each time that the disk is full. Puts are still
      * rejected for a moment, so that clients learn how little space is left. */
     const bool is_full =
-        storage_is_full(node->core.storage) ||
+        storage_is_full(node->core.storage) || storage_snapshot_is_missing(node->core.storage) ||
+        discard_awaits_room(node) ||
         (node->disk_full.is_full && now_us - node->disk_full.since_us < FULL_MIN_US);
     measure(node);
     if (is_full && !node->disk_full.is_full) {
         node->disk_full.since_us = now_us;
         node->disk_full.pause_us = PAUSE_MIN_US;
         TRACE(&node->trace, TRACE_WARN,
-              "the disk is full, so the next log segment cannot be allocated: if this server is "
-              "the leader, it transfers leadership or refuses writes. Free some disk space; the "
-              "server then resumes automatically");
+              "the disk is full, so the next log segment or snapshot cannot be stored: if this "
+              "server is the leader, it transfers leadership or refuses writes. Free some disk "
+              "space; the server then resumes automatically");
         node->snapshot.retry_us = 0;
     } else if (!is_full && node->disk_full.is_full) {
         TRACE(&node->trace, TRACE_INFO, "disk space is available again");

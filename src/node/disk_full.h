@@ -10,7 +10,7 @@ struct request;
 
 struct disk_full {
     bool is_paused;           /* The log takes no writes for a moment: see must_pause. */
-    bool is_full;             /* The log cannot get its next segment. */
+    bool is_full;             /* The next segment, or a snapshot that is needed, has no room. */
     bool has_ignored_entries; /* This server had to ignore entries of the leader. */
     bool has_free_segment;    /* A whole segment is free. */
     enum peer_disk quorum;    /* leader: the best state that the disks of a majority have */

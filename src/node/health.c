@@ -378,7 +378,15 @@ static void check_serving(struct kvapp_node *node, struct health *health)
             "it counts as down, so do not stop another server",
             node->config.id);
     }
-    if (node->disk_full.is_full) {
+    if (node->disk_full.is_full && node->snapshot.discard.needed != 0) {
+        char needed[SIZE_TEXT];
+        char room[SIZE_TEXT];
+        add(health, HEALTH_DISK_FULL, node->config.id,
+            "the disk of node %" PRIu64 " is full: a snapshot needs %s, but even without the old "
+            "log there is room for only %s; free some space; the server then resumes automatically",
+            node->config.id, number_describe_size(node->snapshot.discard.needed, needed),
+            number_describe_size(node->snapshot.discard.room, room));
+    } else if (node->disk_full.is_full) {
         add(health, HEALTH_DISK_FULL, node->config.id,
             "the disk of node %" PRIu64
             " is full: free some space; the server then resumes automatically",

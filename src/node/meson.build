@@ -63,6 +63,7 @@ node_lib = static_library(
     'quarantine/voiding.c',
     'quarantine/watchdog.c',
     'snapshots/compaction.c',
+    'snapshots/discard.c',
     'snapshots/retention.c',
     'snapshots/snapshot_create.c',
     'snapshots/snapshot_load.c',

@@ -279,6 +279,9 @@ static int check_entries(struct kvapp_node *node, const struct raft_append_reque
 
 int step_message(struct kvapp_node *node, const struct raft_message *message, struct slice entries)
 {
+    if (message->type == RAFT_APPEND_REQUEST) {
+        discard_note_commit(&node->snapshot.discard, message->append_request.commit_index);
+    }
     if ((message->type == RAFT_TIMEOUT_NOW && cannot_lead(node)) ||
         node->shared.callbacks->must_ignore(node, message) ||
         disk_full_ignores(node, entries.size)) {
@@ -322,6 +325,16 @@ void step_compacted(struct kvapp_node *node, uint64_t index)
     };
     CHECK(step_event(node, event) == 0);
     storage_compact(node->core.storage, index + 1);
+}
+
+void step_discarded(struct kvapp_node *node, uint64_t index)
+{
+    const struct raft_event event = {
+        .type = RAFT_COMPACTED,
+        .compacted = {.snapshot_index = index, .compacted_index = index},
+    };
+    CHECK(step_event(node, event) == 0);
+    storage_snapshot_discard(node->core.storage, index);
 }
 
 void step_snapshot_received(struct kvapp_node *node, const struct storage_snapshot_meta *meta,

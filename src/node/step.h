@@ -59,6 +59,9 @@ void step_down(struct kvapp_node *node);
 /* Tells Raft that a newer snapshot is durable, and removes the log up to `index`, which the
  * snapshot covers. */
 void step_compacted(struct kvapp_node *node, uint64_t index);
+/* The same before the snapshot exists: snapshots/discard.h. Raft never asks for that snapshot,
+ * because a server that lacks committed entries cannot become the leader. */
+void step_discarded(struct kvapp_node *node, uint64_t index);
 /* Tells Raft that a snapshot which this server received from the leader is durable. */
 void step_snapshot_received(struct kvapp_node *node, const struct storage_snapshot_meta *meta,
                             const struct raft_membership *membership, uint64_t time_ms);

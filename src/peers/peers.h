@@ -172,6 +172,7 @@ struct snapshot_send {
     uint64_t offset_max;   /* the highest offset that any transfer of this file has reached, */
     uint64_t progress_us;  /* and when it did */
     struct io_timer rate_timer;
+    bool was_refused;   /* The member refused the last offer, so repetitions are not logged. */
     bool ok;            /* the result, once it has ended, */
     uint64_t report_us; /* and when to report it to Raft */
 };

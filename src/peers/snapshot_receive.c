@@ -6,6 +6,7 @@
  *           ──► durable ──► RAFT_INSTALLED ──► the log begins after it ──► snapshot_load.c
  *
  * If a transfer breaks, the received part stays on the disk, and the next transfer continues there.
+ * After a transfer has filled the disk, offers are refused until there is room (discard.h).
  */
 #include "peers/peers.h"
 
@@ -44,6 +45,9 @@ static void on_stored(struct storage_receive *receive, int err, const char *sent
     struct kvapp_node *node = CONTAINER_OF(transfer, struct peers, snapshot_receive)->node;
     if (err != 0) {
         end(transfer, err == KV_ERR_DAMAGED ? SNAPSHOT_DAMAGED : SNAPSHOT_FAILED, sentence);
+        if (err == KV_ERR_FULL) {
+            discard_note_no_room(node, transfer->offer.size);
+        }
         if (err == KV_ERR_IO) {
             node_fail(node, err, sentence);
         } else if (err != KV_ERR_STOPPED) {
@@ -85,6 +89,11 @@ void snapshot_receive_offer(struct kvapp_node *node, const struct snapshot_offer
         transfer->state == SNAPSHOT_RECEIVE_DURABLE ||
         node->snapshot.state == SNAPSHOT_COMMITTING || node->load.kv != NULL) {
         send_status(inbound, SNAPSHOT_FAILED, 0, "this server is still finishing another snapshot");
+        return;
+    }
+    discard_note_commit(&node->snapshot.discard, offer->index);
+    if (discard_refuses_offer(node, offer->size)) {
+        send_status(inbound, SNAPSHOT_FAILED, 0, "the member's disk has no room for it");
         return;
     }
     /* A snapshot that this server is making has older state, so it is useless now. */

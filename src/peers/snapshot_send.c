@@ -39,6 +39,11 @@ static void close_file(struct snapshot_send *transfer)
     transfer->is_reading = false;
 }
 
+static enum trace_level level_of_news(const struct snapshot_send *transfer)
+{
+    return transfer->was_refused ? TRACE_DEBUG : TRACE_INFO;
+}
+
 /* Ends the transfer. snapshot_sends_step reports the result once the connection is closed. */
 static void end(struct snapshot_send *transfer, bool ok, const char *reason)
 {
@@ -51,8 +56,8 @@ static void end(struct snapshot_send *transfer, bool ok, const char *reason)
     node->snapshot.sent_count += ok ? 1 : 0;
     transfer->report_us = io_now_us(node->io) + (ok ? 0 : RETRY_US);
     io_timer_cancel(node->io, &transfer->rate_timer);
-    TRACE(&node->trace, TRACE_INFO, "snapshot %" PRIu64 " to node %" PRIu64 ": %s", transfer->index,
-          transfer->outbound.id, reason);
+    TRACE(&node->trace, level_of_news(transfer), "snapshot %" PRIu64 " to node %" PRIu64 ": %s",
+          transfer->index, transfer->outbound.id, reason);
     outbound_close(&transfer->outbound, NULL);
 }
 
@@ -103,7 +108,7 @@ static void on_rate_timer(struct io_timer *timer)
 static void connect_to_member(struct snapshot_send *transfer)
 {
     const struct storage_snapshot_offer *offer = &transfer->file.offer;
-    TRACE(&transfer->outbound.node->trace, TRACE_INFO,
+    TRACE(&transfer->outbound.node->trace, level_of_news(transfer),
           "node %" PRIu64 " is too far behind: sending the snapshot up to entry %" PRIu64
           ", %" PRIu64 " bytes",
           transfer->outbound.id, offer->index, offer->size);
@@ -204,6 +209,7 @@ void snapshot_send_up(struct outbound *outbound)
 
 static void begin_stream(struct snapshot_send *transfer, uint64_t offset)
 {
+    transfer->was_refused = false;
     if (offset > 0) {
         TRACE(&transfer->outbound.node->trace, TRACE_INFO,
               "node %" PRIu64 " already has the first %" PRIu64 " bytes of the snapshot",
@@ -225,6 +231,7 @@ int snapshot_send_frame(struct outbound *outbound, const struct frame *frame)
         return KV_ERR_MALFORMED;
     }
     char text[300];
+    const bool is_offered = transfer->state == SNAPSHOT_SEND_OFFERED;
     switch (status.state) {
     case SNAPSHOT_WANTED:
         if (transfer->state != SNAPSHOT_SEND_OFFERED ||
@@ -249,6 +256,7 @@ int snapshot_send_frame(struct outbound *outbound, const struct frame *frame)
         (void)snprintf(text, sizeof text, "%.*s", (int)status.text.size,
                        (const char *)status.text.data);
         end(transfer, false, text);
+        transfer->was_refused = is_offered;
         break;
     }
     return 0;

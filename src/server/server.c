@@ -239,6 +239,12 @@ static void init_node(struct kvapp_node *node, const struct node_config *config,
     node->server->embedder.has_many_clients = true;
 }
 
+static bool read_free_space(const struct kvapp_node *node, uint64_t *ret_free)
+{
+    uint64_t size;
+    return io_disk_space(node->config.data_dir, ret_free, &size);
+}
+
 static void init_rooms(struct kvapp_node *node)
 {
     node->peers = peers_new(node);
@@ -270,7 +276,7 @@ static void init_rooms(struct kvapp_node *node)
     node->peers->histories.write_own = history_write_own;
     if (node->server->owns_io) {
         node->front->process = io_process;
-        node->small_disk.read_space = io_disk_space;
+        node->small_disk.read_space = read_free_space;
         node->front->process_start_ms = io_process_start_ms();
         node->front->redis->interpreter.busy_us = io_busy_us;
         limit_clients(node);

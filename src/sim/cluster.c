@@ -45,6 +45,7 @@ static void count_branch(struct simulation *simulation, const char *line)
         {"a crash left an incomplete write", REACHED_TORN_TAIL},
         {"is no longer retained for node", REACHED_LOG_GIVEN_UP},
         {"the disk is full", REACHED_DISK_FULL},
+        {"discarding the old snapshots", REACHED_LOG_DISCARDED},
         {"memory is available again after", REACHED_NO_MEMORY},
         {"log and snapshots were moved to", REACHED_SET_ASIDE},
         {"has recovered its lost entries", REACHED_REPAIRED},

@@ -67,6 +67,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(REPAIRED, "a lost log repaired")                                                             \
     X(DISK_FAILED, "a server stopped by a disk failure")                                           \
     X(DISK_FULL, "a server that keeps running with a full disk")                                   \
+    X(LOG_DISCARDED, "a log discarded to make room for a snapshot")                                \
     X(PUT_REFUSED, "a write refused for lack of space")                                            \
     X(NO_MEMORY, "an entry that waited for memory, and was applied")                               \
     X(EVICTED, "keys that a full cache evicted")                                                   \

@@ -22,6 +22,7 @@ storage_lib = static_library(
     'recovery_snapshot.c',
     'segment.c',
     'segment_prealloc.c',
+    'snapshot_discard.c',
     'snapshot_file_read.c',
     'snapshot_file_receive.c',
     'snapshot_format.c',

@@ -8,9 +8,11 @@
  *          └───────────────────────────────────────────────┴─► make damaged-N/ ─► move the files
  *          ─► sync both directories ─► VOTE: quarantine 0 ─► write, or go on with the start
  *
- * Nothing is deleted. VOTE says durably that the log is lost before the first file moves. After a
- * crash the next start finds the number in VOTE and moves the rest. VOTE is written to both slots
- * each time. If only an older record survived, the next start would find no log and no loss bound.
+ * Nothing is deleted, unless this server had discarded the beginning of its log on a full disk
+ * (snapshot_discard.c): then the remains are deleted instead of moved. VOTE says durably that the
+ * log is lost before the first file moves. After a crash the next start finds the number in VOTE
+ * and moves the rest. VOTE is written to both slots each time. If only an older record survived,
+ * the next start would find no log and no loss bound.
  *
  * Term and vote stay as they are. The log may have a later term than VOTE, but this server has not
  * voted or acknowledged anything in it, because that waits until VOTE is written.
@@ -60,8 +62,9 @@ static void end_echoed(struct storage_recovery *recovery)
 {
     slot_written(recovery);
     TRACE(recovery->storage->trace, TRACE_WARN,
-          "log and snapshots were moved to %s/%s; this server will recover them from the other "
+          "log and snapshots were %s %s/%s; this server will recover them from the other "
           "servers, and does not vote until then",
+          recovery->quarantine.text[0] == '\0' ? "discarded to make room in" : "moved to",
           recovery->storage->path, recovery->quarantine.text);
     if (recovery->storage->quarantining) {
         finish_open(recovery->storage);
@@ -127,9 +130,46 @@ static void made(struct storage_recovery *recovery)
     recovery_sync_directory(recovery, move_next);
 }
 
+/* ---- deleting the remains of a discarded log ---- */
+
+static void mark_deleted(struct storage_recovery *recovery)
+{
+    recovery_sync_directory(recovery, names_synced);
+}
+
+/* Deletes the mark last, so that a start after a crash continues to delete. */
+static void delete_next(struct storage_recovery *recovery)
+{
+    const char *name;
+    while ((name = data_dir_next(&recovery->dir.names, &recovery->name_at)) != NULL) {
+        if (data_file_belongs_to_log(name) && strcmp(name, SNAPSHOT_DISCARD_NAME) != 0) {
+            storage_unlink_file(recovery->storage,
+                                recovery_begin(recovery, delete_next, "removing", name), name);
+            return;
+        }
+    }
+    storage_unlink_file(recovery->storage,
+                        recovery_begin(recovery, mark_deleted, "removing", SNAPSHOT_DISCARD_NAME),
+                        SNAPSHOT_DISCARD_NAME);
+}
+
+static bool was_discarded(const struct storage_recovery *recovery)
+{
+    size_t at = 0;
+    const char *name = data_dir_next(&recovery->dir.names, &at);
+    while (name != NULL && strcmp(name, SNAPSHOT_DISCARD_NAME) != 0) {
+        name = data_dir_next(&recovery->dir.names, &at);
+    }
+    return name != NULL;
+}
+
 void quarantine_resume(struct storage_recovery *recovery)
 {
     CHECK(recovery->dir.vote.quarantine != 0);
+    if (was_discarded(recovery)) {
+        delete_next(recovery);
+        return;
+    }
     (void)snprintf(recovery->quarantine.text, sizeof recovery->quarantine.text,
                    "damaged-%04" PRIu64, recovery->dir.vote.quarantine);
     char *path = storage_path(recovery->storage, recovery->quarantine.text);

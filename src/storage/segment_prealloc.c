@@ -295,6 +295,9 @@ static void next_start(struct segment_prealloc *prealloc, bool has_freed)
 static uint64_t freed_max(const struct segment_prealloc *prealloc)
 {
     const struct storage *storage = prealloc->storage;
+    if (storage->snapshots.is_missing) {
+        return 0;
+    }
     const bool is_short =
         storage->snapshots.keeps_one || io_now_us(storage->io) < prealloc->short_until_us;
     return io_timer_is_set(&prealloc->growth) && !is_short ? storage->segments.count : 1;

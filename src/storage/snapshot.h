@@ -37,6 +37,21 @@ uint64_t storage_snapshot_newest_size(const struct storage *storage);
 /* While set, the older snapshot is removed before a new one is written, as on a full disk. */
 void storage_snapshot_keep_one(struct storage *storage, bool keeps_one);
 
+/* ---- making room: node/snapshots/discard.h ---- */
+
+/* Whether no snapshot is being written, received or read. */
+bool storage_snapshot_may_discard(const struct storage *storage);
+
+/* Removes all snapshots, and the log up to `index`, in the background. Until a new snapshot is
+ * durable, a start finds the log lost. So the caller must know that other servers have it. */
+void storage_snapshot_discard(struct storage *storage, uint64_t index);
+
+/* Whether the files are still being removed. Meanwhile no snapshot may be written or received. */
+bool storage_snapshot_is_discarding(const struct storage *storage);
+
+/* Whether the snapshots were discarded, and no new one is durable yet. */
+bool storage_snapshot_is_missing(const struct storage *storage);
+
 /* ---- writing, from the state machine ---- */
 
 struct storage_snapshot_write {

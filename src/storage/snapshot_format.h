@@ -49,6 +49,7 @@ static inline uint64_t snapshot_padded_size(uint64_t size)
 
 #define SNAPSHOT_WRITE_NAME "snapshot.tmp"
 #define SNAPSHOT_RECEIVE_NAME "snapshot.part"
+#define SNAPSHOT_DISCARD_NAME "discard.tmp" /* see snapshot_discard.c */
 
 struct snapshot_header {
     uint64_t salt;

@@ -39,6 +39,7 @@ uint64_t snapshot_list_add(struct snapshot_list *snapshots, const struct snapsho
         gone = snapshots->older;
         snapshots->older = snapshots->newest.index;
     }
+    snapshots->is_missing = false;
     snapshots->newest = *header;
     snapshots->newest_size = size;
     buf_clear(&snapshots->membership);

@@ -25,6 +25,8 @@ struct snapshot_list {
     struct buf membership;         /* the membership in the newest snapshot */
     uint64_t older;                /* index of the second newest snapshot; 0: there is none */
     bool keeps_one;                /* storage_snapshot_keep_one */
+    bool is_discarding;            /* storage_snapshot_is_discarding */
+    bool is_missing;               /* storage_snapshot_is_missing */
     struct list works;
     struct snapshot_tempfile *renaming; /* the file that is being renamed */
     struct snapshot_tempfile *waiting;  /* the file that is renamed next */

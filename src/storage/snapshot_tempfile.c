@@ -120,7 +120,8 @@ static void older_removed(struct snapshot_tempfile *tempfile)
     open_named(tempfile, IO_OPEN_CREATE);
 }
 
-/* On a full disk, the older snapshot gives its space and its inode to the new one. */
+/* On a full disk, the older snapshot gives its space and its inode to the new one. It does
+ * the same for a received snapshot if the disk was full recently. */
 static void removed(struct snapshot_tempfile *tempfile)
 {
     struct storage *storage = tempfile->storage;
@@ -129,7 +130,10 @@ static void removed(struct snapshot_tempfile *tempfile)
         answer(tempfile, tempfile->result);
         return;
     }
-    if (older == 0 || !(storage_is_full(storage) || storage->snapshots.keeps_one)) {
+    const bool is_short =
+        storage_is_full(storage) || storage->snapshots.keeps_one ||
+        (!tempfile->renews && io_now_us(storage->io) < storage->prealloc.short_until_us);
+    if (older == 0 || !is_short) {
         open_named(tempfile, IO_OPEN_CREATE);
         return;
     }
@@ -213,14 +217,15 @@ static void unlinked(struct snapshot_tempfile *tempfile)
 static void directory_synced(struct snapshot_tempfile *tempfile)
 {
     struct storage *storage = tempfile->storage;
+    const bool was_missing = storage->snapshots.is_missing;
     uint64_t gone = snapshot_list_add(&storage->snapshots, tempfile->header, tempfile->size,
                                       tempfile->membership);
-    if (gone == 0) {
+    if (gone == 0 && !was_missing) {
         answer(tempfile, 0);
         return;
     }
     storage_unlink_file(storage, begin(tempfile, "removing an old file", unlinked),
-                        snapshot_name(gone).text);
+                        was_missing ? SNAPSHOT_DISCARD_NAME : snapshot_name(gone).text);
 }
 
 static void renamed(struct snapshot_tempfile *tempfile)

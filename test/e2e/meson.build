@@ -5,7 +5,7 @@ foreach file : [
     'test_cert.py', 'test_client_tls.py', 'test_commands.py', 'test_completion.py',
     'test_elections.py', 'test_embed.py', 'test_emergencies.py', 'test_failures.py',
     'test_first_start.py', 'test_forward.py',
-    'test_full.py', 'test_health.py', 'test_http.py', 'test_inspect.py',
+    'test_full.py', 'test_full_log.py', 'test_health.py', 'test_http.py', 'test_inspect.py',
     'test_lock.py', 'test_members.py', 'test_memory.py', 'test_metrics.py', 'test_monitoring.py',
     'test_network.py', 'test_paths.py', 'test_reads.py', 'test_repair.py',
     'test_service.py', 'test_shell.py', 'test_keyspaces.py', 'test_redis_files.py',

@@ -109,11 +109,10 @@ static void a_stalled_snapshot_neither_fails_writes_nor_evicts_the_newest_key(vo
 
 enum { SEGMENT_SIZE = 16 * 1024 * 1024, SPARE_SIZE = 1024 * 1024 };
 
-static bool read_little_space(const char *path, uint64_t *ret_free, uint64_t *ret_size)
+static bool read_little_space(const struct kvapp_node *node, uint64_t *ret_free)
 {
-    (void)path;
+    (void)node;
     *ret_free = 2 * SEGMENT_SIZE + SPARE_SIZE;
-    *ret_size = (uint64_t)4 * SEGMENT_SIZE;
     return true;
 }
 

@@ -59,6 +59,11 @@ uint64_t sim_disk_damage(const struct sim_host *host)
     return host->disk.damage;
 }
 
+uint64_t sim_disk_used(const struct sim_host *host)
+{
+    return host->disk.pages_used * SIM_PAGE_SIZE;
+}
+
 struct search {
     const char *path;
     struct sim_inode *inode;

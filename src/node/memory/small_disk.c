@@ -17,13 +17,34 @@ enum {
     SHRINK_US = 3 * 1000 * 1000,
 };
 
-static void note_snapshots(struct small_disk *disk, const struct storage *storage)
+bool small_disk_read(const struct kvapp_node *node, uint64_t *ret_free)
 {
+    return node->small_disk.read_space != NULL && node->small_disk.read_space(node, ret_free);
+}
+
+/* Snapshots are compressed, so the newest one and the changes since may be far smaller than the
+ * state. A cache's limit assumes no compression. */
+uint64_t small_disk_snapshot_size(const struct kvapp_node *node)
+{
+    const struct small_disk *disk = &node->small_disk;
+    const uint64_t state = kv_memory(node->machine.kv);
+    if (node->memory.is_cache || disk->newest_index == 0) {
+        return state;
+    }
+    const uint64_t changes = larger(disk->log_size, minus(state, disk->newest_state));
+    return least(state, disk->newest_size + changes);
+}
+
+static void note_snapshots(struct kvapp_node *node)
+{
+    struct small_disk *disk = &node->small_disk;
+    const struct storage *storage = node->core.storage;
     const uint64_t size = storage_snapshot_newest_size(storage);
     if (disk->newest_index != storage_snapshot_newest(storage)) {
         disk->older_size = disk->newest_index == 0 ? size : disk->newest_size;
         disk->newest_index = storage_snapshot_newest(storage);
         disk->newest_size = size;
+        disk->newest_state = kv_memory(node->machine.kv);
         disk->read_us = 0;
     }
     if (storage_snapshot_oldest(storage) == 0) {
@@ -81,15 +102,18 @@ static void find_state_max(struct kvapp_node *node, const struct storage_stats *
 static void read_space(struct kvapp_node *node, const struct storage_stats *stats)
 {
     struct small_disk *disk = &node->small_disk;
-    uint64_t size;
     disk->read_us = io_now_us(node->io) + INTERVAL_US;
     disk->read_written = stats->bytes;
-    if (!disk->read_space(node->config.data_dir, &disk->free, &size)) {
+    if (!small_disk_read(node, &disk->free)) {
         return;
     }
+    disk->is_known = true;
+    disk->log_size = storage_log_size(node->core.storage, disk->newest_index + 1);
     disk->free_written = stats->bytes;
-    find_state_max(node, stats);
-    warn(node);
+    if (node->memory.is_cache) {
+        find_state_max(node, stats);
+        warn(node);
+    }
 }
 
 /* Decides whether the next snapshot must start now, and whether it deletes the older one first. */
@@ -97,16 +121,22 @@ static void plan_snapshot(struct kvapp_node *node, const struct storage_stats *s
 {
     struct small_disk *disk = &node->small_disk;
     const uint64_t segment = node->options.segment_size;
-    const uint64_t state = kv_memory(node->machine.kv);
-    note_snapshots(disk, node->core.storage);
+    note_snapshots(node);
     if ((io_now_us(node->io) >= disk->read_us ||
          stats->bytes - disk->read_written >= segment / 8) &&
         !node->shared.callbacks->is_receiving_snapshot(node)) {
         read_space(node, stats);
     }
-    const uint64_t needed = state + state / 4 + GROWTH_SEGMENTS * segment + stats->unwritten_bytes;
-    disk->is_short = disk->state_max != 0 && disk->free < needed;
-    disk->needs_snapshot = disk->is_short && disk->free + disk->older_size < needed;
+    const uint64_t margin = GROWTH_SEGMENTS * segment + stats->unwritten_bytes;
+    const uint64_t size = small_disk_snapshot_size(node);
+    const uint64_t needed = size + size / 4 + margin;
+    const uint64_t room = disk->free + disk->older_size;
+    disk->keeps_room = disk->is_known && (node->memory.is_cache || size <= room);
+    disk->is_short = disk->keeps_room && disk->free < needed;
+    /* Unlike a cache, a store may stay this short of space. Then the log uses half of the space
+     * that is to spare, or there would be a snapshot for every segment. */
+    disk->needs_snapshot = disk->is_short && room < needed &&
+                           (node->memory.is_cache || disk->log_size >= minus(room, size + margin));
     storage_snapshot_keep_one(node->core.storage, disk->is_short);
 }
 
@@ -118,18 +148,17 @@ static bool log_crowds_out_snapshot(const struct kvapp_node *node,
     const uint64_t logged = stats->bytes - disk->free_written + stats->unwritten_bytes;
     const uint64_t free = disk->free + (disk->is_short ? disk->older_size : 0);
     const uint64_t margin = GROWTH_SEGMENTS * node->options.segment_size;
-    return disk->state_max != 0 && logged + margin + kv_memory(node->machine.kv) > free;
+    return disk->keeps_room && logged + margin + small_disk_snapshot_size(node) > free;
 }
 
 void small_disk_step(struct kvapp_node *node)
 {
     struct small_disk *disk = &node->small_disk;
-    if (!node->memory.is_cache || disk->read_space == NULL) {
-        if (disk->read_us != 0) {
-            *disk = (struct small_disk){.read_space = disk->read_space};
-            storage_snapshot_keep_one(node->core.storage, false);
-        }
+    if (disk->read_space == NULL) {
         return;
+    }
+    if (node->memory.is_cache != (disk->state_max != 0) && disk->is_known) {
+        *disk = (struct small_disk){.read_space = disk->read_space}; /* The policy has changed. */
     }
     struct storage_stats stats;
     storage_stats(node->core.storage, &stats);

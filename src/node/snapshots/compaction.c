@@ -131,6 +131,9 @@ void compaction_run(struct kvapp_node *node)
     /* After a snapshot was received, the log begins after the older snapshot. */
     uint64_t base = raft_base_index(node->core.raft);
     uint64_t newest = storage_snapshot_newest(node->core.storage);
+    if (storage_snapshot_is_missing(node->core.storage)) {
+        return;
+    }
     if (newest > node->core.commit_index) {
         /* Not committed here yet: this server was elected while saving a received snapshot. */
         node->compaction.withheld = true;
@@ -202,4 +205,5 @@ void compaction_step(struct kvapp_node *node)
         can_free_needed_space(node)) {
         compaction_run(node);
     }
+    discard_step(node);
 }

@@ -22,12 +22,10 @@ static void load(const struct kvapp_node *node, struct backup_summary *ret_backu
 bool retention_lacks_space(const struct kvapp_node *node)
 {
     uint64_t free;
-    uint64_t size;
     if (small_disk_lacks_space(node)) {
         return true;
     }
-    return node->small_disk.read_space != NULL &&
-           node->small_disk.read_space(node->config.data_dir, &free, &size) &&
+    return small_disk_read(node, &free) &&
            free < kv_memory(node->machine.kv) + SPARE_SEGMENTS * node->options.segment_size;
 }
 

@@ -7,8 +7,8 @@
  *
  * Two snapshots are kept, and the log reaches back to the older one. So nothing is lost when the
  * newest one turns out to be damaged. On a full disk there is space for only one, which is taken as
- * soon as it would free a segment of the log. compaction.c keeps more of the log for members that
- * catch up.
+ * soon as it would free a segment of the log (see also discard.h). compaction.c keeps more of the
+ * log for members that catch up.
  */
 #include "node/node.h"
 
@@ -67,6 +67,9 @@ static bool is_due(const struct kvapp_node *node)
     if (io_now_us(node->io) < node->snapshot.retry_us || kv_is_in_series(node->machine.kv) ||
         !quarantine_allows_snapshot(node)) {
         return false;
+    }
+    if (storage_snapshot_is_missing(node->core.storage)) {
+        return discard_allows_snapshot(node);
     }
     if (node->snapshot.renew) {
         return applied >= newest;
@@ -160,6 +163,7 @@ static void on_pause_over(struct io_timer *timer)
 void snapshot_init(struct snapshot *snapshot)
 {
     io_timer_init(&snapshot->pause, on_pause_over);
+    discard_init(&snapshot->discard, CONTAINER_OF(snapshot, struct kvapp_node, snapshot));
 }
 
 static void begin(struct kvapp_node *node)
@@ -253,6 +257,7 @@ void snapshot_stop(struct kvapp_node *node)
 
 void snapshot_done(struct kvapp_node *node)
 {
+    discard_done(&node->snapshot.discard);
     release(node, SNAPSHOT_IDLE);
     if (node->snapshot.releasing != NULL) {
         CHECK(kv_snapshot_free_step(node->snapshot.releasing, SIZE_MAX));

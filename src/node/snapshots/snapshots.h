@@ -5,6 +5,7 @@
 #define NODE_SNAPSHOTS_SNAPSHOTS_H
 
 #include "io/io.h"
+#include "node/snapshots/discard.h"
 #include "state/machine/kv.h"
 #include "storage/snapshot.h"
 #include "storage/storage.h"
@@ -48,6 +49,7 @@ struct snapshot {
     uint64_t taken_ms; /* wall clock when the newest snapshot since the start had everything, 0:
                           there was none */
     bool has_failed;   /* The newest attempt failed. */
+    struct discard discard;
 };
 
 /* ---- snapshot_load.c ---- */

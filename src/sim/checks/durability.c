@@ -43,9 +43,23 @@ static bool has_promised(const struct view *view, const struct record *record)
     return held || (view->lost_count >= index && view->lost[index - 1] == record);
 }
 
+/* A server that has discarded its log would lose it in a crash, so a quorum must have committed a
+ * later entry without this server. */
+static void check_discarded(struct simulation *simulation, const struct server *server)
+{
+    const struct core *core = &server->node->core;
+    if (storage_snapshot_is_missing(core->storage) &&
+        raft_last_index(core->raft) >= simulation->reference_log->committed_count) {
+        simulation_fail(simulation, "durability",
+                        "%s has discarded its log, but a quorum may count on its entry %" PRIu64,
+                        server->name, raft_last_index(core->raft));
+    }
+}
+
 void durability_after_turn(struct simulation *simulation, struct server *server)
 {
     struct view *view = &server->view;
+    check_discarded(simulation, server);
     if (view->lost_count == 0 || raft_is_repairing(server->node->core.raft)) {
         return;
     }

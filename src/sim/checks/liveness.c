@@ -282,7 +282,10 @@ static bool any_storage(const struct cluster *cluster, bool (*holds)(const struc
  * space yet, because the next entry may not fit. */
 static uint64_t full_disks_us(const struct cluster *cluster)
 {
-    return any_storage(cluster, storage_is_full) ? FULL_PAUSE_US : 0;
+    return any_storage(cluster, storage_is_full) ||
+                   any_storage(cluster, storage_snapshot_is_missing)
+               ? FULL_PAUSE_US
+               : 0;
 }
 
 /* Returns how many terms the servers may begin whose disks still complete a vote from before. Such

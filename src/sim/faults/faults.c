@@ -1,5 +1,6 @@
 #include "sim/faults/faults.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "sim/checks/quorums.h"
@@ -232,6 +233,29 @@ static void inject_io_error(struct faults *faults)
     set_disk_faults(faults, server, &disk, SECOND_US / 50, 5 * SECOND_US);
 }
 
+/* A cache would evict keys to fit its disk, which the checks of evictions do not expect. */
+static bool read_space(const struct kvapp_node *node, uint64_t *ret_free)
+{
+    const struct server *server = node->options.log_context;
+    const uint64_t space = sim_disk_get(server->host)->space;
+    *ret_free = minus(space == 0 ? UINT32_MAX : space, sim_disk_used(server->host));
+    return !node->memory.is_cache;
+}
+
+/* Limits a disk to what its files use, and lets the server see that. It may then discard its log to
+ * make room. A crash loses such a log, so this counts as damage. */
+static void inject_small(struct faults *faults)
+{
+    struct server *server = draw_victim(faults);
+    if (server == NULL || server->node == NULL) {
+        return;
+    }
+    struct sim_disk_faults disk = *sim_disk_get(server->host);
+    disk.space = larger(sim_disk_used(server->host), 1);
+    server->node->small_disk.read_space = read_space;
+    set_disk_faults(faults, server, &disk, 10 * SECOND_US, 60 * SECOND_US);
+}
+
 /* Makes one disk full, or sometimes all disks. Writes that need new space fail, such as creating
  * the next log file. */
 static void inject_full(struct faults *faults)
@@ -373,7 +397,7 @@ static void inject_kind(struct faults *faults, enum simulation_fault kind)
         inject_io_error(faults);
         break;
     case FAULT_FULL:
-        inject_full(faults);
+        (simulation_chance(simulation, 60) ? inject_full : inject_small)(faults);
         break;
     case FAULT_ROT:
         inject_rot(faults);
