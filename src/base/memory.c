@@ -18,6 +18,7 @@ enum { FREED_KEPT_MAX = 64 * 1024 * 1024, FREED_KEPT_MIN = 256 * 1024, FREED_KEP
 
 static _Thread_local struct memory_reserve *reserve_in_use;
 static _Thread_local uint64_t *counter_in_use;
+static _Thread_local struct memory_observer *observer_in_use;
 
 /* Aborts instead of exiting, because not every service manager restarts a process that exited with
  * a status. */
@@ -34,10 +35,23 @@ static _Noreturn void out_of_memory(size_t size)
     memory_exhausted(bytes);
 }
 
+void memory_observe(struct memory_observer *observer)
+{
+    observer_in_use = observer;
+}
+
+static void observe(void *address, size_t size)
+{
+    if (__builtin_expect(observer_in_use != NULL, 0) && address != NULL) {
+        observer_in_use->on_block(observer_in_use, address, size);
+    }
+}
+
 bool memory_reserve_fill(struct memory_reserve *reserve)
 {
     if (reserve->bytes == NULL) {
         reserve->bytes = malloc(RESERVE_SIZE);
+        observe(reserve->bytes, RESERVE_SIZE);
     }
     return reserve->bytes != NULL;
 }
@@ -68,11 +82,11 @@ void memory_add_to_count(size_t size)
 static void *counted(void *memory, size_t size)
 {
     memory_add_to_count(size);
+    observe(memory, size);
     return memory;
 }
 
-/* Returns when the allocation should be tried again. */
-static void find_memory(size_t size)
+void memory_find(size_t size)
 {
     if (pausing.pauser != NULL && pausing.pauser->wait_for_memory != NULL) {
         pausing.pauser->wait_for_memory(pausing.pauser, size);
@@ -100,18 +114,25 @@ void *memory_new(size_t count, size_t size)
         if (memory != NULL) {
             return counted(memory, count * size);
         }
-        find_memory(count * size);
+        memory_find(count * size);
     }
+}
+
+void *memory_try_grow(void *memory, size_t size)
+{
+    observe(memory, 0);
+    void *grown = realloc(memory, size == 0 ? 1 : size);
+    return grown == NULL ? NULL : counted(grown, size);
 }
 
 void *memory_grow(void *memory, size_t size)
 {
     for (;;) {
-        void *grown = may_allocate() ? realloc(memory, size == 0 ? 1 : size) : NULL;
+        void *grown = may_allocate() ? memory_try_grow(memory, size) : NULL;
         if (grown != NULL) {
-            return counted(grown, size);
+            return grown;
         }
-        find_memory(size);
+        memory_find(size);
     }
 }
 
@@ -142,12 +163,27 @@ void memory_trim(void)
 
 void *memory_addresses_new(size_t size)
 {
-    void *addresses = mmap(NULL, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    void *addresses =
+        mmap(NULL, size, PROT_NONE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     return addresses == MAP_FAILED ? NULL : addresses;
+}
+
+bool memory_addresses_resize(void *begin, size_t old_size, size_t size)
+{
+    if (size < old_size) {
+        (void)madvise((uint8_t *)begin + size, old_size - size, MADV_DONTNEED);
+        (void)mprotect((uint8_t *)begin + size, old_size - size, PROT_NONE);
+    } else if (mprotect(begin, size, PROT_READ | PROT_WRITE) != 0) {
+        return false;
+    }
+    memory_add_to_count(minus(size, old_size));
+    observe(begin, size);
+    return true;
 }
 
 void memory_addresses_free(void *addresses, size_t size)
 {
+    observe(addresses, 0);
     (void)munmap(addresses, size);
 }
 

@@ -1,5 +1,5 @@
 /*
- * Memory allocation. These functions never return NULL. When no memory is left:
+ * Memory allocation. Most of these functions never return NULL. When no memory is left:
  *
  *     work with a pauser (pause.h)    waits, and tries again
  *     everything else                 takes the thread's reserve; without one the process ends with
@@ -18,13 +18,23 @@ void *memory_new(size_t count, size_t size);
 /* Like realloc(). Bytes beyond the old size are not initialised. */
 void *memory_grow(void *memory, size_t size);
 
+/* The same, but returns NULL and leaves the block unchanged if there is no memory. */
+void *memory_try_grow(void *memory, size_t size);
+
 /* Returns an array of `count` elements with room for one more. `size` is that of an element. */
 void *memory_make_room(void *array, size_t count, size_t *capacity, size_t size);
 
-/* Allocates address space that is inaccessible until mprotect() opens it. Returns NULL on failure.
- */
+/* Allocates address space, which is inaccessible at first. Returns NULL on failure. */
 void *memory_addresses_new(size_t size);
 void memory_addresses_free(void *addresses, size_t size);
+
+/* Grows or shrinks the writable range that begins at `begin`, within such address space. Bytes that
+ * leave it return to the system. Returns false if there is no memory. */
+bool memory_addresses_resize(void *begin, size_t old_size, size_t size);
+
+/* For a caller that got no memory from a function above, and cannot do without it. Returns when the
+ * caller should try again, or ends the process. */
+void memory_find(size_t size);
 
 /* Ends the process because `what` could not be allocated, for code that does not use the functions
  * above. */
@@ -46,8 +56,16 @@ void memory_reserve_use(struct memory_reserve *reserve);
  * when memory is freed. NULL: allocations are not counted. */
 void memory_count(uint64_t *counter);
 
-/* Adds to the counter of memory_count, for code that calls malloc or mmap directly. */
+/* Adds to the counter of memory_count, for libraries that call malloc directly. */
 void memory_add_to_count(size_t size);
+
+/* Hears of each block that this thread allocates or resizes here. Size 0: the block is gone. */
+struct memory_observer {
+    void (*on_block)(struct memory_observer *observer, void *address, size_t size);
+};
+
+/* For the simulator. NULL: nobody observes. */
+void memory_observe(struct memory_observer *observer);
 
 /*
  * Tunes the heap of the whole process for a memory limit of `size` bytes:
@@ -61,6 +79,15 @@ void memory_tune_heap(uint64_t size);
 
 /* Returns free memory that the C library holds to the system. May take long. */
 void memory_trim(void);
+
+/* The free blocks of the heap that can hold any value or log entry. */
+struct large_holes {
+    uint64_t size; /* of all */
+    uint64_t largest;
+};
+
+/* Finds them by allocating them, in the main thread's heap of at most `heap_size` bytes. */
+struct large_holes memory_find_large_holes(uint64_t heap_size);
 
 char *memory_copy_string(const char *string);
 

@@ -270,6 +270,10 @@ OPTION(BEYOND, "beyond", OPTION_FLAG, NULL, OWNER_SIM,
     .help = "Let any number of disks fail, not only a minority. The cluster may then stop, but "
             "every reply must still be correct.")
 
+OPTION(PRESSURE, "pressure", OPTION_FLAG, NULL, OWNER_SIM,
+    .help = "Make every run a test of memory limits: servers have little memory, and clients send "
+            "large requests. By default, only a few seeds do that.")
+
 OPTION(CRASH_POINT, "crash-point", OPTION_U64, "N", OWNER_SIM,
     RANGE(1, INT64_MAX),
     .help = "One server loses power at this point of the run. Each event of the run has one point "

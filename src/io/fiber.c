@@ -9,7 +9,6 @@
 
 #include <stdint.h>
 #include <stdlib.h>
-#include <sys/mman.h>
 #ifndef __x86_64__
 #include <ucontext.h>
 #endif
@@ -163,11 +162,11 @@ struct fiber *fiber_new_sized(size_t stack_size)
 {
     struct fiber *fiber = memory_new(1, sizeof *fiber);
     fiber->stack_size = stack_size;
-    const size_t size = GUARD_SIZE + fiber->stack_size;
-    fiber->memory = mmap(NULL, size, PROT_READ | PROT_WRITE,
-                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_STACK, -1, 0);
-    if (fiber->memory == MAP_FAILED || mprotect(fiber->memory, GUARD_SIZE, PROT_NONE) != 0) {
-        memory_exhausted("the stack of a fiber");
+    while ((fiber->memory = memory_addresses_new(GUARD_SIZE + stack_size)) == NULL) {
+        memory_find(stack_size);
+    }
+    while (!memory_addresses_resize(fiber->memory + GUARD_SIZE, 0, stack_size)) {
+        memory_find(stack_size);
     }
     prepare(fiber);
     return fiber;
@@ -176,7 +175,8 @@ struct fiber *fiber_new_sized(size_t stack_size)
 void fiber_free(struct fiber *fiber)
 {
     if (fiber != NULL) {
-        CHECK(munmap(fiber->memory, GUARD_SIZE + fiber->stack_size) == 0);
+        (void)memory_addresses_resize(fiber->memory + GUARD_SIZE, fiber->stack_size, 0);
+        memory_addresses_free(fiber->memory, GUARD_SIZE + fiber->stack_size);
         free(fiber);
     }
 }

@@ -213,6 +213,8 @@ void sim_threads_start(struct io *io);
 
 /* Sets what io_memory returns on this host. By default, memory has no limit. */
 void sim_memory_set(struct sim_host *host, const struct io_memory *memory);
+/* From now until the next sim_memory_set, that memory changes by as much as *allocated does. */
+void sim_memory_follow(struct sim_host *host, const uint64_t *allocated);
 
 /* ---- clocks ---- */
 

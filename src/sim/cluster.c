@@ -8,6 +8,7 @@
 #include "sim/checks/server_checks.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/internals.h"
+#include "sim/memory/ceiling.h"
 #include "sim/scenarios/crash_faults.h"
 #include "storage/layout.h"
 
@@ -170,7 +171,9 @@ void cluster_start(struct server *server)
     options.cache_size = cluster->cache_size;
     options.snapshot_entries = cluster->snapshot_entries;
     options.snapshot_rate = cluster->snapshot_rate;
-    if (cluster->snapshot_entries != UINT32_MAX) {
+    if (simulation->options->has_pressure) {
+        options.snapshot_bytes = ceiling_room(simulation->ceiling);
+    } else if (cluster->snapshot_entries != UINT32_MAX) {
         options.snapshot_bytes = SNAPSHOT_SECTORS * larger(sim_disk_get(server->host)->sector_size,
                                                            DISK_SECTOR_SIZE_MIN);
     }
@@ -186,7 +189,9 @@ void cluster_start(struct server *server)
     server->view.fresh = server->disk == NULL;
     server->heard_leader = false;
     server->disk_errors = disk_errors(server->cluster->simulation);
+    ceiling_begin_start(simulation->ceiling, server);
     int err = node_new_on(server->io, &options, error, sizeof error, &server->node);
+    ceiling_end_start(simulation->ceiling, server);
     if (err != 0) {
         simulation_fail(simulation, "start", "%s cannot be created: %s", server->name, error);
         server->node = NULL;
@@ -363,13 +368,21 @@ static void process_ended(struct server *server)
     restart_later(server, RESTART_US);
 }
 
+static void step(struct server *server)
+{
+    struct ceiling *ceiling = server->cluster->simulation->ceiling;
+    ceiling_enter(ceiling, server);
+    (void)kvapp_node_step(server->node, 0);
+    ceiling_leave(ceiling, server);
+}
+
 /* Runs a turn of a server whose disk is not mounted. The other checks do not apply, since its log
  * is not the cluster's. But it must not start a new cluster, because it can reach a server with
  * data. */
 static void step_without_disk(struct server *server)
 {
     struct simulation *simulation = server->cluster->simulation;
-    (void)kvapp_node_step(server->node, 0);
+    step(server);
     if (kvapp_node_role(server->node) == RAFT_LEADER) {
         simulation_fail(simulation, "begin-anew",
                         "%s leads a new cluster without its disk, although %" PRIu64
@@ -390,9 +403,11 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host)
     if (server->view.fresh) {
         /* Check the recovered state before the server's first turn can change it. Recovery needs
          * several rounds of I/O, of which some may complete at once. */
+        ceiling_enter(cluster->simulation->ceiling, server);
         for (int i = 0; i < RECOVERY_RUNS && node->core.raft == NULL; i++) {
             CHECK(io_run(server->io, 0) == 0);
         }
+        ceiling_leave(cluster->simulation->ceiling, server);
         server_checks_after_recovery(cluster->simulation, server);
     }
     if (server->paused_leading) {
@@ -406,7 +421,7 @@ bool cluster_turn(struct cluster *cluster, const struct sim_host *host)
     if (server->disk != NULL) {
         step_without_disk(server);
     } else {
-        (void)kvapp_node_step(node, 0);
+        step(server);
         check_storage(server);
         server_checks_after_turn(cluster->simulation, server);
     }
@@ -504,6 +519,19 @@ static void draw_shape(struct cluster *cluster)
                                                                        : KVAPP_READS_LINEARIZABLE);
 }
 
+/* A pressure run moves much data, so its servers have the sizes of real ones. */
+static void shape_for_pressure(struct cluster *cluster)
+{
+    if (cluster->simulation->options->servers == 0) {
+        cluster->count = cluster->first_count = least(cluster->count, 3);
+    }
+    cluster->segment_size = LIMIT(8 * 1024 * 1024, 1024 * 1024);
+    cluster->snapshot_entries = UINT32_MAX;
+    cluster->snapshot_rate = 100 * MEMORY_MIB;
+    cluster->cache_size = 8 * MEMORY_MIB;
+    cluster->redis_writes = KVAPP_REDIS_FORWARD;
+}
+
 static void make_server(struct cluster *cluster, size_t number)
 {
     struct simulation *simulation = cluster->simulation;
@@ -528,6 +556,9 @@ struct cluster *cluster_new(struct simulation *simulation)
     struct cluster *cluster = memory_new(1, sizeof *cluster);
     cluster->simulation = simulation;
     draw_shape(cluster);
+    if (simulation->options->has_pressure) {
+        shape_for_pressure(cluster);
+    }
     size_t size = 0;
     for (size_t i = 0; i < SERVERS_MAX; i++) {
         make_server(cluster, i);

@@ -52,6 +52,11 @@ sim_lib = static_library(
     'generated/arguments.c',
     'generated/generated_client.c',
     'generated/requests.c',
+    'memory/ceiling.c',
+    'memory/heap.c',
+    'memory/load.c',
+    'memory/pressure.c',
+    'memory/probes.c',
     'model/model.c',
     'model/model_sessions.c',
     'model/unmodelled.c',
@@ -67,4 +72,9 @@ sim_lib = static_library(
     include_directories: inc,
     dependencies: [base, server, client, history, kv, storage, raft, protocol, redis, io_sim, nghttp2],
 )
-sim = declare_dependency(link_with: sim_lib, include_directories: inc, dependencies: [base, io_sim])
+sim = declare_dependency(
+    link_with: sim_lib,
+    link_args: '-Wl,--wrap=free', # memory/heap.c
+    include_directories: inc,
+    dependencies: [base, io_sim],
+)

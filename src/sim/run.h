@@ -9,6 +9,7 @@
 #include "sim/sim.h"
 
 struct archive_client;
+struct ceiling;
 struct client_group;
 struct clocks;
 struct cluster;
@@ -33,6 +34,7 @@ struct simulation {
     struct clocks *clocks;
     struct faults *faults;
     struct memory_faults *memory;
+    struct ceiling *ceiling;
     struct crash_faults *crashes;
     uint64_t step;
     bool healed; /* all faults have ended */

@@ -18,6 +18,8 @@
 #include "sim/faults/faults.h"
 #include "sim/faults/memory_faults.h"
 #include "sim/faults/operator.h"
+#include "sim/memory/ceiling.h"
+#include "sim/memory/pressure.h"
 #include "sim/scenarios/crash_faults.h"
 #include "sim/scenarios/migration_client.h"
 
@@ -110,6 +112,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->world = sim_world_new(prng_next(&simulation->chance));
     sim_world_trace(simulation->world, options->trace);
     simulation->cluster = cluster_new(simulation);
+    simulation->ceiling = ceiling_new(simulation);
     simulation->clocks = clocks_new(simulation);
     simulation->reference_log = reference_log_new(simulation);
     simulation->workload = workload_new(simulation);
@@ -123,7 +126,7 @@ void simulation_begin(struct simulation *simulation)
     simulation->archiver = archive_client_new(simulation);
     simulation->faults = faults_new(simulation);
     cluster_begin(simulation->cluster);
-    if (clients_find(simulation, &migration_kind) == NULL) {
+    if (clients_find(simulation, &migration_kind) == NULL && !options->has_pressure) {
         workload_begin(simulation->workload);
     }
 }
@@ -153,6 +156,8 @@ static void heal(struct simulation *simulation)
     memory_faults_heal(simulation->memory);
     if (simulation->options->beyond) {
         simulation_advance(simulation, sim_world_now(simulation->world) + BEYOND_US);
+    } else if (simulation->options->has_pressure) {
+        pressure_probe(simulation);
     } else if (clients_find(simulation, &migration_kind) != NULL) {
         migration_client_check_liveness(simulation);
     } else {
@@ -191,16 +196,24 @@ void simulation_end(struct simulation *simulation)
     cluster_free(simulation->cluster);
     reference_log_free(simulation->reference_log);
     crash_faults_free(simulation->crashes);
+    ceiling_free(simulation->ceiling);
     clocks_free(simulation->clocks);
     sim_world_free(simulation->world);
 }
 
 void simulation_run(const struct simulation_options *options, struct simulation_result *ret_result)
 {
-    *ret_result = (struct simulation_result){0};
-    struct simulation simulation = {.options = options, .result = ret_result};
+    struct simulation_options chosen = *options;
+    pressure_choose(&chosen);
+    *ret_result = (struct simulation_result){.has_pressure = chosen.has_pressure};
+    struct simulation simulation = {.options = &chosen, .result = ret_result};
     simulation_begin(&simulation);
-    simulation_advance(&simulation, (uint64_t)options->duration_s * 1000 * 1000);
+    const uint64_t duration_us = (uint64_t)options->duration_s * 1000 * 1000;
+    if (chosen.has_pressure) {
+        pressure_run_load(&simulation, duration_us);
+    } else {
+        simulation_advance(&simulation, duration_us);
+    }
     ret_result->crash_points =
         sim_world_counters(simulation.world)->events * simulation.cluster->first_count;
     if (!simulation_failed(&simulation)) {

@@ -199,6 +199,7 @@ struct simulation_options {
     uint32_t duration_s;  /* simulated seconds with faults; recovery takes additional time */
     uint32_t faults;      /* kinds that the seed may choose: a set of 1 << enum simulation_fault */
     bool beyond;          /* damage any number of disks; then the cluster need not recover */
+    bool has_pressure;    /* a pressure run, whatever the seed: memory/pressure.h */
     uint64_t crash_point; /* add a power loss at this crash point; 0: none */
     /* No requests and no faults happen by chance: the watcher decides. */
     bool calm;
@@ -217,6 +218,8 @@ struct simulation_result {
     uint64_t hash;         /* a hash of everything that happened */
     uint32_t faults;       /* the kinds of faults that the seed chose */
     uint32_t servers;
+    bool has_pressure;
+    bool is_near_ceiling; /* A server came within 10% of its memory ceiling. */
     uint64_t injected[SIM_FAULT_COUNT];
     uint64_t reached[REACHED_COUNT];
     uint64_t elections;

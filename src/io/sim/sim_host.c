@@ -11,6 +11,7 @@
  */
 #include "io/sim/sim_world.h"
 
+#include "base/amounts.h"
 #include "base/memory.h"
 #include "io/crash.h"
 
@@ -425,11 +426,25 @@ static void sim_memory(const struct io *base, struct io_memory *ret_memory)
     const struct sim_host *host = CONTAINER_OF(base, const struct sim_io, io)->host;
     static const struct io_memory unlimited = {0};
     *ret_memory = host == NULL ? unlimited : host->memory;
+    if (host != NULL && host->allocated != NULL) {
+        const uint64_t more = minus(*host->allocated, host->allocated_before);
+        ret_memory->used += more;
+        for (size_t i = 0; i < ret_memory->limit_count; i++) {
+            ret_memory->limits[i].available = minus(ret_memory->limits[i].available, more);
+        }
+    }
 }
 
 void sim_memory_set(struct sim_host *host, const struct io_memory *memory)
 {
     host->memory = *memory;
+    host->allocated = NULL;
+}
+
+void sim_memory_follow(struct sim_host *host, const uint64_t *allocated)
+{
+    host->allocated = allocated;
+    host->allocated_before = *allocated;
 }
 
 static int sim_map(struct io *base, const char *path, size_t size, struct io_mapping *ret_mapping)

@@ -106,6 +106,8 @@ struct sim_host {
     uint32_t turn_us_max;
 
     struct io_memory memory;
+    const uint64_t *allocated; /* see sim_memory_follow; or NULL */
+    uint64_t allocated_before;
 
     /* the one file that a host can map; it is kept apart from the disk */
     struct buf mapped;

@@ -292,7 +292,7 @@ void archive_client_check(struct archive_client *archiver, bool has_recovered)
 struct archive_client *archive_client_new(struct simulation *simulation)
 {
     const struct simulation_options *options = simulation->options;
-    if (options->calm || options->seed % SEEDS_PERIOD >= SEEDS_ARCHIVED) {
+    if (options->calm || options->has_pressure || options->seed % SEEDS_PERIOD >= SEEDS_ARCHIVED) {
         return NULL;
     }
     struct archive_client *archiver = memory_new(1, sizeof *archiver);

@@ -41,6 +41,7 @@ static const struct kind_row {
      .skips_calm = true},
     {&replica_kind, .network = 25, .stage = STAGE_CRASH_FAULTS, .period = 11, .remainder = 10,
      .skips_calm = true},
+    {&pressure_kind, .network = 27, .stage = STAGE_CRASH_FAULTS},
 };
 
 enum { KINDS = sizeof rows / sizeof rows[0] };
@@ -60,7 +61,8 @@ static size_t row_of(const struct client_kind *kind)
 static bool is_drawn(struct simulation *simulation, const struct kind_row *row)
 {
     const struct simulation_options *options = simulation->options;
-    return !(row->skips_calm && options->calm) &&
+    return (row->kind == &pressure_kind) == options->has_pressure &&
+           !(row->skips_calm && options->calm) &&
            (row->period == 0 || options->seed % row->period == row->remainder) &&
            (row->kind->may_run == NULL || row->kind->may_run(simulation)) &&
            (row->percent == 0 || simulation_chance(simulation, row->percent));

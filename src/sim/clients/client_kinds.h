@@ -62,8 +62,8 @@ struct client_kind {
 };
 
 extern const struct client_kind cache_kind, change_kind, collection_kind, etcd_kind, generated_kind,
-    job_kind, large_message_kind, lease_kind, lock_kind, login_kind, migration_kind, redis_kind,
-    replica_kind, rights_kind, script_kind, subscription_kind, upload_kind;
+    job_kind, large_message_kind, lease_kind, lock_kind, login_kind, migration_kind, pressure_kind,
+    redis_kind, replica_kind, rights_kind, script_kind, subscription_kind, upload_kind;
 
 /* When a kind is created. Kinds of the later stages depend on the faults that the run has drawn,
  * and begin immediately. */

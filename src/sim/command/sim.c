@@ -74,6 +74,7 @@ static const char *fill_plan(const struct options *options, struct sim_plan *pla
         .options = {.servers = (uint32_t)options_number(options, OPTION_NODES),
                     .duration_s = (uint32_t)options_number(options, OPTION_DURATION),
                     .beyond = options_number(options, OPTION_BEYOND) != 0,
+                    .has_pressure = options_number(options, OPTION_PRESSURE) != 0,
                     .crash_point = options_number(options, OPTION_CRASH_POINT)},
         .crash_points = options_number(options, OPTION_CRASH_POINTS) != 0,
         .last = UINT64_MAX / 2,
@@ -171,7 +172,8 @@ int sim_main(const struct options *options)
         return refuse(wrong);
     }
     if (options_number(options, OPTION_WATCH) != 0) {
-        return watch(options, &plan);
+        return plan.options.has_pressure ? refuse("--watch cannot show a run with --pressure")
+                                         : watch(options, &plan);
     }
     if (options_given(options, OPTION_SCENE) || options_given(options, OPTION_PORT)) {
         return refuse("--scene and --port require --watch, which shows a cluster on a web page");

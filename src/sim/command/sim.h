@@ -27,6 +27,8 @@ struct sim_plan {
 struct sim_totals {
     struct simulation_result sum; /* each number is the sum over all runs */
     uint64_t seeds;
+    uint64_t pressure_runs;
+    uint64_t near_ceiling;
     uint64_t virtual_us;
     double seconds;
 };

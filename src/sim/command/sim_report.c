@@ -17,6 +17,8 @@ void sim_add(struct sim_totals *totals, const struct simulation_result *result)
 {
     struct simulation_result *sum = &totals->sum;
     totals->seeds++;
+    totals->pressure_runs += result->has_pressure;
+    totals->near_ceiling += result->is_near_ceiling;
     totals->virtual_us += result->time_us;
     sum->step += result->step;
     sum->elections += result->elections;
@@ -64,6 +66,8 @@ void sim_print_totals(const struct sim_totals *totals)
            sum->operations, sum->answered, sum->commits);
     printf("servers      %" PRIu64 " elections, %" PRIu64 " crashes\n", sum->elections,
            sum->crashes);
+    printf("memory       %" PRIu64 " pressure runs, %" PRIu64 " within 10%% of the ceiling\n",
+           totals->pressure_runs, totals->near_ceiling);
     if (sum->undecided > 0) {
         printf("undecided    %" PRIu64 " key histories\n", sum->undecided);
     }
@@ -107,6 +111,7 @@ void sim_print_failure(const struct simulation_options *options,
         sim_print_faults(options->faults);
     }
     printf("%s", options->beyond ? " --beyond" : "");
+    printf("%s", options->has_pressure ? " --pressure" : "");
     if (options->crash_point != 0) {
         printf(" --crash-point %" PRIu64, options->crash_point);
     }

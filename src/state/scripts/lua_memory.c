@@ -32,14 +32,17 @@ static size_t whole_steps(size_t size)
 
 bool lua_arena_open(uint8_t *arena, size_t size)
 {
-    return mprotect(arena, whole_steps(size), PROT_READ | PROT_WRITE) == 0;
+    return memory_addresses_resize(arena, whole_steps(size), whole_steps(size));
 }
 
 uint8_t *lua_arena_new(void)
 {
-    void *arena = memory_addresses_new(ARENA_SIZE);
-    if (arena == NULL || !lua_arena_open(arena, 0)) {
-        memory_exhausted("the arena for scripts");
+    void *arena;
+    while ((arena = memory_addresses_new(ARENA_SIZE)) == NULL) {
+        memory_find(ARENA_SIZE);
+    }
+    while (!lua_arena_open(arena, 0)) {
+        memory_find(ARENA_STEP);
     }
     return arena;
 }
@@ -121,8 +124,7 @@ static void *resize_outside(struct lua_memory *memory, void *block, size_t size)
         free(link);
         return NULL;
     }
-    memory_add_to_count(BLOCK_OVERHEAD + size);
-    struct list *moved = realloc(link, sizeof *link + size);
+    struct list *moved = memory_try_grow(link, sizeof *link + size);
     link = moved == NULL ? link : moved;
     if (link != NULL) {
         list_init(link);
@@ -229,8 +231,7 @@ void lua_memory_done(struct lua_memory *memory)
     }
     if (memory->top > KEPT_SIZE) {
         /* The arena keeps its address, on which the images depend. */
-        (void)madvise(memory->arena + KEPT_SIZE, ARENA_SIZE - KEPT_SIZE, MADV_DONTNEED);
-        (void)mprotect(memory->arena + KEPT_SIZE, ARENA_SIZE - KEPT_SIZE, PROT_NONE);
+        (void)memory_addresses_resize(memory->arena, ARENA_SIZE, KEPT_SIZE);
     }
     list_init(&memory->outside);
 }

@@ -1,0 +1,285 @@
+#include "sim/memory/load.h"
+
+#include "base/amounts.h"
+#include "base/limits.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum {
+    NAME_SIZE = 32,
+    WORDS_MAX = LIMIT(20000, 24),           /* of one request */
+    REQUEST_SIZE = LIMIT(512 * 1024, 4096), /* of those that fill a collection */
+    COPIES_MAX = 16,
+    LUA_STRING_SIZE = LIMIT(256 * 1024, 4096),
+};
+
+/* ---- encoding ---- */
+
+void load_line(struct load *load, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    /* NOLINTNEXTLINE(clang-analyzer-valist.Uninitialized) */
+    buf_vprint(&load->out, format, arguments);
+    va_end(arguments);
+    buf_print(&load->out, "\r\n");
+    load->request_count++;
+}
+
+static void put_word(struct load *load, const char *word)
+{
+    buf_print(&load->out, "$%zu\r\n%s\r\n", strlen(word), word);
+}
+
+static void put_number(struct load *load, const char *prefix, uint64_t number)
+{
+    char word[NAME_SIZE];
+    (void)snprintf(word, sizeof word, "%s%" PRIu64, prefix, number);
+    put_word(load, word);
+}
+
+/* Appends a word that differs from all earlier ones. */
+static void put_value(struct load *load, size_t size)
+{
+    size = larger(size, sizeof(uint64_t));
+    buf_print(&load->out, "$%zu\r\n", size);
+    uint8_t *bytes = memset(buf_extend(&load->out, size), 'v', size);
+    put_u64(bytes, load->next_member++);
+    buf_print(&load->out, "\r\n");
+}
+
+static void begin_request(struct load *load, size_t word_count, const char *name)
+{
+    buf_print(&load->out, "*%zu\r\n", word_count);
+    put_word(load, name);
+    load->request_count++;
+}
+
+/* The caller appends `argument_count` words. */
+static void begin_script(struct load *load, const char *text, size_t argument_count)
+{
+    begin_request(load, 3 + argument_count, "EVAL");
+    put_word(load, text);
+    put_word(load, "0");
+}
+
+/* ---- writes ---- */
+
+static void put_string(struct load *load)
+{
+    put_number(load, "page:", load->next_key++ % load->key_count);
+    put_value(load, load->value_size);
+}
+
+void load_sets(struct load *load, size_t size)
+{
+    for (size_t done = 0; done < size; done += load->value_size) {
+        begin_request(load, 3, "SET");
+        put_string(load);
+    }
+}
+
+void load_mset(struct load *load, size_t size)
+{
+    const size_t count = least(size / load->value_size + 1, WORDS_MAX);
+    begin_request(load, 1 + 2 * count, "MSET");
+    for (size_t i = 0; i < count; i++) {
+        put_string(load);
+    }
+}
+
+void load_transaction_of_sets(struct load *load, size_t size)
+{
+    load_line(load, "MULTI");
+    load_sets(load, size);
+    load_line(load, "EXEC");
+}
+
+static void put_elements(struct load *load, const char *command, const char *key, size_t size)
+{
+    const size_t count = least(size, REQUEST_SIZE) / load->element_size + 1;
+    for (size_t done = 0; done < size; done += count * load->element_size) {
+        begin_request(load, 2 + count, command);
+        put_word(load, key);
+        for (size_t i = 0; i < count; i++) {
+            put_value(load, load->element_size);
+        }
+    }
+}
+
+void load_push(struct load *load, size_t size)
+{
+    put_elements(load, "RPUSH", "events", size);
+}
+
+void load_add(struct load *load, size_t size)
+{
+    put_elements(load, "SADD", "seen", size);
+    load->added_size += size;
+}
+
+static void put_large_string(struct load *load, size_t size)
+{
+    begin_request(load, 3, "SET");
+    put_word(load, "large");
+    put_value(load, size);
+}
+
+static void put_large_member(struct load *load, size_t size)
+{
+    begin_request(load, 4, "ZADD");
+    put_word(load, "schedule");
+    put_word(load, "1");
+    put_value(load, size);
+}
+
+/* Copies the set until the copies have about `size` bytes. */
+static void put_unions(struct load *load, size_t size)
+{
+    const uint64_t count = size / larger(load->added_size, 1) + 1;
+    for (uint64_t i = 0; i < least(count, COPIES_MAX); i++) {
+        load_line(load, "SUNIONSTORE union:%" PRIu64 " seen none", i);
+    }
+}
+
+static void delete_results(struct load *load)
+{
+    load_line(load, "DEL large schedule job result");
+    for (unsigned i = 0; i < COPIES_MAX; i++) {
+        load_line(load, "DEL union:%u", i);
+    }
+}
+
+void load_delete_large_keys(struct load *load)
+{
+    delete_results(load);
+    load_line(load, "DEL events seen");
+}
+
+static void put_deletes(struct load *load, size_t size)
+{
+    delete_results(load);
+    const size_t count = least(size / load->value_size + 1, WORDS_MAX);
+    begin_request(load, 1 + count, "DEL");
+    for (size_t i = 0; i < count; i++) {
+        put_number(load, "page:", simulation_draw(load->simulation, 0, load->key_count - 1));
+    }
+}
+
+/* ---- large replies ---- */
+
+static void put_read(struct load *load, size_t size)
+{
+    static const char *const reads[] = {
+        "LRANGE events 0 -1", "SMEMBERS seen", "SUNION seen union:0",
+        "SORT events ALPHA",  "GET large",     "ZRANGE schedule 0 -1",
+        "HGETALL job",        "DUMP events",   "KEYS *",
+    };
+    const size_t count = sizeof reads / sizeof reads[0];
+    (void)size;
+    load_line(load, "%s", reads[simulation_draw(load->simulation, 0, count - 1)]);
+}
+
+static void put_mget(struct load *load, size_t size)
+{
+    const size_t count = least(size / load->value_size + 1, WORDS_MAX);
+    begin_request(load, 1 + count, "MGET");
+    for (size_t i = 0; i < count; i++) {
+        put_number(load, "page:", i % load->key_count);
+    }
+}
+
+static void put_drain(struct load *load, size_t size)
+{
+    if (simulation_chance(load->simulation, 50)) {
+        load_line(load, "LPOP events %zu", size / load->element_size + 1);
+    } else {
+        load_line(load, "LRANGE events 0 -1");
+        load_line(load, "DEL events");
+    }
+}
+
+/* A large reply, followed by writes that need much memory. */
+static void put_report(struct load *load, size_t size)
+{
+    load_line(load, "LRANGE events 0 -1");
+    put_unions(load, size);
+}
+
+/* ---- scripts ---- */
+
+void load_script_argument(struct load *load, size_t size)
+{
+    begin_script(load, "return redis.call('HSET', 'job', 'data', ARGV[1])", 1);
+    put_value(load, size);
+}
+
+/* Appends a script that holds `held` bytes in Lua, and then writes `written` bytes. */
+static void put_script(struct load *load, size_t held, size_t written)
+{
+    begin_script(load,
+                 "local held, part = {}, string.rep('s', ARGV[1]) "
+                 "for i = 1, ARGV[2] do held[i] = i .. part end "
+                 "for i = 1, ARGV[3] do redis.call('RPUSH', 'result', part) end "
+                 "return #held",
+                 3);
+    put_number(load, "", LUA_STRING_SIZE);
+    put_number(load, "", held / LUA_STRING_SIZE);
+    put_number(load, "", written / LUA_STRING_SIZE);
+}
+
+void load_script_holding(struct load *load, size_t size)
+{
+    put_script(load, size, 0);
+}
+
+static void put_writing_script(struct load *load, size_t size)
+{
+    const size_t held = simulation_draw(load->simulation, 0, size);
+    put_script(load, held, size - held);
+}
+
+/* The same, but one command writes everything. The zeros take no memory, but their inverse does. */
+static void put_inverting_script(struct load *load, size_t size)
+{
+    const size_t held = simulation_draw(load->simulation, 0, size);
+    begin_script(load,
+                 "local held, part = {}, string.rep('s', ARGV[1]) "
+                 "for i = 1, ARGV[2] do held[i] = i .. part end "
+                 "redis.call('DEL', 'job') redis.call('SETRANGE', 'job', ARGV[3], 'x') "
+                 "redis.call('BITOP', 'NOT', 'large', 'job') return redis.call('DEL', 'job')",
+                 3);
+    put_number(load, "", LUA_STRING_SIZE);
+    put_number(load, "", held / LUA_STRING_SIZE);
+    put_number(load, "", least(size - held, STRING_SIZE_MAX - 1));
+}
+
+static void put_popping_script(struct load *load, size_t size)
+{
+    begin_script(load, "return redis.call('LPOP', 'events', ARGV[1])", 1);
+    put_number(load, "", size / load->element_size + 1);
+}
+
+const struct load_kind load_kinds[] = {
+    {"strings", load_sets, true},
+    {"an MSET", load_mset, true},
+    {"list elements", load_push, true},
+    {"set members", load_add, true},
+    {"a large string", put_large_string, true},
+    {"a large member", put_large_member, true},
+    {"a script's argument", load_script_argument, true},
+    {"copies of a set", put_unions, false},
+    {"deletes", put_deletes, false},
+    {"a read", put_read, false},
+    {"an MGET", put_mget, false},
+    {"a drained list", put_drain, false},
+    {"a read and copies of a set", put_report, false},
+    {"a script that holds values", load_script_holding, false},
+    {"a script that writes", put_writing_script, false},
+    {"a script that inverts a string", put_inverting_script, false},
+    {"a script that pops", put_popping_script, false},
+};
+
+const size_t load_kind_count = sizeof load_kinds / sizeof load_kinds[0];

@@ -1,0 +1,53 @@
+/*
+ * Redis requests that need much memory, for pressure runs. Sizes are in bytes of data. Every
+ * function appends whole requests, and counts them.
+ */
+#ifndef SIM_MEMORY_LOAD_H
+#define SIM_MEMORY_LOAD_H
+
+#include "base/bytes.h"
+#include "sim/run.h"
+
+struct load {
+    struct simulation *simulation;
+    size_t value_size;   /* of the strings, except for the large one */
+    size_t element_size; /* of lists and sets */
+    uint64_t key_count;  /* After so many strings, the oldest ones are overwritten. */
+    uint64_t next_key;
+    uint64_t next_member;
+    uint64_t added_size; /* of the set, if no SADD was refused */
+    struct buf out;
+    size_t request_count; /* in `out` */
+};
+
+typedef void load_fn(struct load *load, size_t size);
+
+/* A kind of request, or a few requests that belong together. */
+struct load_kind {
+    const char *name;
+    load_fn *put;
+    bool is_sent; /* `size` bytes are in the request, rather than created by it. */
+};
+
+extern const struct load_kind load_kinds[];
+extern const size_t load_kind_count;
+
+/* Appends an inline request. */
+__attribute__((format(printf, 2, 3))) void load_line(struct load *load, const char *format, ...);
+
+/* These write the next strings: with one SET each, with one MSET, and in a transaction. */
+load_fn load_sets, load_mset, load_transaction_of_sets;
+
+/* Stores one value that is the argument of a script. */
+load_fn load_script_argument;
+
+/* These append to the list `events`, and to the set `seen`. */
+load_fn load_push, load_add;
+
+/* A script that holds `size` bytes in Lua, and writes nothing. */
+load_fn load_script_holding;
+
+/* Deletes all keys but the strings. */
+void load_delete_large_keys(struct load *load);
+
+#endif
