@@ -1,5 +1,6 @@
 #include "base/bytes.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 
@@ -7,6 +8,7 @@
 #include <stdlib.h>
 
 enum { TEXT_GUESS = 256 }; /* bytes reserved for a text; a longer one is formatted twice */
+enum { DOUBLED_SIZE_MAX = 2 * 1024 * 1024 };
 
 bool slice_equal(struct slice a, struct slice b)
 {
@@ -90,16 +92,26 @@ void buf_done(struct buf *buf)
     *buf = (struct buf){0};
 }
 
+/* A large buffer grows in smaller steps, because `ulimit` also counts its unused part. */
+static size_t next_capacity(size_t capacity, size_t needed)
+{
+    if (needed > DOUBLED_SIZE_MAX) {
+        return larger(needed + needed / 64, capacity + capacity / 4);
+    }
+    capacity = capacity == 0 ? 64 : capacity;
+    while (capacity < needed) {
+        capacity *= 2;
+    }
+    return capacity;
+}
+
 uint8_t *buf_reserve(struct buf *buf, size_t size)
 {
     CHECK(size <= SIZE_MAX / 4);
     CHECK(buf->size <= SIZE_MAX / 4);
     size_t needed = buf->size + size;
     if (needed > buf->capacity || buf->data == NULL) {
-        size_t capacity = buf->capacity == 0 ? 64 : buf->capacity;
-        while (capacity < needed) {
-            capacity *= 2;
-        }
+        const size_t capacity = next_capacity(buf->capacity, needed);
         buf->data = memory_grow(buf->data, capacity);
         buf->capacity = capacity;
     }

@@ -19,9 +19,6 @@
 /* A limit, and its value in a tiny build. */
 #define LIMIT(real, tiny) (KVAPP_TINY ? (tiny) : (real))
 
-/* The unit of the sizes that divide a server's memory. A tiny build fills a server sooner. */
-enum { MEMORY_MIB = LIMIT(1024 * 1024, 32 * 1024) };
-
 enum {
     /* bytes of a key; may be 0 */
     KEY_SIZE_MAX = LIMIT(64 * 1024, 640),

@@ -11,9 +11,8 @@
 #include <sys/mman.h>
 #include <sys/prctl.h>
 
-/* More than the C library ever takes from its heap, so the reserve is a mapping of its own. The
- * program never writes to it, so it takes addresses, but no memory. */
-enum { RESERVE_SIZE = 33 * 1024 * 1024 };
+/* The program never writes to the reserve, so it takes addresses, but no memory. */
+enum { RESERVE_SIZE = 17 * 1024 * 1024 };
 enum { FREED_KEPT_MAX = 64 * 1024 * 1024, FREED_KEPT_MIN = 256 * 1024, FREED_KEPT_PARTS = 32 };
 
 static _Thread_local struct memory_reserve *reserve_in_use;
@@ -50,16 +49,20 @@ static void observe(void *address, size_t size)
 bool memory_reserve_fill(struct memory_reserve *reserve)
 {
     if (reserve->bytes == NULL) {
-        reserve->bytes = malloc(RESERVE_SIZE);
-        observe(reserve->bytes, RESERVE_SIZE);
+        reserve->bytes = memory_addresses_new(RESERVE_SIZE);
+        if (reserve->bytes != NULL && !memory_addresses_resize(reserve->bytes, 0, RESERVE_SIZE)) {
+            memory_reserve_done(reserve);
+        }
     }
     return reserve->bytes != NULL;
 }
 
 void memory_reserve_done(struct memory_reserve *reserve)
 {
-    free(reserve->bytes);
-    reserve->bytes = NULL;
+    if (reserve->bytes != NULL) {
+        memory_addresses_free(reserve->bytes, RESERVE_SIZE);
+        reserve->bytes = NULL;
+    }
 }
 
 void memory_reserve_use(struct memory_reserve *reserve)

@@ -80,15 +80,6 @@ void memory_tune_heap(uint64_t size);
 /* Returns free memory that the C library holds to the system. May take long. */
 void memory_trim(void);
 
-/* The free blocks of the heap that can hold any value or log entry. */
-struct large_holes {
-    uint64_t size; /* of all */
-    uint64_t largest;
-};
-
-/* Finds them by allocating them, in the main thread's heap of at most `heap_size` bytes. */
-struct large_holes memory_find_large_holes(uint64_t heap_size);
-
 char *memory_copy_string(const char *string);
 
 #endif

@@ -68,6 +68,7 @@ enum mutation {
     /* The writes of a transaction with a large reply also run on a copy, without a memory limit. */
     MUTATION_execute_writes_again = 54,
     MUTATION_freeze_whole_store = 55, /* a large reply keeps the whole store alive */
+    MUTATION_unaccounted_lua = 56,    /* a script's writes may use the memory that Lua holds */
     MUTATION_failover_forgets_renewals = 57, /* a new leader drops early renewals of leases */
     MUTATION_failover_restarts_leases = 58,  /* each new leader gives all leases their TTL again */
     MUTATION_renew_despite_expiry = 59,      /* renew a lease whose expiry is already logged */

@@ -1,8 +1,17 @@
 #include "base/relocation.h"
 
+#include "base/amounts.h"
+#include "base/memory.h"
+
 #include <stdlib.h>
 #include <string.h>
 
+enum {
+    HELD_MIN = 1024 * 1024,
+    TYPICAL_SIZE_MIN = 1024,
+    /* Of the holes, for writes in the meantime and for what does not fit exactly. */
+    SPARE_PARTS = 5,
+};
 enum { ATTEMPTS_MAX = 64 /* for one allocation, so that a step of the caller stays short */ };
 
 void relocation_draw_line(struct relocation *relocation, uint64_t size, uint64_t holes)
@@ -11,10 +20,84 @@ void relocation_draw_line(struct relocation *relocation, uint64_t size, uint64_t
     relocation->holes = holes;
 }
 
+void relocation_sample(struct relocation *relocation, uint64_t size)
+{
+    relocation->sample_step = size / RELOCATION_SAMPLES + 1;
+}
+
+static int compare_addresses(const void *one, const void *other)
+{
+    const uintptr_t a = *(const uintptr_t *)one;
+    const uintptr_t b = *(const uintptr_t *)other;
+    return (a > b) - (a < b);
+}
+
+size_t relocation_typical_size(const struct relocation *relocation)
+{
+    return larger(relocation->sampled_sizes / (relocation->sample_count + 1), TYPICAL_SIZE_MIN);
+}
+
+static void *next_of(const void *block)
+{
+    void *next;
+    memcpy(&next, block, sizeof next);
+    return next;
+}
+
 static void hold(struct relocation *relocation, void *memory)
 {
     memcpy(memory, &relocation->held, sizeof relocation->held);
     relocation->held = memory;
+}
+
+/* Returns how many of the sorted samples are below an address. */
+static size_t samples_below(const struct relocation *relocation, uintptr_t address)
+{
+    size_t low = 0;
+    for (size_t high = relocation->sample_count; low < high;) {
+        const size_t middle = (low + high) / 2;
+        if (relocation->samples[middle] < address) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
+void relocation_draw_sampled_line(struct relocation *relocation, void *holes, size_t size)
+{
+    const size_t count = relocation->sample_count;
+    uint64_t room[RELOCATION_SAMPLES + 1] = {0}; /* between each sample and the one before it */
+    qsort(relocation->samples, count, sizeof relocation->samples[0], compare_addresses);
+    for (const void *hole = holes; hole != NULL; hole = next_of(hole)) {
+        room[samples_below(relocation, (uintptr_t)hole)] += size - size / SPARE_PARTS;
+    }
+    size_t first = 0; /* of the samples that move */
+    for (uint64_t below = room[0];
+         first < count && below < (count - first) * relocation->sample_step;) {
+        below += room[++first];
+    }
+    relocation->line = first == count ? UINTPTR_MAX : relocation->samples[first];
+    relocation->holes = HELD_MIN + (count - first) * relocation->sample_step / SPARE_PARTS;
+    for (void *hole = holes, *next; hole != NULL; hole = next) {
+        next = next_of(hole);
+        if ((uintptr_t)hole >= relocation->line) {
+            hold(relocation, hole);
+        } else {
+            free(hole);
+        }
+    }
+}
+
+static void note_sample(struct relocation *relocation, uintptr_t address, size_t size)
+{
+    relocation->seen += size;
+    while (relocation->sample_count < RELOCATION_SAMPLES &&
+           relocation->sample_count < relocation->seen / relocation->sample_step) {
+        relocation->samples[relocation->sample_count++] = address;
+        relocation->sampled_sizes += size;
+    }
 }
 
 void *relocation_move(struct relocation *relocation, void *memory, size_t size)
@@ -22,6 +105,9 @@ void *relocation_move(struct relocation *relocation, void *memory, size_t size)
     const uintptr_t address = (uintptr_t)memory;
     if (relocation->lowest == 0 || address < relocation->lowest) {
         relocation->lowest = address;
+    }
+    if (relocation->line == 0 && relocation->sample_step != 0) {
+        note_sample(relocation, address, size);
     }
     if (relocation->line == 0 || address < relocation->line) {
         return memory;
@@ -33,10 +119,12 @@ void *relocation_move(struct relocation *relocation, void *memory, size_t size)
         } else if ((uintptr_t)other < relocation->line) {
             memcpy(other, memory, size);
             hold(relocation, memory);
+            relocation->moved += size;
             return other;
         } else {
             hold(relocation, other);
             relocation->holes -= size;
+            memory_add_to_count(size); /* If the holes have run out, the heap grows. */
         }
     }
     return memory;
@@ -46,7 +134,7 @@ bool relocation_free_step(struct relocation *relocation, size_t count)
 {
     for (; count > 0 && relocation->held != NULL; count--) {
         void *memory = relocation->held;
-        memcpy(&relocation->held, memory, sizeof relocation->held);
+        relocation->held = next_of(memory);
         free(memory);
     }
     return relocation->held == NULL;

@@ -69,10 +69,8 @@ struct io_memory_limit {
 enum { IO_MEMORY_LIMITS_MAX = 8 };
 
 struct io_memory {
-    uint64_t used; /* bytes that this process uses */
-    /* Under `ulimit`, what is available may be in many pieces. The largest; 0: there is no limit.
-     */
-    uint64_t block_max;
+    uint64_t used;  /* bytes that this process uses */
+    bool has_holes; /* Freed blocks may stay in the heap. The simulator has no such holes. */
     /* Version 2 of control groups charges socket buffers. If such a group has a limit: */
     bool charges_sockets;
     uint64_t sockets; /* the bytes in all of its sockets */

@@ -44,6 +44,7 @@ node_lib = static_library(
     'memory/capacity.c',
     'memory/entry_budget.c',
     'memory/eviction.c',
+    'memory/holes.c',
     'memory/key_uses.c',
     'memory/refusal.c',
     'memory/reports.c',

@@ -240,6 +240,7 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
     return quarantine_rejects(&node->quarantine, request, command) ||
            disk_full_rejects(node, request, command) ||
            memory_rejects_growth(&node->memory, request, growth_of(node, command, kept_max)) ||
+           memory_rejects_large_write(&node->memory, request, command) ||
            eviction_rejects_upload(node, request, command) ||
            /* A waiting command must be one that every future leader understands. */
            (level_allows(node, command) && wait_queue_answers(node, request, command));

@@ -39,7 +39,6 @@ enum {
     BATCH_STEPS_MAX = 500 * 1000, /* after that, the next scripts are for the next write batch */
     RESULT_STEPS = 100 * 1000,    /* after that, the entries so far are proposed */
     KEPT_SIZE = 64 * 1024,        /* bytes that empty buffers may keep */
-    MEMORY_MIN = 4 * 1024 * 1024, /* bytes that a script may use however short memory is */
     JOIN_ROOM = 128 * 1024,       /* bytes of the log for the entry after the last part */
     WORK_MARGIN = 4,     /* by which the estimate for a command may exceed the time limit */
     PARTS_PER_BATCH = 2, /* of a script's changes */
@@ -53,7 +52,6 @@ struct script_runner {
     bool is_running;      /* A script has paused. */
     bool is_between;      /* It has paused between two requests, and needs no entry applied. */
     bool may_pause;       /* The script is still queued, so the next batch continues it. */
-    bool has_grown;       /* The script has needed more than MEMORY_MIN bytes. */
     bool is_sending;      /* It waits until the client's server has the reply. */
     struct script_state state;
     struct loans loans;  /* in the reply to the running request */
@@ -188,6 +186,8 @@ static bool read_script(struct script_runner *runner, const struct request *requ
     const bool is_complete = upload_read(&kv_store(runner->state.kv)->map, &upload, &runner->copy);
     runner->script = buf_slice(&runner->copy);
     runner->may_pause = false;
+    /* The upload is dropped when the script has ended, so it leaves room for the script's keys. */
+    kv_store(runner->state.kv)->budget.weight_max += runner->copy.size;
     if (is_complete && runner->script.size > 0 && runner->script.data[0] > SCRIPT_KILL &&
         script_request_check(runner->script) == 0) {
         return true;
@@ -199,17 +199,12 @@ static bool read_script(struct script_runner *runner, const struct request *requ
     return false;
 }
 
-/* Returns the limit on a script's changes. A cache has made room for a script's arguments, so the
- * script may store them. Changes are only buffered briefly, so they may also use scratch memory. */
+/* Returns the limit on a script's changes, which every member must be able to apply. */
 static size_t changes_size_max(const struct script_runner *runner)
 {
-    const size_t size = runner->node->memory.request_max;
-    const size_t of_arguments = runner->script.size + runner->script.size / 4;
-    const size_t of_request =
-        least(size > of_arguments ? size : of_arguments, runner->node->memory.request_limit);
-    const size_t of_scratch =
-        least(kv_store(runner->state.kv)->budget.scratch / 2, STRING_SIZE_MAX);
-    return of_request > of_scratch ? of_request : of_scratch;
+    const struct memory_account *memory = &runner->node->memory;
+    const size_t size = memory_system_room(memory) / APPLIED_COPIES;
+    return least(larger(size, CLIENT_MEMORY_MIN), STRING_SIZE_MAX);
 }
 
 static void set_limits(struct script_runner *runner, const struct request *request)
@@ -220,15 +215,11 @@ static void set_limits(struct script_runner *runner, const struct request *reque
         node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
     runner->state.answer_size_max = request->has_large_reply ? large_size : REPLY_SIZE_MAX;
     runner->state.upload_size_max = changes_size_max(runner);
-    runner->state.growth_room = memory_growth_left(&node->memory);
-    runner->host.interpreter->memory_max = larger(memory_script_room(&node->memory), MEMORY_MIN);
 }
 
-static bool has_room(void *context, size_t size)
+static size_t limit_lua(void *memory, size_t held, size_t wanted)
 {
-    struct script_runner *runner = context;
-    runner->has_grown = true;
-    return memory_script_may_take(&runner->node->memory, size);
+    return memory_script_limit(memory, held, wanted);
 }
 
 /* Frees the data of a fork with many changes, while the script can still pause. */
@@ -260,7 +251,6 @@ static bool run(struct script_runner *runner, struct request request)
         return true;
     }
     set_limits(runner, &request);
-    const uint64_t free_before = node->memory.free;
     request.prepared = memory_new(1, sizeof *request.prepared);
     runner->may_pause = true;
     const bool is_usable = script_run(runner->host.interpreter, &runner->state, runner->script,
@@ -269,9 +259,9 @@ static bool run(struct script_runner *runner, struct request request)
     buf_shrink(&runner->copy, KEPT_SIZE);
     free_large_fork(&runner->state);
     runner->may_pause = false;
-    if (runner->has_grown) {
-        runner->has_grown = false;
-        memory_read_after_script(&node->memory, free_before);
+    if (runner->host.interpreter->freed > 0) {
+        memory_note_freed(&node->memory, runner->host.interpreter->freed);
+        runner->host.interpreter->freed = 0;
     }
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
@@ -477,9 +467,6 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
         (!node->proposer.is_script_running && memory_delays_scripts(&node->memory))) {
         return 0;
     }
-    if (runner->fiber == NULL) {
-        runner->fiber = fiber_new();
-    }
     if (runner->is_running && first != runner->next_index) {
         script_runner_cancel(node);
     }
@@ -570,17 +557,16 @@ void script_runner_start(struct kvapp_node *node, struct script_host host)
     node->scripts->node = node;
     node->scripts->host = host;
     loans_init_for(&node->scripts->loans, &node->machine.loans);
-    host.interpreter->guard = (struct memory_guard){has_room, node->scripts, MEMORY_MIN};
+    node->scripts->fiber = fiber_new();
+    lua_interpreter_reserve(host.interpreter, (struct lua_limit){limit_lua, &node->memory});
 }
 
 void script_runner_stop(struct kvapp_node *node)
 {
     struct script_runner *runner = node->scripts;
     script_runner_cancel(node);
-    if (runner->fiber != NULL) {
-        fiber_free(runner->fiber);
-    }
     loans_done(&runner->loans);
+    fiber_free(runner->fiber);
     buf_done(&runner->copy);
     buf_done(&runner->entries);
     free(runner);

@@ -56,6 +56,7 @@ void state_machine_init(struct state_machine *machine, struct shared *shared)
         .fiber = fiber_new(),
     };
     loans_init(&machine->loans);
+    (void)memory_reserve_fill(&machine->reserve);
 }
 
 void state_machine_done(struct state_machine *machine)

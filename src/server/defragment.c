@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "io/heap_holes.h"
 #include "node/node.h"
 #include "server/server.h"
 
@@ -44,37 +45,67 @@ static void check(struct defragment *defragment, const struct kvapp_node *node)
     }
 }
 
-static void end(struct defragment *defragment, const struct kvapp_node *node)
+/* A snapshot shares the nodes, so they could not move. */
+static void begin_compaction(struct defragment *defragment, const struct kvapp_node *node)
 {
+    if (node->snapshot.frozen == NULL && node->snapshot.releasing == NULL) {
+        relocation_sample(&defragment->relocation, node->memory.trees);
+        defragment->relocation.moves_values = true;
+        defragment->phase = DEFRAGMENT_PACKING;
+    }
+}
+
+static void end(struct defragment *defragment, struct kvapp_node *node)
+{
+    if (defragment->relocation.moves_values) {
+        memory_note_compaction(&node->memory);
+    }
     *defragment = (struct defragment){.snapshots = defragment->snapshots,
                                       .state_peak = kv_memory(node->machine.kv)};
 }
 
-/* Begins to move leaves, unless the heap has too few holes, or too many. */
-static void end_packing(struct defragment *defragment, const struct kvapp_node *node)
+/* Returns false if the heap has too few holes, or too many. */
+static bool draw_line(struct defragment *defragment, const struct kvapp_node *node)
 {
+    if (defragment->relocation.moves_values) {
+        const size_t size = relocation_typical_size(&defragment->relocation);
+        relocation_draw_sampled_line(&defragment->relocation, heap_holes_take(size), size);
+        return true;
+    }
     struct io_memory memory;
     io_memory(node->io, &memory);
     const uint64_t state = kv_memory(node->machine.kv);
     const uint64_t needed = state + state / 16;
     if (memory.used <= needed || memory.used - needed > HOLES_MAX) {
-        end(defragment, node);
-        return;
+        return false;
     }
     const uint64_t holes = least(memory.used - needed, defragment->state_peak);
     relocation_draw_line(&defragment->relocation, needed + node->options.cache_size,
                          least(holes, node->memory.own.available / 2));
-    defragment->cursor = (struct kv_pack_cursor){0};
-    defragment->phase = DEFRAGMENT_MOVING;
+    return true;
+}
+
+static void end_packing(struct defragment *defragment, struct kvapp_node *node)
+{
+    /* Nothing in the simulator may depend on addresses. */
+    if (node->memory.system.has_holes && draw_line(defragment, node)) {
+        defragment->cursor = (struct kv_pack_cursor){0};
+        defragment->phase = DEFRAGMENT_MOVING;
+    } else {
+        end(defragment, node);
+    }
 }
 
 void defragment_step(struct kvapp_node *node)
 {
     struct defragment *defragment = &node->server->defragment;
     if (defragment->phase == DEFRAGMENT_IDLE) {
-        if (io_now_us(node->io) >= defragment->check_us) {
+        if (node->memory.needs_compaction) {
+            begin_compaction(defragment, node);
+        } else if (io_now_us(node->io) >= defragment->check_us) {
             check(defragment, node);
         }
+        node->shared.more_work = node->shared.more_work || defragment->phase != DEFRAGMENT_IDLE;
         return;
     }
     node->shared.more_work = true;
@@ -83,8 +114,10 @@ void defragment_step(struct kvapp_node *node)
             memory_trim();
             end(defragment, node);
         }
-    } else if (kv_is_suspended(node->machine.kv) || node->load.kv != NULL) {
-        /* A command that waits for memory, or a snapshot that is loaded, may need what is held. */
+    } else if (kv_is_suspended(node->machine.kv) || node->load.kv != NULL ||
+               (defragment->phase == DEFRAGMENT_MOVING && node->memory.pressure != PRESSURE_NONE)) {
+        /* A command that waits for memory, a snapshot that is loaded, or a client may need what is
+         * held. */
         defragment->phase = DEFRAGMENT_FREEING;
     } else if (kv_pack_step(node->machine.kv, &defragment->cursor, &defragment->relocation)) {
         if (defragment->phase == DEFRAGMENT_PACKING) {

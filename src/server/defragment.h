@@ -5,6 +5,9 @@
  *     IDLE ──► PACKING ──► MOVING ──► FREEING ──► free pages go to the system ──► IDLE
  *              thin leaves   leaves go into holes (base/relocation.h)
  *
+ * Under `ulimit`, holes are useless for large blocks even after a trim. So there a run also begins
+ * when the account asks for one (node/memory/holes.c), and then moves values, too.
+ *
  * A turn does one short step. Each server decides for itself, and nothing is logged: neither the
  * digest nor any reply depends on the shape of the tree.
  */

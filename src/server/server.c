@@ -314,6 +314,7 @@ static void free_parts(struct kvapp_node *node)
         kv_free(node->machine.kv);
     }
     state_machine_done(&node->machine);
+    memory_done(&node->memory);
     if (node->io != NULL) {
         node_tls_done(&node->tls);
     }

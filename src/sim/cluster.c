@@ -525,10 +525,10 @@ static void shape_for_pressure(struct cluster *cluster)
     if (cluster->simulation->options->servers == 0) {
         cluster->count = cluster->first_count = least(cluster->count, 3);
     }
-    cluster->segment_size = LIMIT(8 * 1024 * 1024, 1024 * 1024);
+    cluster->segment_size = 8 * 1024 * 1024;
     cluster->snapshot_entries = UINT32_MAX;
-    cluster->snapshot_rate = 100 * MEMORY_MIB;
-    cluster->cache_size = 8 * MEMORY_MIB;
+    cluster->snapshot_rate = 100 * 1024 * 1024;
+    cluster->cache_size = LIMIT(LOG_CACHE_SIZE_DEFAULT, 1024 * 1024);
     cluster->redis_writes = KVAPP_REDIS_FORWARD;
 }
 

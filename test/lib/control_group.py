@@ -3,14 +3,19 @@ Control groups with a memory limit, as containers have them. They are made below
 
     with containers(cluster, 128):
         cluster.start()
+
+At the end, each server's peak must have stayed a margin below the limit, so that a near miss fails
+too, and not only the rare run in which the kernel kills it.
 """
 
 import contextlib
 import os
 from typing import Iterator, Optional
 
-from cluster import Cluster
-from tap import Skip, wait_until
+from cluster import Cluster, Server
+from tap import Skip, expect, wait_until
+
+MARGIN_MIB = 4
 
 
 def parents() -> Iterator[tuple[str, str]]:
@@ -52,6 +57,13 @@ def remove(group: str) -> bool:
         return False
 
 
+def peak_mib(server: Server) -> float:
+    """Without the pages of the program's files, which the kernel can reclaim."""
+    with open(f"/proc/{server.process.pid}/status", encoding="ascii") as file:
+        fields = dict(line.split()[:2] for line in file if line.endswith(" kB\n"))
+    return (int(fields["VmHWM:"]) - int(fields["RssFile:"])) / 1024
+
+
 @contextlib.contextmanager
 def containers(cluster: Cluster, mib: int) -> Iterator[None]:
     """Each server starts in a control group of its own."""
@@ -69,6 +81,9 @@ def containers(cluster: Cluster, mib: int) -> Iterator[None]:
             os.chmod(starter, 0o755)
             server.binary = starter
         yield
+        peaks = [round(peak_mib(server), 1) for server in cluster.running]
+        print("# peaks in MiB:", peaks)
+        expect(max(peaks, default=0) <= mib - MARGIN_MIB, "the peaks stay below the limit", peaks)
     finally:
         for server in cluster.running:
             server.kill()

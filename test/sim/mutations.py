@@ -31,6 +31,8 @@ SEED_LAST = 10**9
 # These need too many seeds for the rotation.
 SLOW = ["ignore_sync_error", "keep_conflicting_log", "no_step_down", "stop_at_once", "void_unasked",
         "failover_forgets_renewals", "failover_restarts_leases", "renew_despite_expiry"]
+# Only pressure runs can catch these, and each of those takes seconds.
+NEED_PRESSURE = ["execute_writes_again", "freeze_whole_store", "unaccounted_lua"]
 # What an end-to-end case catches instead of the simulator.
 CAUGHT_BY = {
     "watch_misses_deletes": (
@@ -83,16 +85,16 @@ def expect_pass_without_mutation(command: list[str]) -> None:
         sys.exit("%s fails without a mutation:\n%s" % (" ".join(command), done.stdout[-4000:]))
 
 
-def simulate(mutation: int, seconds: int) -> Catch | None:
+def simulate(mutation: int, seconds: int, options: list[str]) -> Catch | None:
     done = run([MUTANT, "sim", "--seeds", "1..%d" % SEED_LAST, "--jobs", "1",
-                "--for", str(seconds)], mutation)
+                "--for", str(seconds), *options], mutation)
     if done.returncode != 1:
         return None
     seed = re.search(r"^seed (\d+) FAILED", done.stdout, re.MULTILINE)
     broken = re.search(r"^property +(.*)\n +(.*)$", done.stdout, re.MULTILINE)
     if seed is None or broken is None:
         sys.exit("kvapp sim failed without saying why:\n" + done.stdout + done.stderr)
-    expect_pass_without_mutation([MUTANT, "sim", "--seed", seed[1]])
+    expect_pass_without_mutation([MUTANT, "sim", "--seed", seed[1], *options])
     # An assertion names itself on standard error.
     bug = re.search(r"bug: (.*)", done.stderr)
     return Catch("seed %s, %s" % (seed[1], broken[1]), bug[1] if bug else broken[2])
@@ -120,14 +122,17 @@ def run_lesson(mutation: int, lesson: str) -> Catch | None:
 def hunt(name: str, number: int, seconds: int) -> Catch | None:
     if name in CAUGHT_BY_LESSON:
         return run_lesson(number, CAUGHT_BY_LESSON[name])
-    return run_case(number, *CAUGHT_BY[name]) if name in CAUGHT_BY else simulate(number, seconds)
+    if name in CAUGHT_BY:
+        return run_case(number, *CAUGHT_BY[name])
+    return simulate(number, seconds, ["--pressure", "--nodes", "1"] if name in NEED_PRESSURE else [])
 
 
 def rotation(names: list[str], count: int) -> list[str]:
     """The same commit always gets the same mutations, regardless of $TEST_SEED."""
     commit = subprocess.run(["git", "rev-parse", "HEAD"], cwd=ROOT, capture_output=True,
                             check=False).stdout
-    return random.Random(commit).sample([name for name in names if name not in SLOW], count)
+    quick = [name for name in names if name not in SLOW + NEED_PRESSURE]
+    return random.Random(commit).sample(quick, count)
 
 
 def main() -> int:

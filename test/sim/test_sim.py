@@ -15,6 +15,7 @@ FIXED_SEEDS = "1..8"         # under the sanitizers
 BRANCH_SEEDS = "1..600"      # in the release build
 HASH_SEEDS = (1, 2, 3)
 BEYOND_SEEDS = "1..120"
+PRESSURE_SEEDS = "1..6"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 FRESH_SECONDS = 5
 HUNG_SECONDS = 600           # for runs that never end; a busy machine may be very slow
@@ -91,6 +92,13 @@ def every_rare_branch_is_reached():
     missed = [words for count, words in counts if count == "0" and "tiny limits" not in words]
     if missed or len(counts) < 20:
         raise AssertionError("never reached: " + ", ".join(missed))
+
+
+@case(is_long=True)
+def servers_under_pressure_come_near_their_ceiling_and_stay_below_it() -> None:
+    out = expect_well(release(), "--seeds", PRESSURE_SEEDS, "--pressure", "--jobs", "1")
+    if int(re.search(r"(\d+) within 10% of the ceiling", out).group(1)) == 0:
+        raise AssertionError(out)
 
 
 @case(is_long=True)

@@ -280,6 +280,11 @@ static void cmd_script_kill(const struct handler_call *call)
     resp_error(call->writer, "NOTBUSY No scripts in execution right now.");
 }
 
+static void init(struct front *front)
+{
+    lua_interpreter_reserve(&front->redis->compiler, (struct lua_limit){0});
+}
+
 static void done(struct front *front)
 {
     struct redis_server *server = front->redis;
@@ -288,7 +293,7 @@ static void done(struct front *front)
     lua_interpreter_done(&server->compiler);
 }
 
-const struct redis_feature scripts_feature = {.done = done, .before = take_kill};
+const struct redis_feature scripts_feature = {.init = init, .done = done, .before = take_kill};
 
 /* ---- rows ---- */
 

@@ -29,7 +29,7 @@ enum {
     GRANTED_AHEAD = 64 * 1024,
 };
 
-#define TOO_LARGE "ERR the transaction is too large: the limit is "
+#define TOO_LARGE "%s the transaction is too large: the limit is "
 
 static struct redis_transaction *transaction_of(const struct client_connection *connection)
 {
@@ -92,26 +92,28 @@ static bool check_queue(struct redis_connection *redis, const struct resp_writer
     if (redis->decoder.size_max > transaction->size_max) {
         transaction->size_max = least(redis->decoder.size_max, LARGE_COMMANDS_SIZE_MAX);
     }
+    const char *code = large_room_error_code(transaction->size_max);
     if (pipeline_batch_commands_size(queued) > transaction->size_max ||
         commands_size(transaction) > LARGE_COMMANDS_SIZE_MAX) {
-        resp_error(writer, TOO_LARGE "%zu bytes of keys and values on this server: split it",
+        resp_error(writer, TOO_LARGE "%zu bytes of keys and values on this server: split it", code,
                    transaction->size_max);
     } else if (pipeline_batch_count(queued) > LARGE_BATCH_COUNT_MAX ||
                queued->command_count - transaction->guard_count + transaction->watched.count >
                    LARGE_BATCH_COUNT_MAX) {
-        resp_error(writer, TOO_LARGE "%d commands or keys, including watched keys: split it",
+        resp_error(writer, TOO_LARGE "%d commands or keys, including watched keys: split it", "ERR",
                    LARGE_BATCH_COUNT_MAX);
     } else if (transaction->admin_count > QUEUED_ADMIN_MAX) {
-        resp_error(writer, TOO_LARGE "%d administrative commands: split it", QUEUED_ADMIN_MAX);
+        resp_error(writer, TOO_LARGE "%d administrative commands: split it", "ERR",
+                   QUEUED_ADMIN_MAX);
     } else if (transaction->messages_size > transaction->size_max) {
-        resp_error(writer, TOO_LARGE "%zu bytes of messages on this server: split it",
+        resp_error(writer, TOO_LARGE "%zu bytes of messages on this server: split it", code,
                    transaction->size_max);
     } else if (queued->bytes.size + (size_t)transaction->admin_count * ADMIN_REPLY_SIZE >
                transaction->size_max + QUEUED_SLACK + 2 * queued->commands.size +
                    transaction->messages_size) {
         resp_error(writer,
                    TOO_LARGE "%zu bytes of commands that use no keys on this server: split it",
-                   transaction->size_max + QUEUED_SLACK);
+                   code, transaction->size_max + QUEUED_SLACK);
     } else if (lacks_memory(redis)) {
         large_room_put_error(writer);
     } else {
@@ -152,9 +154,9 @@ static bool check_watched(const struct redis_connection *redis, size_t count,
         resp_error(writer, "ERR at most %d keys can be watched", LARGE_BATCH_COUNT_MAX);
     } else if (watched->size + redis->request_text.size + count * WATCHED_KEY_COST > size_max) {
         resp_error(writer,
-                   "ERR watched keys can use at most %zu bytes with this server's free memory: "
+                   "%s watched keys can use at most %zu bytes with this server's free memory: "
                    "watch fewer keys",
-                   size_max);
+                   large_room_error_code(size_max), size_max);
     } else {
         return true;
     }

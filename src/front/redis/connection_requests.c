@@ -403,6 +403,7 @@ static void refuse_request(struct client_connection *connection, const struct re
     struct redis_connection *redis = redis_of(connection);
     const struct resp_writer writer = {.out = &connection->front->redis->text, .version = 2};
     const bool is_too_large = err == KV_ERR_VALUE_TOO_LARGE;
+    const char *code = large_room_error_code(redis->decoder.size_max);
     begin_request(redis,
                   is_too_large ? redis_find(redis_index_of(connection->front), request) : NULL,
                   slice_of(NULL, 0));
@@ -410,14 +411,14 @@ static void refuse_request(struct client_connection *connection, const struct re
         large_room_put_error(&writer);
     } else if (is_too_large && request->count == 0) {
         resp_error(&writer,
-                   "ERR the request is larger than %zu bytes or %zu arguments, the limit for this "
+                   "%s the request is larger than %zu bytes or %zu arguments, the limit for this "
                    "server's free memory: split it",
-                   redis->decoder.size_max, redis->decoder.count_max);
+                   code, redis->decoder.size_max, redis->decoder.count_max);
     } else if (is_too_large) {
         resp_error(&writer,
-                   "ERR the request is larger than %zu bytes, the limit for this server's free "
+                   "%s the request is larger than %zu bytes, the limit for this server's free "
                    "memory: split it",
-                   redis->decoder.size_max);
+                   code, redis->decoder.size_max);
     } else {
         resp_error(&writer, "ERR %s", redis->decoder.error);
         redis->is_ending = true;

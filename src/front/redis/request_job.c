@@ -233,12 +233,12 @@ static void run_job(void *context)
 
 /* ---- the feature ---- */
 
-static bool has_room(void *memory, size_t size)
+static size_t limit_lua(void *memory, size_t held, size_t wanted)
 {
-    return memory_script_may_take(memory, size);
+    return larger(memory_script_limit(memory, held, wanted), MEMORY_MIN);
 }
 
-static void begin_job(const struct front *front, struct job_runner *runner)
+static void begin_job(struct job_runner *runner)
 {
     struct request_job *job = CONTAINER_OF(runner->jobs.next, struct request_job, link);
     struct redis_connection *redis = redis_of(job->connection);
@@ -246,14 +246,11 @@ static void begin_job(const struct front *front, struct job_runner *runner)
     buf_move(&job->received, &redis->received);
     resp_decoder_shrink(&redis->decoder);
     runner->running = job;
-    runner->interpreter.memory_max = larger(memory_request_room(front->memory), MEMORY_MIN);
-    runner->interpreter.guard = (struct memory_guard){has_room, front->memory, MEMORY_MIN};
-    runner->fiber = fiber_new();
     runner->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
     runner->used_us = 0;
 }
 
-/* Jobs are rare, so no memory is kept for the next one. */
+/* Jobs are rare, so only the stack and the arena are kept for the next one. */
 static void end_job(struct job_runner *runner)
 {
     struct request_job *job = runner->running;
@@ -266,8 +263,7 @@ static void end_job(struct job_runner *runner)
         buf_move(received, &job->received);
     }
     runner->running = NULL;
-    fiber_free(runner->fiber);
-    lua_interpreter_done(&runner->interpreter);
+    lua_interpreter_reset(&runner->interpreter);
 }
 
 static void step(struct front *front)
@@ -278,7 +274,7 @@ static void step(struct front *front)
     }
     const bool is_new = runner->running == NULL;
     if (is_new) {
-        begin_job(front, runner);
+        begin_job(runner);
     }
     uint64_t (*const busy_us)(void) = front->redis->interpreter.busy_us;
     const uint64_t began_us = busy_us == NULL ? 0 : busy_us();
@@ -324,8 +320,11 @@ static void taken(const struct handler_call *call)
 
 static void init(struct front *front)
 {
-    front->redis->job_runner = memory_new(1, sizeof(struct job_runner));
-    list_init(&front->redis->job_runner->jobs);
+    struct job_runner *runner = memory_new(1, sizeof *runner);
+    list_init(&runner->jobs);
+    runner->fiber = fiber_new();
+    lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, front->memory});
+    front->redis->job_runner = runner;
 }
 
 static void done(struct front *front)
@@ -333,6 +332,8 @@ static void done(struct front *front)
     while (front->redis->job_runner->running != NULL) {
         step(front);
     }
+    fiber_free(front->redis->job_runner->fiber);
+    lua_interpreter_done(&front->redis->job_runner->interpreter);
     free(front->redis->job_runner);
 }
 

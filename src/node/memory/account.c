@@ -9,7 +9,6 @@ enum {
     STEP_MIN = 512 * 1024,
     PRESSED_INTERVAL_US = 2 * 1000,
     SOCKETS_INTERVAL_US = 20 * 1000,
-    LARGE_HEAP = 1024 * 1024 * 1024, /* Trimming it may take longer than an election timeout. */
 };
 
 void memory_init(struct memory_account *memory, struct kvapp_node *node)
@@ -20,6 +19,11 @@ void memory_init(struct memory_account *memory, struct kvapp_node *node)
     memory_judge_pressure(memory);
     memory_judge_capacity(memory, &memory->system, 0);
     memory_set_allowances(memory);
+}
+
+void memory_done(struct memory_account *memory)
+{
+    heap_holes_done(&memory->unmapped);
 }
 
 void memory_step(struct kvapp_node *node)
@@ -49,81 +53,32 @@ void memory_update_limit(struct kvapp_node *node)
 
 /* ---- readings ---- */
 
-static uint64_t critical_line(const struct memory_account *memory)
-{
-    return memory->kept / 4 * 3;
-}
-
 void memory_judge_pressure(struct memory_account *memory)
 {
     const uint64_t buffers = memory->clients.buffers;
     memory->limit = io_memory_smallest(&memory->system);
     memory->free = UINT64_MAX / 16;
     for (size_t i = 0; i < memory->system.limit_count; i++) {
-        memory->free = least(memory->free, memory_usable(memory, &memory->system, i));
+        memory->free = least(memory->free, memory->system.limits[i].available);
     }
     memory->kept = least(memory_reserve_of(memory->limit) / 2, KEPT_MAX);
-    /* Buffers grow by doubling, and the kernel does not see their untouched pages. */
-    const int64_t spare = (int64_t)memory->free - (int64_t)(memory->kept + buffers / 2);
+    /* Buffers grow by doubling, and the kernel does not see their untouched pages. Those of an
+     * accepted large request no longer grow. */
+    const uint64_t growing = minus(buffers, memory->promised / (REQUEST_COPIES - 2) * 2);
+    const int64_t spare = (int64_t)memory->free - (int64_t)(memory->kept + growing / 2);
     const int64_t guaranteed = CLIENT_MEMORY_MIN - (int64_t)buffers;
     memory->spare = spare > guaranteed ? spare : guaranteed;
     if (memory->spare >= 0) {
         memory->pressure = PRESSURE_NONE;
-    } else if (memory->free < critical_line(memory) || (uint64_t)-memory->spare > memory->kept) {
+    } else if (memory->free < memory_critical_line(memory) ||
+               (uint64_t)-memory->spare > memory->kept) {
         memory->pressure = PRESSURE_CRITICAL;
     } else {
         memory->pressure = PRESSURE_SHORT;
     }
     memory->allocated = 0;
-    memory->step = memory->spare / 2 > STEP_MIN ? (uint64_t)memory->spare / 2 : STEP_MIN;
-}
-
-/* Whether a large request waits, here or possibly at another member. Every member needs whole pages
- * for it, but the others only see that the cache shrinks. */
-static bool is_demanded(const struct memory_account *memory)
-{
-    const uint64_t holes = memory_reusable(memory, memory->system.used, memory->trees);
-    const uint64_t needed_max =
-        least(memory->available_if_empty, (uint64_t)REQUEST_PARTS * STRING_SIZE_MAX);
-    return memory->demand != 0 ||
-           (memory->is_cache && memory->free < needed_max && holes / 3 >= memory->share);
-}
-
-/* Returns the most that trimming the heap can gain. New keys can use the holes that deleted ones
- * have left, so those only count if whole pages are needed. */
-static uint64_t unused(const struct memory_account *memory)
-{
-    const uint64_t used = memory->system.used;
-    const uint64_t holes = memory_reusable(memory, used, memory->trees);
-    const bool needs_pages = is_demanded(memory) ||
-                             memory->free < memory_reserve_of(memory->limit) ||
-                             (memory->max != 0 && used > memory->max + memory->share);
-    return minus(used, memory->trees + (needs_pages ? 0 : holes));
-}
-
-bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
-{
-    const uint64_t used = memory->system.used;
-    const uint64_t gain = unused(memory);
-    const uint64_t room = least(minus(memory->own.state_max, memory->state), memory->free);
-    const bool is_large = used > LARGE_HEAP;
-    const bool is_urgent = !is_large && (memory->pressure != PRESSURE_NONE || memory->demand != 0 ||
-                                         memory->free < memory->kept + memory->kept / 2);
-    /* A cache far above its limit is about to free much more. */
-    const bool is_shrinking =
-        memory->makes_room && minus(memory->state, memory->own.state_max) > 2 * memory->share;
-    memory->unused_min = least(memory->unused_min, gain);
-    if (used < MEMORY_OVERHEAD / 2 || (!is_urgent && !is_demanded(memory) && gain < room / 2) ||
-        (is_large && !is_demanded(memory) && (gain < used / 5 || is_shrinking))) {
-        return false;
-    }
-    if (!is_large && gain - memory->unused_min >= used / 4) {
-        return true; /* A large request has ended. The next report must not count its memory. */
-    }
-    /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
-    const bool is_promising = is_urgent || gain - memory->unused_min >= used / 32;
-    const uint64_t factor = is_urgent && memory->free < memory->kept ? 1 : is_promising ? 10 : 1000;
-    return now_us >= memory->trimmed_us + factor * memory->trim_took_us;
+    const bool has_much = memory->spare / 2 > STEP_MIN && !memory->needs_compaction;
+    memory->step = has_much ? (uint64_t)memory->spare / 2 : STEP_MIN;
 }
 
 static void ask_kernel(struct memory_account *memory)
@@ -149,7 +104,8 @@ static void trim(struct memory_account *memory, uint64_t now_us)
     ask_kernel(memory);
     memory->trimmed_us = io_clock_us(memory->node->io);
     memory->trim_took_us = memory->trimmed_us - now_us;
-    memory->unused_min = unused(memory);
+    memory->unused_min = memory_unused(memory);
+    memory->freed = 0;
     if (minus(used, memory->system.used) >= memory->share) {
         memory_refresh(memory);
     }
@@ -162,9 +118,13 @@ void memory_read(struct memory_account *memory)
     memory->clients = node->shared.callbacks->measure_clients(node);
     ask_kernel(memory);
     const uint64_t now_us = io_clock_us(node->io);
-    if (memory->demand != 0 && now_us >= memory->large_until_us) {
+    if (memory->demand != 0 && now_us >= memory->demand_us) {
         memory_end_wait(memory);
     }
+    if (memory_unmap_holes(memory)) {
+        ask_kernel(memory);
+    }
+    memory_judge_holes(memory);
     if (memory_should_trim(memory, now_us)) {
         trim(memory, now_us);
     }
@@ -179,12 +139,16 @@ void memory_read(struct memory_account *memory)
     node->shared.more_work = node->shared.more_work || is_pressed != was_pressed;
 }
 
-void memory_read_after_script(struct memory_account *memory, uint64_t free_before)
+void memory_note_freed(struct memory_account *memory, uint64_t size)
 {
-    memory_read(memory);
-    if (memory->free < free_before - free_before / 8 && memory->system.used <= LARGE_HEAP) {
-        trim(memory, io_clock_us(memory->node->io));
-    }
+    memory->freed += size;
+    memory->unmapped_trees = UINT64_MAX;
+    memory->step = 0;
+}
+
+void memory_note_large_request(struct memory_account *memory)
+{
+    memory->large_until_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;
 }
 
 bool memory_is_needed(const struct kvapp_node *node)
@@ -222,22 +186,37 @@ struct memory_usage memory_usage_now(const struct kvapp_node *node)
 
 /* ---- waiting for memory ---- */
 
+/* Much of `allocated` may have been freed again, so it must stay a small part of the result. */
 uint64_t memory_request_room(struct memory_account *memory)
 {
-    (void)memory_pressure(memory);
-    return minus(memory->free, critical_line(memory) + memory->allocated);
+    if (memory->allocated >= least(memory->step, larger(memory->free / 8, STEP_MIN))) {
+        memory_read(memory);
+    }
+    return minus(memory->free, memory_critical_line(memory) + memory->allocated);
 }
 
 bool memory_demand(struct memory_account *memory, uint64_t needed)
 {
-    const bool fits = !memory->is_cache || needed <= memory_request_room(memory);
-    if (!fits || memory->demand == 0) { /* A request that fits does not prolong another's demand. */
-        memory->large_until_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;
+    memory_note_large_request(memory);
+    const uint64_t room = memory_request_room(memory);
+    if (needed <= room) {
+        return true;
     }
-    if (!fits && needed + critical_line(memory) > memory->demand) {
-        memory->demand = needed + critical_line(memory);
+    const bool is_new = memory->demand == 0;
+    const uint64_t demand = memory->free + (needed - room);
+    memory->demand_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;
+    if (demand > memory->demand) {
+        memory->demand = demand;
         memory_refresh(memory);
         memory->node->shared.more_work = true;
+    }
+    if (is_new) {
+        memory->unmapped_trees = UINT64_MAX;
+        memory_read(memory); /* Perhaps a trim is enough. */
+    }
+    const bool fits = needed <= memory_request_room(memory);
+    if (fits && is_new) {
+        memory_end_wait(memory);
     }
     return fits;
 }

@@ -11,6 +11,7 @@
 #define NODE_MEMORY_ACCOUNT_H
 
 #include "base/amounts.h"
+#include "io/heap_holes.h"
 #include "io/io.h"
 #include "node/interface/view.h"
 #include "node/memory/reports.h"
@@ -24,7 +25,11 @@ enum {
     RESERVE_PARTS = 10,                  /* of the smallest limit */
     /* A reply is in the state machine's page, in the reply to its batch, and in the send buffer. */
     REPLY_COPIES = 3,
-    REQUEST_PARTS = 8,            /* of the free memory, for a request that is held as a whole */
+    /* A large request is in its batch as text and as commands, in the state as an upload, in the
+     * command that joins the upload, and finally in its keys. */
+    REQUEST_COPIES = 5,
+    /* Of an empty cache, for one request. With its copies, it evicts less than two thirds. */
+    CACHED_REQUEST_PARTS = 8,
     REPLY_ROOM_MIN = 1280 * 1024, /* Without memory pressure, every single value fits. */
     LARGE_REPLY_SIZE = 32 * 1024, /* see memory_note_large_reply */
 };
@@ -72,11 +77,13 @@ struct memory_account {
     uint64_t cluster_max;        /* the setting `maxmemory` */
     uint64_t share;              /* see memory_share */
     uint64_t available_if_empty; /* `own.available` after giving back what is `freeable` */
+    uint64_t overhead;           /* what counts toward `max` beside the state */
     uint64_t used_idle;          /* the least that the process has used beside its state */
     uint64_t state;              /* its size, including `beside_state` */
     struct state_peak peak;
     struct state_peak ulimit_peaks[IO_MEMORY_LIMITS_MAX];
-    bool is_exhausted; /* So little is left that not even scripts with allow-oom may grow. */
+    bool has_large_request; /* Its temporary memory is no part of `overhead`. */
+    bool is_exhausted;      /* So little is left that not even scripts with allow-oom may grow. */
     uint64_t exhausted_weight; /* of the state when any member became exhausted; 0: none is */
     uint64_t report_us;        /* when the next report is due */
     struct memory_reports members;
@@ -97,13 +104,21 @@ struct memory_account {
     bool makes_room;    /* leader: Writes wait for evictions instead of being refused. */
     uint64_t freeable;  /* evictable keys and buffers */
     uint64_t state_min; /* the size of the state that `max` always allows */
+    uint64_t headroom;  /* what the system has beyond `max` */
 
     /* Reactions to pressure: */
     uint64_t demand;         /* the free memory for which a request or a reply waits */
-    uint64_t large_until_us; /* a second after the last large request; then `demand` lapses */
+    uint64_t demand_us;      /* when it lapses, unless that request asks again */
+    uint64_t promised;       /* what accepted large requests will still allocate */
+    uint64_t large_until_us; /* a second after the last large request or script */
+    uint64_t freed;          /* by those since the last trim */
     uint64_t trimmed_us;     /* when the heap was last trimmed, */
     uint64_t trim_took_us;   /* how long that took, */
     uint64_t unused_min;     /* and the least unused memory since then */
+    struct unmapped_holes unmapped;
+    uint64_t unmapped_trees; /* `trees` when unmapping last found too little; or UINT64_MAX */
+    uint64_t lasting_holes;  /* the small holes that the last compaction has left */
+    bool needs_compaction;   /* It is due or under way: server/defragment.h. */
     uint64_t large_reply_us; /* see memory_note_large_reply; 0: that was long ago */
     bool waits_for_snapshot; /* A snapshot holds memory that is nearly short. */
     uint64_t refused_us;     /* leader: when it last refused a write; 0: writes are accepted */
@@ -112,6 +127,7 @@ struct memory_account {
 /* ---- account.c: readings and pressure ---- */
 
 void memory_init(struct memory_account *memory, struct kvapp_node *node);
+void memory_done(struct memory_account *memory);
 
 /* Call it once a turn. */
 void memory_step(struct kvapp_node *node);
@@ -122,14 +138,14 @@ void memory_update_limit(struct kvapp_node *node);
 /* Takes a reading now. */
 void memory_read(struct memory_account *memory);
 
-/* Takes a reading after a large script. Trims the heap if free memory has dropped by an eighth
- * since `free_before`, so that the script's freed pages do not lower the next script's limit. */
-void memory_read_after_script(struct memory_account *memory, uint64_t free_before);
+/* A large request or script has freed `size` bytes. The next one must find them available. */
+void memory_note_freed(struct memory_account *memory, uint64_t size);
 
-/* The two halves of a reading that use no other part of the node: computing the pressure from
- * `system` and `clients`, and deciding whether to return the heap's free pages. */
+/* Call it while a large request or script holds temporary memory, which `maxmemory` ignores. */
+void memory_note_large_request(struct memory_account *memory);
+
+/* Computes the pressure from `system` and `clients`. Uses no other part of the node. */
 void memory_judge_pressure(struct memory_account *memory);
-bool memory_should_trim(struct memory_account *memory, uint64_t now_us);
 
 /* Makes the next turn take a reading and report it, because much memory was taken or freed. */
 static inline void memory_refresh(struct memory_account *memory)
@@ -145,14 +161,20 @@ static inline enum memory_pressure memory_pressure(struct memory_account *memory
     return memory->pressure;
 }
 
+/* Below this amount of free memory, the pressure is critical. */
+static inline uint64_t memory_critical_line(const struct memory_account *memory)
+{
+    return memory->kept / 4 * 3;
+}
+
 /* Whether memory is short, or a read waits for it. */
 bool memory_is_needed(const struct kvapp_node *node);
 
 /* Returns how much one request may allocate before memory is critical. */
 uint64_t memory_request_room(struct memory_account *memory);
 
-/* Returns true if a request may allocate `needed` more bytes, or if waiting would not help.
- * Otherwise this cache evicts keys for it: ask again soon, and finally call memory_end_wait. */
+/* Returns whether a request may allocate `needed` more bytes. If not, a cache evicts keys for it:
+ * ask again soon, and finally call memory_end_wait. */
 bool memory_demand(struct memory_account *memory, uint64_t needed);
 void memory_end_wait(struct memory_account *memory);
 
@@ -183,15 +205,34 @@ void memory_compare_members(struct memory_account *memory);
 void memory_judge_capacity(struct memory_account *memory, const struct io_memory *system,
                            uint64_t state);
 
-/* Returns what the state has freed and the process, which uses `used`, still has for new keys. */
-uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state);
-
-/* Returns what buffers may use of the system's limit with this index. */
-uint64_t memory_usable(const struct memory_account *memory, const struct io_memory *system,
-                       size_t index);
-
 /* Whether the cluster is a cache, and has keys that its policy may evict. */
 bool memory_can_evict(const struct memory_account *memory);
+
+/* ---- holes.c: freed memory that the process still has ---- */
+
+/* Returns what the state has freed and the process, which uses `used`, still has for new keys. The
+ * second function does that for any measure of `used`, and updates its peak. */
+uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state);
+uint64_t memory_track_holes(struct state_peak *peak, uint64_t used, uint64_t state);
+
+/* Returns the most that trimming the heap can gain. */
+uint64_t memory_unused(const struct memory_account *memory);
+bool memory_should_trim(struct memory_account *memory, uint64_t now_us);
+
+/* Returns the holes that a `ulimit` counts as used. */
+uint64_t memory_small_holes(const struct memory_account *memory);
+
+/* Under `ulimit`, makes small holes available if that is needed. Returns whether it has tried. */
+bool memory_unmap_holes(struct memory_account *memory);
+
+/* Decides whether compaction is needed. Call it after a reading. */
+void memory_judge_holes(struct memory_account *memory);
+
+/* Returns the most that another compaction can gain. */
+uint64_t memory_compactable(const struct memory_account *memory);
+
+/* Call it when a compaction has ended. */
+void memory_note_compaction(struct memory_account *memory);
 
 /* ---- allowances.c: what clients may take ---- */
 
@@ -210,11 +251,9 @@ void memory_release_reply(struct kvapp_node *node);
 /* Computes the allowances in the struct. Call it after a reading or a report. */
 void memory_set_allowances(struct memory_account *memory);
 
-/* Returns how much a script may allocate now. */
-uint64_t memory_script_room(struct memory_account *memory);
-
-/* Whether a running script may allocate `size` more bytes. Takes a reading before it refuses. */
-bool memory_script_may_take(struct memory_account *memory, uint64_t size);
+/* The limit of Lua (state/scripts/lua_interpreter.h): returns how much a script that holds `held`
+ * bytes may hold now. Takes a reading before it returns less than `wanted`. */
+size_t memory_script_limit(struct memory_account *memory, size_t held, size_t wanted);
 
 /* Whether a new connection of this fixed cost fits. If so, it is counted. */
 bool memory_admits(struct memory_account *memory, size_t cost);

@@ -11,8 +11,9 @@ enum {
      * minimum, so that thousands of small replies fit. */
     PRESSED_ROOM_PARTS = 256,
     PRESSED_ROOM_MIN = 1024,
-    CONNECTION_PARTS = 3, /* of the limit, for the fixed cost of connections */
-    HOLD_US = 100 * 1000, /* less than an election timeout */
+    CACHED_DATA_PARTS = 3, /* of a cache, for the data of one request */
+    CONNECTION_PARTS = 3,  /* of the limit, for the fixed cost of connections */
+    HOLD_US = 100 * 1000,  /* less than an election timeout */
 };
 
 /* ---- replies ---- */
@@ -58,39 +59,53 @@ bool memory_holds_writes(struct memory_account *memory)
 
 /* ---- requests ---- */
 
-static size_t request_max_of(const struct memory_account *memory, uint64_t available)
+static size_t within_bounds(const struct memory_account *memory, uint64_t size)
 {
     /* Even a server whose memory is full has its reserve. */
-    const uint64_t size = larger(available / REQUEST_PARTS, 2 * memory->share);
-    return least(larger(size, RESP_REQUEST_SIZE_MAX), STRING_SIZE_MAX);
+    return least(larger(larger(size, 2 * memory->share), RESP_REQUEST_SIZE_MAX), STRING_SIZE_MAX);
 }
 
+/* The copies of a request need memory of the system, but only its data count toward `maxmemory`.
+ * A cache's limit does not depend on how full it is. */
 void memory_set_allowances(struct memory_account *memory)
 {
-    memory->request_limit = request_max_of(memory, memory->available_if_empty);
-    memory->request_max = request_max_of(memory, least(memory->available_if_empty, memory->free));
+    const uint64_t critical = memory_critical_line(memory);
+    const uint64_t capacity = memory->available_if_empty;
+    uint64_t limit;
+    if (memory->is_cache) {
+        const uint64_t beside = minus(memory->headroom, critical) / REQUEST_COPIES;
+        limit =
+            larger(capacity / CACHED_REQUEST_PARTS, least(beside, capacity / CACHED_DATA_PARTS));
+    } else {
+        const uint64_t freeable = memory->clients.buffers + memory_small_holes(memory) / 2;
+        limit = minus(memory->free + freeable, critical) / REQUEST_COPIES;
+        limit = memory->own.kind == PEER_MEMORY_OPTION ? least(limit, capacity) : limit;
+    }
+    memory->request_limit = within_bounds(memory, limit);
+    memory->request_max =
+        within_bounds(memory, least(limit, minus(memory->free, critical) / REQUEST_COPIES));
     memory->is_tight = memory->spare < TIGHT_SPARE;
 }
 
 /* ---- scripts ---- */
 
-/* A ulimit also counts the free blocks of the heap, so draining makes no room under it. Those
- * blocks serve other clients, and a script may use most of what is left. */
-uint64_t memory_script_room(struct memory_account *memory)
+size_t memory_script_limit(struct memory_account *memory, size_t held, size_t wanted)
 {
-    const uint64_t room = memory_request_room(memory);
-    return memory->own.kind == PEER_MEMORY_PROCESS
-               ? larger(room, minus(memory->free, memory->allocated) / 4 * 3)
-               : room;
-}
-
-bool memory_script_may_take(struct memory_account *memory, uint64_t size)
-{
-    if (size <= memory_script_room(memory)) {
-        return true;
+    if (wanted > CLIENT_MEMORY_MIN) {
+        memory_note_large_request(memory);
     }
-    memory_read(memory); /* Much of `allocated` may have been freed since the last reading. */
-    return size <= memory_script_room(memory);
+    const uint64_t missing = minus(wanted, held + memory_request_room(memory));
+    if (missing > 0) {
+        /* The reading may trim or unmap holes for this demand. A cache cannot evict meanwhile. */
+        const uint64_t demand = memory->demand;
+        memory->demand = larger(demand, memory->free + missing + memory->share);
+        memory->demand_us = UINT64_MAX;
+        memory->unmapped_trees = UINT64_MAX;
+        memory_read(memory);
+        memory->demand = demand;
+        memory->demand_us = io_now_us(memory->node->io) + MEMORY_INTERVAL_US;
+    }
+    return held + memory_request_room(memory);
 }
 
 /* ---- connections ---- */

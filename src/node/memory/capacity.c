@@ -24,55 +24,22 @@ uint64_t memory_reserve_of(uint64_t size)
     return larger(size / RESERVE_PARTS, least(SMALL_RESERVE, minus(size, MEMORY_OVERHEAD) / 3));
 }
 
-static uint64_t holes_since(const struct state_peak *peak, uint64_t used, uint64_t state)
-{
-    const uint64_t returned = minus(peak->used, used);
-    return minus(minus(peak->state, state), returned);
-}
-
-uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state)
-{
-    return holes_since(&memory->peak, used, state);
-}
-
-uint64_t memory_usable(const struct memory_account *memory, const struct io_memory *system,
-                       size_t index)
-{
-    const struct io_memory_limit *one = &system->limits[index];
-    if (one->kind != IO_MEMORY_PROCESS) {
-        return one->available;
-    }
-    /* `ulimit` counts freed heap blocks as used, even after a trim. They may be too small for a
-     * buffer, so we rely on no more of them than the emergency reserve (base/memory.h) covers. */
-    const uint64_t used = one->size - one->available;
-    const uint64_t holes = holes_since(&memory->ulimit_peaks[index], used, memory->trees);
-    return one->available + least(least(holes, used), SMALL_RESERVE);
-}
-
-static uint64_t track_holes(struct state_peak *peak, uint64_t used, uint64_t state)
-{
-    const uint64_t holes = holes_since(peak, used, state);
-    if (holes == 0) {
-        *peak = (struct state_peak){.state = state, .used = used};
-    }
-    return holes;
-}
-
 /*
  * While the system has less than the reserve, the state can only use memory that it has freed. But
  * those holes may be too small for new values, or a snapshot may still use them. So the state grows
  * in steps for which the system has enough memory anyway.
  */
 static uint64_t state_max(const struct io_memory_limit *one, uint64_t reserve, uint64_t freed,
-                          uint64_t state)
+                          uint64_t state, bool evicts_for_holes)
 {
     if (one->available >= reserve) {
         return state + freed + (one->available - reserve);
     }
     const uint64_t missing = reserve - one->available;
-    /* A reserve that was raised for clients must stay theirs, except for its last quarter.
-     * Under `ulimit`, they can also use the holes. */
-    const bool is_raised = reserve > one->size / RESERVE_PARTS && one->kind != IO_MEMORY_PROCESS;
+    /* A reserve that was raised for clients must stay theirs, except for its last quarter. Under
+     * `ulimit`, memory_rejects_large_write ensures that, so small values can fill the holes. */
+    const bool is_raised =
+        one->kind == IO_MEMORY_PROCESS ? evicts_for_holes : reserve > one->size / RESERVE_PARTS;
     const uint64_t quarter = reserve / UNTOUCHED_PARTS;
     const uint64_t step = minus(one->available, is_raised ? reserve - quarter : quarter);
     return step == 0 || freed <= missing ? minus(state, missing)
@@ -103,9 +70,11 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         [IO_MEMORY_GROUP] = PEER_MEMORY_GROUP,
         [IO_MEMORY_PROCESS] = PEER_MEMORY_PROCESS,
     };
-    const uint64_t freed = track_holes(&memory->peak, system->used, state);
+    const uint64_t freed = memory_track_holes(&memory->peak, system->used, state);
     const uint64_t smallest = smallest_limit(system, memory->max);
     const uint64_t tenth = smallest / RESERVE_PARTS;
+    /* Unless compaction is about to help, a cache evicts keys until their holes merge. */
+    const bool evicts_for_holes = memory->is_cache && !memory->needs_compaction;
     memory->own =
         (struct peer_memory){.size = UINT64_MAX, .available = UINT64_MAX, .state_max = UINT64_MAX};
     memory->is_exhausted = false;
@@ -116,21 +85,23 @@ void memory_judge_capacity(struct memory_account *memory, const struct io_memory
         /* `ulimit` limits address space, which trimming the heap does not release. */
         const uint64_t holes =
             one->kind == IO_MEMORY_PROCESS
-                ? track_holes(&memory->ulimit_peaks[i], one->size - one->available, state)
+                ? memory_track_holes(&memory->ulimit_peaks[i], one->size - one->available, state)
                 : freed;
         /* If other programs use nearly all memory, deleting a small state would not help. */
         const uint64_t harmless = one->available / RESERVE_PARTS;
         const struct peer_memory report = {
             .kind = kinds[one->kind],
             .size = one->size,
-            .available = memory_usable(memory, system, i),
-            .state_max = larger(state_max(one, reserve, holes, state), harmless),
+            .available = one->available,
+            .state_max = larger(state_max(one, reserve, holes, state, evicts_for_holes), harmless),
         };
         memory->is_exhausted = memory->is_exhausted || is_exhausted(&report, tenth);
         lower(&memory->own, report);
     }
     if (memory->max != 0) {
-        const uint64_t used = minus(system->used, freed);
+        const uint64_t overhead = minus(system->used, freed + state);
+        memory->overhead = memory->has_large_request ? least(overhead, memory->overhead) : overhead;
+        const uint64_t used = least(minus(system->used, freed), state + memory->overhead);
         const struct peer_memory report = {
             .kind = PEER_MEMORY_OPTION,
             .size = memory->max,
@@ -199,32 +170,30 @@ static void look_at_empty_cache(struct memory_account *memory, const struct io_m
     const uint64_t keys = memory_can_evict(memory) ? memory->usage.bytes[MEMORY_KEYS] : 0;
     const uint64_t used_if_empty = memory->used_idle + minus(kv_memory(kv), keys);
     memory->freeable = minus(system->used, used_if_empty);
-    memory->available_if_empty = least(
-        memory->max == 0 ? UINT64_MAX : minus(memory->max, used_if_empty),
-        system->limit_count == 0 ? UINT64_MAX : io_memory_available(system) + memory->freeable);
-    /* Large buffers are short-lived, and exceeding `maxmemory` causes no OOM kill. So they displace
-     * at most an eighth of the cache. Other overhead leaves the keys at least a quarter. */
-    const uint64_t now_us = io_now_us(memory->node->io);
-    const uint64_t eighth = memory->available_if_empty / 8;
-    const bool has_upload = kv_map(kv) != NULL && uploads_memory(kv_map(kv)) > 0;
-    if ((has_upload || memory->clients.buffers > eighth) && memory->demand == 0) {
-        memory->large_until_us = now_us + MEMORY_INTERVAL_US;
-    }
-    memory->state_min = eighth * (now_us < memory->large_until_us ? 7 : 2);
+    const uint64_t holes = memory_small_holes(memory); /* These need not be resident. */
+    memory->freeable = holes == 0 ? memory->freeable : larger(memory->freeable, keys + holes);
+    const uint64_t of_system =
+        system->limit_count == 0 ? UINT64_MAX : io_memory_available(system) + memory->freeable;
+    memory->available_if_empty =
+        least(memory->max == 0 ? UINT64_MAX : minus(memory->max, used_if_empty), of_system);
+    memory->headroom = of_system - memory->available_if_empty;
+    memory->state_min = memory->available_if_empty / 4; /* whatever the overhead is */
 }
 
-/* Returns the size to which a cache must shrink for the demand. What a snapshot holds will be free
- * without evictions. The state keeps room for the requests that clients have sent already, or the
- * leader would refuse them as larger than the cache. */
+/* Returns the size to which a cache must shrink for the demand. What a snapshot holds, and what
+ * compaction gains, will be free without evictions. The state keeps room for the requests that
+ * clients have sent already, or the leader would refuse them as larger than the cache. */
 static uint64_t size_for_demand(const struct memory_account *memory, const struct io_memory *system)
 {
+    const uint64_t expected_free =
+        memory->held + (memory->needs_compaction ? memory_compactable(memory) : 0);
     const uint64_t missing =
-        minus(minus(memory->demand, io_memory_available(system)), memory->held);
+        minus(minus(memory->demand, io_memory_available(system)), expected_free);
     if (missing == 0 || !memory_can_evict(memory)) {
         return UINT64_MAX;
     }
     const uint64_t sent =
-        least(memory->clients.buffers, memory->available_if_empty / REQUEST_PARTS);
+        least(memory->clients.buffers, memory->available_if_empty / CACHED_REQUEST_PARTS);
     return larger(minus(state_size(memory->node), missing), sent + sent / 4);
 }
 
@@ -263,6 +232,7 @@ static void read_max(struct memory_account *memory)
     if (max != memory->max && memory->node->options.handle_signals) {
         memory_tune_heap(smallest_limit(&memory->system, max));
     }
+    memory->overhead = max == memory->max ? memory->overhead : 0;
     memory->max = max;
     const int64_t cluster_max = kv_setting(memory->node->machine.kv, SETTING_MAXMEMORY)->number;
     if (memory->cluster_max != (uint64_t)cluster_max) {
@@ -295,6 +265,17 @@ static struct peer_memory with_disk(struct peer_memory report, const struct smal
     return report;
 }
 
+/* Other members see only the uploads of a large request. A new `max` needs one plain reading. */
+static bool has_large_request(struct memory_account *memory)
+{
+    const struct map *map = kv_map(memory->node->machine.kv);
+    if ((map != NULL && uploads_memory(map) > 0) ||
+        memory->clients.buffers > memory->max / CACHED_REQUEST_PARTS) {
+        memory_note_large_request(memory);
+    }
+    return memory->overhead != 0 && io_now_us(memory->node->io) < memory->large_until_us;
+}
+
 void memory_report_if_due(struct memory_account *memory)
 {
     const struct kvapp_node *node = memory->node;
@@ -311,6 +292,7 @@ void memory_report_if_due(struct memory_account *memory)
     memory->freeable = 0;
     memory->state_min = 0;
     memory->usage = memory_usage_of_state(memory);
+    memory->has_large_request = has_large_request(memory);
     if (memory->is_cache) {
         look_at_empty_cache(memory, &system);
     }

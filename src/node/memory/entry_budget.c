@@ -57,6 +57,19 @@ static void stop_growth_if_exhausted(const struct kvapp_node *node, struct entry
     }
 }
 
+/* A JOIN copies its upload, and may grow by the upload's size beyond its budget. */
+static void leave_room_for_join(const struct kvapp_node *node, uint64_t size,
+                                struct entry_budget *budget)
+{
+    const uint64_t weight = kv_weight(node->machine.kv);
+    const uint64_t room = least(memory_system_room(&node->memory), UINT64_MAX / 4);
+    const uint64_t weight_max =
+        least(budget->weight_max, larger(minus(weight + room, 2 * size), 1));
+    budget->evictable += budget->evictable > 0 ? budget->weight_max - weight_max : 0;
+    budget->weight_max = weight_max;
+    budget->scratch = least(budget->scratch, minus(weight + room, weight_max + 2 * size));
+}
+
 struct entry_budget entry_budget_for_scripts(const struct kvapp_node *node)
 {
     struct entry_budget budget = choose(node);
@@ -78,6 +91,10 @@ struct entry_budget entry_budget_for(const struct kvapp_node *node, struct slice
         if (operation_is_batch(command.data[0]) || operation_has(command.data[0], RUNS_UPLOAD)) {
             budget.scratch = rollback_scratch_of(node);
         }
+    }
+    const uint64_t joined = memory_joined_size(command);
+    if (joined > 0 && write_needs_space(command)) {
+        leave_room_for_join(node, joined, &budget);
     }
     const uint64_t for_deletes = DELETE_SHARES * memory_share(&node->memory, UINT32_MAX);
     const uint64_t left = memory_growth_left(&node->memory);

@@ -3,7 +3,9 @@
 #include "base/mutation.h"
 #include "base/number.h"
 #include "node/node.h"
+#include "state/commands/executor/executor.h"
 #include "state/commands/large/uploads.h"
+#include "state/commands/string/growth.h"
 #include "state/values/victims.h"
 
 #include <inttypes.h>
@@ -15,6 +17,7 @@ enum {
     LOW_PARTS = 10,    /* Memory is low when less than this part of the state's room is left. */
     SPARED_PARTS = 40, /* of a full member's limit are for uploads that may free memory, */
     SPARED_MIN = 4 * 1024 * 1024, /* or at least so many bytes */
+    SMALL_WRITE_SIZE = 64 * 1024,
     RECOVERED_US = 10 * MEMORY_INTERVAL_US,
 };
 
@@ -56,6 +59,21 @@ uint64_t memory_held_by_snapshots(const struct memory_account *account)
 uint64_t memory_system_left(const struct memory_account *account)
 {
     return least(account->free, account->members.system_free);
+}
+
+uint64_t memory_system_room(const struct memory_account *account)
+{
+    return minus(memory_system_left(account), memory_critical_line(account));
+}
+
+uint64_t memory_joined_size(struct slice write)
+{
+    struct command join;
+    if (!operation_has(write.data[0], RUNS_UPLOAD) || command_decode(write, &join) != 0) {
+        return 0;
+    }
+    const uint64_t size = upload_decode(join.value).size;
+    return size > CLIENT_MEMORY_MIN ? size : 0;
 }
 
 /* ---- explaining ---- */
@@ -233,6 +251,32 @@ bool memory_rejects_growth(const struct memory_account *account, const struct re
     } else {
         memory_refuse_size(account, request, "the result", growth);
     }
+    return true;
+}
+
+/* Under `ulimit`, the state may grow into the small holes of the heap. A large value does not fit
+ * those, and would take the reserve instead. */
+static bool needs_reserve(const struct memory_account *account, struct slice write)
+{
+    const struct peer_memory *nearest = &account->members.nearest.memory;
+    return write.size > SMALL_WRITE_SIZE && nearest->kind == PEER_MEMORY_PROCESS &&
+           nearest->available < memory_reserve_of(nearest->size) / 4 * 3 &&
+           write_needs_space(write) && !memory_spares(account, write);
+}
+
+bool memory_rejects_large_write(const struct memory_account *account, const struct request *request,
+                                struct slice write)
+{
+    /* The command that grows so much also has a temporary copy of what it adds. */
+    const uint64_t size = memory_joined_size(write);
+    const uint64_t joined = size == 0 ? 0 : size + bitop_growth(NULL, write) / 2 * 3;
+    if (joined <= memory_system_room(account) && !needs_reserve(account, write)) {
+        return false;
+    }
+    const struct reply reply = {.status = eviction_room_max(account->node) > 0 ? KV_ERR_BUSY
+                                                                               : KV_ERR_FULL,
+                                .count = larger(joined, write.size)};
+    request_finish(request, &(struct result){.reply = reply});
     return true;
 }
 

@@ -42,6 +42,17 @@ uint64_t memory_held_by_snapshots(const struct memory_account *account);
  * member that reports only that limit is assumed to have as much as this server. */
 uint64_t memory_system_left(const struct memory_account *account);
 
+/* Leader: returns how much every member can allocate before its memory is critical. */
+uint64_t memory_system_room(const struct memory_account *account);
+
+/* Leader: rejects a write that needs large blocks which some member cannot allocate, and returns
+ * true: a large value under `ulimit`, or the copy that a JOIN makes of its upload. */
+bool memory_rejects_large_write(const struct memory_account *account, const struct request *request,
+                                struct slice write);
+
+/* Returns the size of the upload that a write copies and executes; 0: none, or a small one. */
+uint64_t memory_joined_size(struct slice write);
+
 /* Leader: rejects a write whose result is too large for the memory that is left, and returns true.
  * `growth` is the size of the result; UINT64_MAX: it cannot be known now. */
 bool memory_rejects_growth(const struct memory_account *account, const struct request *request,

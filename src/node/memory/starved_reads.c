@@ -85,7 +85,7 @@ static void ask_for_room(struct kvapp_node *node, size_t room)
 {
     struct memory_account *memory = &node->memory;
     /* If replies to other clients are in the way, they will be gone soon. */
-    if (memory->clients.buffers < room) {
+    if (memory->is_cache && memory->clients.buffers < room) {
         const uint64_t wanted = least(2 * (uint64_t)room, room_max(node));
         (void)memory_demand(memory, wanted * REPLY_COPIES + memory->kept / 4);
     }

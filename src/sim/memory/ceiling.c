@@ -10,8 +10,9 @@
 
 enum {
     USUAL_ROOM = 64 * 1024 * 1024,
-    PRESSED_ROOM_MIN = 128 * MEMORY_MIB, /* the smallest container that the manual supports */
-    PRESSED_ROOM_MAX = 224 * MEMORY_MIB,
+    /* 128 MiB is the smallest container that the manual supports. Tiny requests need less. */
+    PRESSED_ROOM_MIN = LIMIT(128, 56) * 1024 * 1024,
+    PRESSED_ROOM_MAX = LIMIT(224, 72) * 1024 * 1024,
     NEAR_PARTS = 10,
 };
 

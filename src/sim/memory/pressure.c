@@ -12,7 +12,7 @@
 
 enum {
     SECOND_US = 1000 * 1000,
-    SEEDS = LIMIT(200, 10), /* One in so many is a pressure run. */
+    SEEDS = 200, /* One in so many is a pressure run. */
     PATIENCE_US = 60 * SECOND_US,
     STALL_US_MAX = 8 * SECOND_US,
     FILL_PAUSE_US = 100 * 1000,
@@ -235,6 +235,12 @@ static bool intercept(void *state, const struct client_entry *entry)
     return true;
 }
 
+static bool is_scripted(const struct command *command)
+{
+    (void)command;
+    return true;
+}
+
 static void init(struct client_group *group)
 {
     struct pressure *pressure = group->state;
@@ -250,8 +256,8 @@ static void init(struct client_group *group)
         pressure->kinds |= simulation_chance(simulation, 50) ? 1u << row : 0;
     }
     load->simulation = simulation;
-    load->value_size = simulation_draw_wide(simulation, VALUE_SIZE_MAX / 128, VALUE_SIZE_MAX);
-    load->element_size = simulation_draw_wide(simulation, VALUE_SIZE_MAX / 512, VALUE_SIZE_MAX / 8);
+    load->value_size = simulation_draw_wide(simulation, LIMIT(8192, 2048), VALUE_SIZE_MAX);
+    load->element_size = simulation_draw_wide(simulation, LIMIT(2048, 512), VALUE_SIZE_MAX / 4);
     load->key_count =
         pressure->room * simulation_draw(simulation, 30, 150) / 100 / load->value_size;
     const uint64_t link_pause_us = simulation_draw_wide(simulation, SECOND_US / 20, 2 * SECOND_US);
@@ -277,4 +283,5 @@ const struct client_kind pressure_kind = {
     .init = init,
     .done = done,
     .intercept = intercept,
+    .scripted = is_scripted,
 };

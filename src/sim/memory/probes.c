@@ -28,11 +28,12 @@ static const struct fitting_request {
     const char *name;
     load_fn *put;
     uint64_t factor;
+    size_t size_max;
 } fitting_requests[] = {
-    {"an MSET", load_mset, 6},
-    {"a transaction", load_transaction_of_sets, 6},
-    {"a script with an argument", load_script_argument, 8},
-    {"a script with Lua values", load_script_holding, 2},
+    {"an MSET", load_mset, 6, STRING_SIZE_MAX / 2},
+    {"a transaction", load_transaction_of_sets, 6, STRING_SIZE_MAX / 2},
+    {"a script with an argument", load_script_argument, 8, STRING_SIZE_MAX / 4},
+    {"a script with Lua values", load_script_holding, 2, SIZE_MAX},
 };
 
 static void advance(struct simulation *simulation, uint64_t us)
@@ -135,7 +136,7 @@ static void probe_large_request(struct pressure *pressure)
     }
     const uint64_t room = evicts ? pressure->room / 3 : room_for_data(simulation);
     const uint64_t before = state_size(simulation);
-    request->put(&pressure->load, least(room / request->factor, STRING_SIZE_MAX / 2));
+    request->put(&pressure->load, least(room / request->factor, request->size_max));
     serve(pressure, request->name);
     if (state_size(simulation) + room < before) {
         simulation_fail(simulation, "fits",
@@ -167,7 +168,7 @@ static void probe_slow_reader(struct pressure *pressure)
     load_push(load, 2 * REPLY_SIZE_MAX);
     serve(pressure, "a list");
     settle(pressure);
-    load->value_size = VALUE_SIZE_MAX / 8;
+    load->value_size = LIMIT(VALUE_SIZE_MAX / 8, VALUE_SIZE_MAX);
     load->key_count = room_for_data(simulation) * FILL_PERCENT / 100 / load->value_size;
     write_all_strings(pressure, "a new string");
     load_line(load, "LRANGE events 0 -1");

@@ -83,7 +83,9 @@ static void restore_image(struct run *run, struct slice image)
 static void create_base_image(struct run *run)
 {
     struct lua_interpreter *interpreter = run->interpreter;
-    interpreter->arena = lua_arena_new();
+    if (interpreter->arena == NULL) {
+        interpreter->arena = lua_arena_new();
+    }
     lua_memory_begin(&run->memory, interpreter->arena, 0, 0);
     interpreter->lua = lua_newstate(run_allocate, run);
     CHECK(interpreter->lua != NULL);
@@ -235,12 +237,13 @@ lua_State *run_begin(struct run *run, bool is_run)
     if (interpreter->image.size == 0) {
         create_base_image(run);
     }
-    const size_t share = least(run_memory_max(interpreter) / IMAGES_PARTS, IMAGES_SIZE_MAX);
+    run->limit = run_limit(interpreter, 0, 0);
+    const size_t share = least(run->limit / IMAGES_PARTS, IMAGES_SIZE_MAX);
     lru_cache_trim(&interpreter->images, share > IMAGES_SIZE_MIN ? share : IMAGES_SIZE_MIN);
     struct slice image = is_run ? slice_of(NULL, 0) : buf_slice(&interpreter->image);
     const bool has_run = is_run && lru_cache_find(&interpreter->images, run->script->text, &image);
     if (image.size > 0 &&
-        (image.size <= ARENA_STEP || lua_arena_open(interpreter->arena, image.size))) {
+        (image.size <= ARENA_STEP || lua_arena_open(interpreter->arena, ARENA_STEP, image.size))) {
         restore_image(run, image);
     } else if (prepare(run)) {
         cache_image(run, has_run);

@@ -27,8 +27,8 @@ struct run {
     struct prng random; /* for math.random */
     unsigned version;   /* of RESP, for the replies that the script gets: redis.setresp() */
     struct lua_memory memory;
-    size_t logged_memory; /* bytes that its changes and messages need until they are logged */
-    bool takes_reply;     /* A reply is becoming Lua values, of which none is garbage. */
+    size_t limit;     /* on its memory, when it last asked */
+    bool takes_reply; /* A reply is becoming Lua values, of which none is garbage. */
     uint64_t steps;
     uint64_t looked_steps; /* steps at the last look at the clock */
     uint64_t steps_max;    /* of a run without a state; 0: no limit */
@@ -62,15 +62,15 @@ void run_spend(lua_State *lua, uint64_t steps);
 /* As run_spend, but returns false instead of raising an error. */
 bool run_continues(lua_State *lua, uint64_t steps);
 
-/* Returns how many bytes a run may use. */
-size_t run_memory_max(const struct lua_interpreter *interpreter);
+/* Returns how many bytes a run may hold now: see struct lua_limit. */
+size_t run_limit(const struct lua_interpreter *interpreter, size_t held, size_t wanted);
 
-/* Returns how many bytes the answer of a run may have: `most`, or fewer if memory is short. */
-size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most);
+/* Returns how many bytes an answer may have under this limit: `most`, or fewer. */
+size_t run_answer_room(size_t limit, size_t most);
 
-/* Call these around a request of the script: they limit its reply to the memory that is left, and
- * end the run if the request has exceeded a limit. */
-void run_begin_request(struct run *run);
+/* Call these around a request of the script. They limit its reply and its writes to the memory that
+ * is left, and end the run if the request does not fit or has exceeded a limit. */
+void run_begin_request(lua_State *lua, const struct resp_request *request);
 void run_end_request(lua_State *lua);
 
 /* Ends the run because of the limit that `text` explains. Does not return. */

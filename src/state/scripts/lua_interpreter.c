@@ -126,6 +126,8 @@ static int run_protected(lua_State *lua)
 void run_done(struct run *run)
 {
     struct lua_interpreter *interpreter = run->interpreter;
+    const size_t size = lua_memory_size(&run->memory);
+    interpreter->freed += size > LUA_MEMORY_MIN ? size : 0;
     /* The state needs no lua_close(): it has nothing but this memory. */
     lua_memory_done(&run->memory);
     buf_clear(&interpreter->scratch);
@@ -143,9 +145,14 @@ static bool run_alone(struct run *run, lua_CFunction function)
     return done;
 }
 
-void lua_interpreter_done(struct lua_interpreter *interpreter)
+void lua_interpreter_reserve(struct lua_interpreter *interpreter, struct lua_limit limit)
 {
-    lua_arena_free(interpreter->arena);
+    interpreter->limit = limit;
+    interpreter->arena = lua_arena_new();
+}
+
+void lua_interpreter_reset(struct lua_interpreter *interpreter)
+{
     buf_done(&interpreter->image);
     lru_cache_clear(&interpreter->images);
     buf_done(&interpreter->scratch);
@@ -155,9 +162,16 @@ void lua_interpreter_done(struct lua_interpreter *interpreter)
     *interpreter = (struct lua_interpreter){
         .busy_us = interpreter->busy_us,
         .steps_max = interpreter->steps_max,
-        .memory_max = interpreter->memory_max,
-        .guard = interpreter->guard,
+        .limit = interpreter->limit,
+        .arena = interpreter->arena,
     };
+}
+
+void lua_interpreter_done(struct lua_interpreter *interpreter)
+{
+    lua_interpreter_reset(interpreter);
+    lua_arena_free(interpreter->arena);
+    interpreter->arena = NULL;
 }
 
 bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice text,
@@ -179,7 +193,7 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
 size_t lua_interpreter_answer_room(const struct lua_interpreter *interpreter,
                                    const struct script_state *state)
 {
-    return run_answer_room(interpreter, state->answer_size_max);
+    return run_answer_room(run_limit(interpreter, 0, 0), state->answer_size_max);
 }
 
 bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_script *script,
@@ -191,7 +205,7 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
         .script = script,
         .state = state,
         .writer = writer,
-        .answer_end = before + lua_interpreter_answer_room(interpreter, state),
+        .answer_end = before + state->answer_size_max,
     };
     const bool done = run_alone(&run, run_protected) && writer->out->size <= run.answer_end;
     state->steps += run.steps + (writer->out->size - before) / ANSWER_BYTES_PER_STEP;
@@ -205,6 +219,6 @@ bool lua_interpreter_run(struct lua_interpreter *interpreter, const struct lua_s
         buf_done(&text);
     }
     writer->out->size = before;
-    script_state_put_stop(state, run_memory_max(interpreter), writer);
+    script_state_put_stop(state, run.limit, writer);
     return false;
 }

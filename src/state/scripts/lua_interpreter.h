@@ -17,19 +17,22 @@ struct resident_code {
     int chain_count; /* of the string table in the image */
 };
 
-/* A callback that checks the server's current free memory before a run allocates more. */
-struct memory_guard {
-    bool (*has_room)(void *context, size_t size); /* NULL: only memory_max applies */
+/* The only limit on the memory of a run. The run asks for it whenever it grows. */
+struct lua_limit {
+    /* Returns how many bytes a run that holds `held` bytes, and would like to hold `wanted`, may
+     * hold now. NULL: 512 MiB. */
+    size_t (*get)(void *context, size_t held, size_t wanted);
     void *context;
-    size_t guaranteed; /* bytes that a run may use before has_room is called */
 };
+
+enum { LUA_MEMORY_MIN = 3 * 1024 * 1024 }; /* that a run may hold whatever its limit is */
 
 /* Memory that successive runs reuse. May be zero-initialised. */
 struct lua_interpreter {
     uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
     uint64_t steps_max;        /* the limit without busy_us; 0: the default */
-    size_t memory_max;         /* bytes that a run may use with all its buffers; 0: 512 MiB */
-    struct memory_guard guard;
+    struct lua_limit limit;
+    size_t freed;            /* The runs above LUA_MEMORY_MIN add their size when they end. */
     uint8_t *arena;          /* see lua_memory.h */
     struct buf image;        /* of the arena with a new state; empty: there is none */
     struct lru_cache images; /* with a compiled script or a loaded library, by its text */
@@ -44,6 +47,12 @@ struct lua_interpreter {
     bool stops_loading;    /* A pauser may set it. Then loading fails with a timeout. */
 };
 
+/* Sets the limit, and reserves the address space that the first run would otherwise have to find.
+ */
+void lua_interpreter_reserve(struct lua_interpreter *interpreter, struct lua_limit limit);
+
+/* Frees everything but that address space. */
+void lua_interpreter_reset(struct lua_interpreter *interpreter);
 void lua_interpreter_done(struct lua_interpreter *interpreter);
 
 struct lua_script {

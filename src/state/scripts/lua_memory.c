@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 
 enum {
     QUICK_SIZE = 128 * 1024,
@@ -15,6 +14,8 @@ enum {
     FREED_BYTES = 16,   /* that one unit of work returns to the system */
     GARBAGE_MIN = 1024 * 1024,
     DOUBLED_MAX = 16 * 1024 * 1024,
+    SMALL_SIZE_MAX = SMALL_CLASSES * BLOCK_ALIGNMENT,
+    CHUNK_SIZE = 64 * 1024,
     BLOCK_OVERHEAD = 32,        /* the link, and the header and padding of malloc */
     KEPT_SIZE = 2 * ARENA_STEP, /* of the arena, for the next run */
 };
@@ -30,9 +31,9 @@ static size_t whole_steps(size_t size)
     return least((size / ARENA_STEP + 1) * ARENA_STEP, ARENA_SIZE);
 }
 
-bool lua_arena_open(uint8_t *arena, size_t size)
+bool lua_arena_open(uint8_t *arena, size_t open_size, size_t size)
 {
-    return memory_addresses_resize(arena, whole_steps(size), whole_steps(size));
+    return memory_addresses_resize(arena, open_size, whole_steps(size));
 }
 
 uint8_t *lua_arena_new(void)
@@ -41,7 +42,7 @@ uint8_t *lua_arena_new(void)
     while ((arena = memory_addresses_new(ARENA_SIZE)) == NULL) {
         memory_find(ARENA_SIZE);
     }
-    while (!lua_arena_open(arena, 0)) {
+    while (!lua_arena_open(arena, 0, 0)) {
         memory_find(ARENA_STEP);
     }
     return arena;
@@ -56,10 +57,9 @@ void lua_arena_free(uint8_t *arena)
 
 static __attribute__((noinline)) bool open_up_to(struct lua_memory *memory, size_t size)
 {
-    if (size > ARENA_SIZE || !lua_arena_open(memory->arena, size)) {
+    if (size > ARENA_SIZE || !lua_arena_open(memory->arena, memory->open_size, size)) {
         return false;
     }
-    memory_add_to_count(whole_steps(size) - memory->open_size);
     memory->open_size = whole_steps(size);
     return true;
 }
@@ -113,12 +113,13 @@ static void free_inside(struct lua_memory *memory, void *block, size_t size)
 /* ---- blocks from malloc ---- */
 
 /* `block` may be NULL, and `size` 0. If malloc fails, the script fails, not the server. */
-static void *resize_outside(struct lua_memory *memory, void *block, size_t size)
+static void *resize_outside(struct lua_memory *memory, void *block, size_t old_size, size_t size)
 {
     struct list *link = block == NULL ? NULL : (struct list *)block - 1;
     if (link != NULL) {
         list_remove(link);
-        memory->overhead -= BLOCK_OVERHEAD;
+        memory->outside_size -= BLOCK_OVERHEAD + old_size;
+        memory->outside_count--;
     }
     if (size == 0) {
         free(link);
@@ -129,36 +130,69 @@ static void *resize_outside(struct lua_memory *memory, void *block, size_t size)
     if (link != NULL) {
         list_init(link);
         list_push(&memory->outside, link);
-        memory->overhead += BLOCK_OVERHEAD;
+        memory->outside_size += BLOCK_OVERHEAD + (moved == NULL ? old_size : size);
+        memory->outside_count++;
     }
     /* The list owns the block. */
     /* cppcheck-suppress memleak */
     return moved == NULL ? NULL : moved + 1;
 }
 
+static void *take_from_chunk(struct lua_memory *memory, size_t size)
+{
+    const size_t class_size = class_of(size).size;
+    if (memory->chunk_left < class_size) {
+        uint8_t *chunk = resize_outside(memory, NULL, 0, CHUNK_SIZE);
+        if (chunk == NULL) {
+            return NULL;
+        }
+        memory->chunk = chunk;
+        memory->chunk_left = CHUNK_SIZE;
+    }
+    memory->chunk_left -= class_size;
+    return memory->chunk + memory->chunk_left;
+}
+
 /* ---- both ---- */
+
+/* A block of a chunk is reused like one of the arena. */
+static bool has_class(const struct lua_memory *memory, const void *block, size_t size)
+{
+    return size <= SMALL_SIZE_MAX || is_inside(memory, block);
+}
+
+static void *take(struct lua_memory *memory, size_t size)
+{
+    void *block = take_inside(memory, size);
+    if (block != NULL || memory->stays_inside) {
+        return block;
+    }
+    return size <= SMALL_SIZE_MAX ? take_from_chunk(memory, size)
+                                  : resize_outside(memory, NULL, 0, size);
+}
 
 static void *resize(struct lua_memory *memory, void *block, size_t old_size, size_t size)
 {
-    if (block != NULL && !is_inside(memory, block)) {
-        return resize_outside(memory, block, size);
+    if (block == NULL) {
+        return size == 0 ? NULL : take(memory, size);
     }
-    if (size == 0) {
-        if (block != NULL) {
-            free_inside(memory, block, old_size);
-        }
-        return NULL;
+    const bool is_classed = has_class(memory, block, old_size);
+    if (!is_classed && (size == 0 || size > SMALL_SIZE_MAX)) {
+        return resize_outside(memory, block, old_size, size);
     }
-    if (block != NULL && size <= class_of(old_size).size) {
+    if (is_classed && size != 0 && size <= class_of(old_size).size) {
         return block;
     }
-    void *moved = take_inside(memory, size);
-    if (moved == NULL && !memory->stays_inside) {
-        moved = resize_outside(memory, NULL, size);
+    void *moved = size == 0 ? NULL : take(memory, size);
+    if (moved != NULL) {
+        memcpy(moved, block, least(old_size, size));
+    } else if (size != 0) {
+        return NULL;
     }
-    if (moved != NULL && block != NULL) {
-        memcpy(moved, block, old_size);
+    if (is_classed) {
         free_inside(memory, block, old_size);
+    } else {
+        (void)resize_outside(memory, block, old_size, 0);
     }
     return moved;
 }
@@ -186,6 +220,11 @@ void *lua_memory_resize(struct lua_memory *memory, void *block, size_t old_size,
         memory->due = next_due(memory->used);
     }
     return resized;
+}
+
+void lua_memory_collect_within(struct lua_memory *memory, size_t size)
+{
+    memory->due = least(memory->due, memory->used + larger(size, memory->used / 16 + GARBAGE_MIN));
 }
 
 bool lua_memory_take_due(struct lua_memory *memory)
@@ -221,8 +260,8 @@ void lua_memory_forget_gaps(struct lua_memory *memory)
 
 void lua_memory_done(struct lua_memory *memory)
 {
-    const size_t count = memory->overhead / BLOCK_OVERHEAD;
-    const size_t work = count == 0 ? 0 : WORK_PER_FREE + memory->used / count / FREED_BYTES;
+    const size_t count = memory->outside_count;
+    const size_t work = count == 0 ? 0 : WORK_PER_FREE + memory->outside_size / count / FREED_BYTES;
     struct list *next;
     for (struct list *link = memory->outside.next; link != &memory->outside; link = next) {
         next = link->next;

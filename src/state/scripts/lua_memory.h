@@ -3,11 +3,13 @@
  *
  *     the arena:  image │ blocks, in sizes that are rounded up │ not used yet     then: malloc
  *
+ * Beyond the arena, small blocks come from large chunks. Otherwise malloc would later merge
+ * millions of freed blocks in one call, which cannot pause.
+ *
  * Most scripts are short. They take a few blocks of the arena, and never collect: the next run
  * copies an image over them. Lua collects once a run has allocated a MiB, and from then on each
  * time that its memory has doubled, or above 32 MiB grown by half. It always does a whole cycle at
- * once. All of this depends only on the sizes that Lua asks for, so a run is the same in the
- * simulator.
+ * once. Near its limit, it collects sooner.
  */
 #ifndef STATE_SCRIPTS_LUA_MEMORY_H
 #define STATE_SCRIPTS_LUA_MEMORY_H
@@ -34,16 +36,20 @@ struct lua_memory {
     struct list outside;             /* the blocks from malloc */
     bool stays_inside;               /* It is to become an image, which has only the arena. */
     size_t used;                     /* bytes that Lua has asked for and not freed */
-    size_t overhead;                 /* bytes that the blocks from malloc take besides */
-    size_t due;                      /* With more than this, it is time to collect. */
+    size_t outside_size;             /* bytes of the blocks from malloc, with their overhead */
+    size_t outside_count;
+    uint8_t *chunk;    /* the unused rest of the newest chunk, */
+    size_t chunk_left; /* and its size */
+    size_t due;        /* With more than this, it is time to collect. */
 };
 
 /* Only the first step of a new arena is writable, because `ulimit -d` also counts unused pages. */
 uint8_t *lua_arena_new(void);
 void lua_arena_free(uint8_t *arena);
 
-/* Makes the first `size` bytes writable. Returns false if there is no memory. */
-bool lua_arena_open(uint8_t *arena, size_t size);
+/* Makes the first `size` bytes writable, of which `open_size` already are. Returns false if there
+ * is no memory. */
+bool lua_arena_open(uint8_t *arena, size_t open_size, size_t size);
 
 /* Begins with an image in the arena, which ends at `top` and in which Lua uses `used` bytes.
  * The memory `stays_inside` until lua_memory_begin_run. */
@@ -76,6 +82,15 @@ static inline void *lua_memory_take_quick(struct lua_memory *memory, size_t size
     memory->used += size;
     return block;
 }
+
+/* Returns the bytes that the state has taken from the server. */
+static inline size_t lua_memory_size(const struct lua_memory *memory)
+{
+    return memory->top + memory->outside_size;
+}
+
+/* Makes the next collection due before Lua has allocated `size` more bytes. */
+void lua_memory_collect_within(struct lua_memory *memory, size_t size);
 
 /* Whether it is time to collect. Says so once. */
 bool lua_memory_take_due(struct lua_memory *memory);

@@ -65,7 +65,7 @@ static bool call(lua_State *lua)
         lua_settop(lua, 0);
         const struct resp_writer writer = {.out = &run->interpreter->reply,
                                            .version = run->version};
-        run_begin_request(run);
+        run_begin_request(lua, &request);
         script_state_call(run->state, &request, run->script->read_only, &writer);
         run_end_request(lua);
         run_spend(lua, run->state->work / WORK_PER_STEP);

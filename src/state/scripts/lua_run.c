@@ -1,12 +1,9 @@
 /*
  * The limits of a run: its steps and its memory.
  *
- * The memory limit, lua_interpreter.memory_max, covers Lua's values, the buffers of replies, the
- * script's changes and its answer. It also covers garbage, because Lua collects only at certain
- * points, and never because an allocation fails.
- *
- * memory_max is the memory that was free when the run began. Other clients, the script's writes and
- * heap fragmentation may have used some since, so a large run also checks lua_interpreter.guard.
+ * There is one memory limit, struct lua_limit: what the run holds, plus what the server has free at
+ * that moment. So the script's writes and other clients lower it. It also covers garbage, because
+ * Lua collects only at certain points, and never because an allocation fails.
  */
 #include "state/scripts/lua_internal.h"
 
@@ -18,13 +15,14 @@
 
 enum {
     MEMORY_DEFAULT = 512 * 1024 * 1024,
-    ANSWER_PARTS = 4, /* of memory_max, reserved for the answer */
     /* A reply moves from the page to the batch's reply, to RESP and to Lua, and is in two of them
      * at a time. So is an answer on its way to the client. */
     READ_COPIES = 2,
-    REPLY_PARTS = READ_COPIES + 1, /* of memory_max, since a growing buffer has unused capacity */
-    CHANGE_COPIES = 3,             /* a change is in the fork, in the effects, and in the entries */
-    NEVER_PERCENT = 1000 * 1000,   /* a growth after which Lua would begin to collect by itself */
+    REPLY_PARTS = READ_COPIES + 1, /* of the limit, since a growing buffer has unused capacity */
+    ARGUMENT_COPIES = 2,           /* that translating a request makes */
+    LOGGED_COPIES = 2, /* that logging the changes and messages makes, after Lua's end */
+    REPLY_ROOM_MIN = VALUE_SIZE_MAX + 256 * 1024, /* Every single value fits. */
+    NEVER_PERCENT = 1000 * 1000, /* a growth after which Lua would begin to collect by itself */
 
     INSTRUCTIONS_PER_STEP = 5,
     INSTRUCTIONS_PER_HOOK = 1000, /* between two calls of count_steps() */
@@ -95,87 +93,96 @@ void run_exceed(lua_State *lua, const char *text)
 
 /* ---- memory ---- */
 
-size_t run_memory_max(const struct lua_interpreter *interpreter)
+size_t run_limit(const struct lua_interpreter *interpreter, size_t held, size_t wanted)
 {
-    return interpreter->memory_max != 0 ? interpreter->memory_max : MEMORY_DEFAULT;
+    const struct lua_limit *limit = &interpreter->limit;
+    return limit->get == NULL ? MEMORY_DEFAULT
+                              : larger(limit->get(limit->context, held, wanted), LUA_MEMORY_MIN);
 }
 
-size_t run_answer_room(const struct lua_interpreter *interpreter, size_t most)
+size_t run_answer_room(size_t limit, size_t most)
 {
-    return least(most, run_memory_max(interpreter) / REPLY_PARTS);
+    return least(most, larger(limit / REPLY_PARTS, REPLY_ROOM_MIN));
 }
 
-static size_t memory_of_lua(const struct run *run)
+static size_t memory_held(const struct run *run)
 {
-    return larger(run->memory.used, run->memory.top) + run->memory.overhead +
-           run->interpreter->scratch.size;
+    return lua_memory_size(&run->memory) + run->interpreter->scratch.size +
+           run->interpreter->reply.size;
 }
 
-static size_t memory_in_use(const struct run *run)
+/* Asks for the limit, and returns how many more bytes the run may allocate. */
+static size_t memory_left(struct run *run, size_t needed)
 {
-    return memory_of_lua(run) + run->logged_memory + run->interpreter->reply.size;
+    const size_t held = memory_held(run);
+    run->limit = run_limit(run->interpreter, held, held + needed);
+    return minus(run->limit, held);
 }
 
-/* Returns the part of memory_max that is not reserved for the answer. */
-static size_t working_memory(const struct run *run)
+static void stop_for_memory(struct run *run)
 {
-    const size_t memory_max = run_memory_max(run->interpreter);
-    return memory_max - memory_max / ANSWER_PARTS;
-}
-
-static size_t memory_left(const struct run *run)
-{
-    return minus(working_memory(run), memory_in_use(run));
-}
-
-/* A growing block may have to move, so its whole new size must be free. */
-static bool is_still_free(const struct run *run, uint64_t growth, uint64_t size)
-{
-    const struct memory_guard *guard = &run->interpreter->guard;
-    return memory_in_use(run) + growth <= guard->guaranteed || guard->has_room == NULL ||
-           guard->has_room(guard->context, larger(growth, size));
-}
-
-/* Ends a script at its next instruction unless a block can grow by `growth` bytes to `size`. */
-static bool fits_memory(struct run *run, uint64_t growth, uint64_t size)
-{
-    if (size <= BLOCK_SIZE_MAX && growth <= memory_left(run) && is_still_free(run, growth, size)) {
-        return true;
-    }
     if (run->state != NULL) {
-        if (size > BLOCK_SIZE_MAX) {
-            script_state_exceed(run->state,
-                                slice_of_string("a string or table is larger than 512 MiB"));
-        }
         script_state_stop(run->state, STOP_MEMORY);
         run->ended = true;
     }
-    return false;
+}
+
+/* Ends a script at its next instruction unless it may allocate `size` more bytes. */
+static bool fits_memory(struct run *run, uint64_t size)
+{
+    if (memory_held(run) + size <= LUA_MEMORY_MIN) {
+        return true;
+    }
+    const size_t left = memory_left(run, size);
+    if (size > left) {
+        stop_for_memory(run);
+        return false;
+    }
+    lua_memory_collect_within(&run->memory, left / 2);
+    return true;
+}
+
+/* A growing block may have to move, so its whole new size must be free. */
+static bool fits_block(struct run *run, uint64_t size)
+{
+    if (size > BLOCK_SIZE_MAX && run->state != NULL) {
+        script_state_exceed(run->state,
+                            slice_of_string("a string or table is larger than 512 MiB"));
+        run->ended = true;
+    }
+    return size <= BLOCK_SIZE_MAX && fits_memory(run, size);
 }
 
 void run_begin_answer(struct run *run)
 {
-    const size_t room = run_memory_max(run->interpreter) / ANSWER_PARTS + memory_left(run);
-    run->answer_end = least(run->answer_end, run->writer->out->size + room);
+    const size_t room = larger(memory_left(run, 0) / 4 * 3, REPLY_ROOM_MIN);
+    run->answer_end =
+        least(run->answer_end, run->writer->out->size + run_answer_room(run->limit, room));
 }
 
-void run_begin_request(struct run *run)
+void run_begin_request(lua_State *lua, const struct resp_request *request)
 {
-    run->state->reply_room = run_answer_room(run->interpreter, memory_left(run) / READ_COPIES) + 1;
-    /* Charge Lua to the server's reserve first, so that scripts can still drain a full store. */
-    const uint64_t beside_data = minus(working_memory(run), run->state->growth_room);
-    run->state->displaced = minus(memory_of_lua(run), beside_data);
+    struct run *run = run_of(lua);
+    size_t copies = 0;
+    for (size_t i = 0; i < request->count; i++) {
+        copies += ARGUMENT_COPIES * request->arguments[i].size;
+    }
+    const size_t left = memory_left(run, copies);
+    if (copies > left) {
+        stop_for_memory(run);
+        run_end(lua);
+    }
+    run->state->reply_room = run_answer_room(run->limit, left / READ_COPIES) + 1;
+    run->state->write_room = left - copies / 2;
 }
 
 void run_end_request(lua_State *lua)
 {
     struct run *run = run_of(lua);
-    run->state->displaced = 0;
-    const size_t effects = kv_fork_effects(run->state->kv).size;
-    /* Lua's copy of the arguments is freed before the effects are copied into entries. */
-    const size_t reused = least(effects, least(run->state->running.size, run->memory.used));
-    run->logged_memory = CHANGE_COPIES * (effects + run->state->messages.size) - reused;
-    if (run->state->stop != STOP_NONE || !fits_memory(run, 1, 0)) {
+    const size_t logged = kv_fork_effects(run->state->kv).size + run->state->messages.size;
+    const size_t needed = minus(LOGGED_COPIES * logged, memory_held(run));
+    run->state->write_room = SIZE_MAX;
+    if (run->state->stop != STOP_NONE || !fits_memory(run, needed)) {
         run_end(lua);
     }
 }
@@ -201,7 +208,7 @@ static __attribute__((noinline)) void *resize_within_limit(struct run *run, void
     if (size <= old_size) {
         return lua_memory_resize(&run->memory, block, old_size, size);
     }
-    if (!fits_memory(run, size - old_size, size)) {
+    if (!fits_block(run, size)) {
         return NULL;
     }
     void *resized = lua_memory_resize(&run->memory, block, old_size, size);
@@ -256,10 +263,10 @@ void run_need(lua_State *lua, uint64_t size)
 {
     struct run *run = run_of(lua);
     /* The rest is for Lua's table of strings, which may have to grow. */
-    if (size + run->memory.used / 2 > memory_left(run)) {
+    if (size + run->memory.used / 2 > memory_left(run, size)) {
         run_collect(lua);
     }
-    if (!fits_memory(run, size + run->memory.used / 2, 0)) {
+    if (!fits_memory(run, size + run->memory.used / 2)) {
         run_end(lua);
     }
     memory_add_to_count(size); /* C libraries call malloc directly. */
@@ -309,7 +316,8 @@ void scratch_begin(lua_State *lua)
 uint8_t *scratch_add(lua_State *lua, uint64_t size)
 {
     struct buf *scratch = &run_of(lua)->interpreter->scratch;
-    if (!fits_memory(run_of(lua), size, scratch->size + size)) {
+    if (size > scratch->capacity - scratch->size &&
+        !fits_block(run_of(lua), scratch->size + size)) {
         run_end(lua);
     }
     run_spend(lua, size / COPIED_PER_STEP);

@@ -1,5 +1,6 @@
 #include "state/scripts/script.h"
 
+#include "base/amounts.h"
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/number.h"
@@ -301,6 +302,16 @@ static size_t effects_size_max(const struct script_state *state)
     return size > SERIES_SIZE_MAX ? size : SERIES_SIZE_MAX;
 }
 
+/* Whether every server has the memory to apply the effects as an upload: for the upload, the JOIN's
+ * copy of it, the keys, and a command's temporary copy of a large member. */
+static bool upload_fits(const struct script_state *state, size_t size)
+{
+    const struct store *store = kv_store(state->kv);
+    const uint64_t growth = minus(map_weight(&store->map), store->weight_before);
+    const uint64_t needed = 2 * size + growth + least(minus(growth, size), size);
+    return size <= COMMAND_SIZE_MAX * 2 || needed / APPLIED_COPIES <= state->upload_size_max;
+}
+
 enum effects_result { EFFECTS_LOGGED, EFFECTS_TOO_LARGE, EFFECTS_NEED_UPGRADE };
 
 /* Appends the entries with all effects. Every server applies them in one step. */
@@ -315,6 +326,9 @@ static enum effects_result put_effects(struct script_state *state, struct buf *e
     }
     if (state->level < LEVEL_BUDGETS && kv_fork_effects_need_room(state->kv)) {
         return EFFECTS_NEED_UPGRADE;
+    }
+    if (!upload_fits(state, effects.size)) {
+        return EFFECTS_TOO_LARGE;
     }
     put_upload(state, effects, entries);
     return EFFECTS_LOGGED;
@@ -469,10 +483,11 @@ bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
         resp_error(&writer,
                    "ERR the script's changes were discarded: read fewer stream entries with "
                    "COUNT, or run `kvapp client upgrade finish`");
+    } else if (state->upload_size_max < STRING_SIZE_MAX) {
+        resp_error(&writer, "OOM the script's changes were discarded: some server lacks the memory "
+                            "to apply them. Change less in one script, or add memory");
     } else {
-        resp_error(&writer,
-                   "ERR the script's changes were discarded: they exceed %zu MiB, the request size "
-                   "limit for the free memory (client-query-buffer-limit)",
+        resp_error(&writer, "ERR the script's changes were discarded: they exceed %zu MiB",
                    effects_size_max(state) / 1024 / 1024);
     }
     return false;

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/limits.h"
+#include "base/mutation.h"
 #include "base/prefault.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
@@ -28,6 +29,7 @@ void script_state_begin(struct script_state *state, const struct redis_index *in
         .kv = kv_fork(store),
         .now_ms = now_ms > time_ms ? now_ms : time_ms,
         .answer_size_max = FORK_REPLY_SIZE_MAX,
+        .write_room = SIZE_MAX,
         .time.steps_end = UINT64_MAX,
     };
 }
@@ -58,13 +60,16 @@ void script_state_execute(struct script_state *state, struct slice commands, boo
 {
     struct store *store = kv_store(state->kv);
     const uint64_t weight_max = store->budget.weight_max;
-    /* Keep weight_max above 0, because 0 disables the budget. */
-    store->budget.weight_max -= least(state->displaced, minus(weight_max, 1));
+    /* The budget does not know what Lua has taken meanwhile. 0 would disable the budget. */
+    const uint64_t granted = weight_max == 0 ? 0 : growth_left(store) + store->budget.scratch;
+    const uint64_t taken = MUTATION(unaccounted_lua) ? 0 : minus(granted, state->write_room);
+    const uint64_t missing = least(taken, minus(weight_max, 1));
+    store->budget.weight_max -= missing;
     kv_fork_limit_replies(state->kv, state->reply_room);
     kv_fork_execute(state->kv, commands, is_for_script, ret_reply);
     store->budget.weight_max = weight_max;
     if (reply_lacks_memory(&store->notes->refusal)) {
-        store->notes->refusal.count += state->displaced; /* A cache must evict for Lua, too. */
+        store->notes->refusal.count += missing; /* A cache must evict for Lua, too. */
     }
     state->work += WORK_PER_REQUEST + commands.size + kv_applied_work(state->kv) +
                    ret_reply->data.size / REPLY_BYTES_PER_WORK;

@@ -85,10 +85,12 @@ struct script_state {
     struct buf messages;
     struct buf commands; /* the translation of a script's request; empty between requests */
     struct buf notes;
-    size_t reply_room;    /* bytes of the reply to the next command, for which there is memory */
-    uint64_t growth_room; /* bytes by which the data could grow when the script began */
-    size_t displaced;     /* Lua's share of growth_room; deducted from the next command's budget */
+    size_t reply_room; /* bytes of the reply to the next command, for which there is memory */
+    size_t write_room; /* the same for what that command writes */
 };
+
+/* Applying large changes needs the upload, the JOIN's copy of it, and the keys. */
+enum { APPLIED_COPIES = 3 };
 
 enum {
     WORK_PER_STEP = 80

@@ -4,6 +4,9 @@
  */
 #include "base/relocation.h"
 #include "state/tree/elements_node.h"
+#include "state/tree/item_record.h"
+
+enum { MOVED_PER_STEP = 1024 * 1024 }; /* bytes */
 
 /* New leaves, and the elements of the next one. */
 struct packer {
@@ -80,8 +83,44 @@ static void pack_leaves(struct elements *elements, struct elements_place *path)
 
 static struct elements_node *relocate(struct relocation *relocation, struct elements_node *node)
 {
-    return node->references > 1 ? node
-                                : relocation_move(relocation, node, elements_node_size(node));
+    const size_t size = elements_node_size(node);
+    return node->references > 1 || size > RELOCATED_SIZE_MAX
+               ? node
+               : relocation_move(relocation, node, size);
+}
+
+struct elements_node *elements_relocate_small(struct elements_node *root,
+                                              struct relocation *relocation)
+{
+    if (root == NULL || root->references > 1) {
+        return root;
+    }
+    for (unsigned slot = 0; root->level == 1 && slot < root->count; slot++) {
+        inner_of(root)->children[slot] = relocate(relocation, inner_of(root)->children[slot]);
+    }
+    return relocate(relocation, root);
+}
+
+/* Moves the leaves of a parent, whose first element has the rank `begin`, and their values. Begins
+ * with the leaf that has `rank`, and returns the rank at which it has stopped. */
+static uint64_t relocate_leaves(struct elements_inner *parent, uint64_t begin, uint64_t rank,
+                                struct relocation *relocation)
+{
+    const uint64_t moved_max = relocation->moved + MOVED_PER_STEP;
+    uint64_t end = begin;
+    for (unsigned slot = 0; slot < parent->node.count && relocation->moved < moved_max; slot++) {
+        end += parent->counts[slot];
+        if (end <= rank) {
+            continue;
+        }
+        struct elements_node *leaf = relocate(relocation, parent->children[slot]);
+        parent->children[slot] = leaf;
+        if (relocation->moves_values && leaf->references == 1 &&
+            (leaf->holds & HOLDS_OUTSIDE) != 0) {
+            records_relocate(leaf_of(leaf), relocation);
+        }
+    }
+    return end;
 }
 
 uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocation *relocation)
@@ -97,6 +136,10 @@ uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocati
     for (unsigned slot = path.slots[path.leaf]; slot < parent->node.count; slot++) {
         end += parent->counts[slot];
     }
+    uint64_t begin = rank - path.index;
+    for (unsigned slot = 0; slot < path.slots[path.leaf]; slot++) {
+        begin -= parent->counts[slot];
+    }
     for (unsigned depth = 0; depth <= path.leaf; depth++) {
         if (path.nodes[depth]->references > 1) {
             return end;
@@ -108,10 +151,7 @@ uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocati
     for (unsigned depth = 0; depth <= path.leaf; depth++) {
         elements_set_node(elements, &path, depth, relocate(relocation, path.nodes[depth]));
     }
-    parent = inner_of(path.nodes[path.leaf]);
-    for (unsigned slot = 0; slot < parent->node.count; slot++) {
-        parent->children[slot] = relocate(relocation, parent->children[slot]);
-    }
+    end = relocate_leaves(inner_of(path.nodes[path.leaf]), begin, rank, relocation);
     elements_tidy_path(elements, &path);
     return end;
 }

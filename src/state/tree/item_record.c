@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/assert.h"
+#include "base/relocation.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/tree_memory.h"
 
@@ -139,18 +140,23 @@ void outside_drop(struct outside_value *outside, bool has_trees, struct elements
 
 /* ---- leaves ---- */
 
+/* Returns where a record has the address of its outside value. */
+static inline size_t outside_offset(unsigned marks)
+{
+    const size_t numbers = (marks & RECORD_REWRITTEN) != 0 ? 3 : 1;
+    return 1 + numbers * ((marks & RECORD_WIDE) != 0 ? 8 : 4) +
+           ((marks & RECORD_EXPIRES) != 0 ? 8 : 0) +
+           ((marks & RECORD_TYPE) == TYPE_OF_FIELDS ? 8 : 0);
+}
+
 /* Returns the outside value of a record, or NULL. Unlike record_read, it does not load that value,
  * so the cache misses of a whole leaf overlap. */
 static inline struct outside_value *outside_of(struct slice record)
 {
     const unsigned marks = record.data[0];
-    const size_t numbers = (marks & RECORD_REWRITTEN) != 0 ? 3 : 1;
-    const size_t at = 1 + numbers * ((marks & RECORD_WIDE) != 0 ? 8 : 4) +
-                      ((marks & RECORD_EXPIRES) != 0 ? 8 : 0) +
-                      ((marks & RECORD_TYPE) == TYPE_OF_FIELDS ? 8 : 0);
     struct outside_value *outside = NULL;
     if ((marks & RECORD_OUTSIDE) != 0) {
-        memcpy(&outside, record.data + at, sizeof outside);
+        memcpy(&outside, record.data + outside_offset(marks), sizeof outside);
     }
     return outside;
 }
@@ -176,6 +182,29 @@ void records_drop(struct slice leaf, struct elements_garbage *garbage)
         if (outside != NULL) {
             outside_drop(outside, (element.value.data[0] & RECORD_HAS_TREES) != 0, garbage);
         }
+    }
+}
+
+void records_relocate(struct elements_leaf *leaf, struct relocation *relocation)
+{
+    struct element element;
+    for (const uint8_t *at = leaf->bytes; at < leaf->bytes + leaf->size;) {
+        at = element_read(at, true, &element);
+        struct outside_value *outside = outside_of(element.value);
+        if (outside == NULL || outside->references > 1 || outside->size > RELOCATED_SIZE_MAX) {
+            continue;
+        }
+        const unsigned marks = element.value.data[0];
+        if ((marks & RECORD_HAS_TREES) != 0) {
+            struct item_trees trees;
+            memcpy(&trees, outside->bytes, sizeof trees);
+            trees.elements = elements_relocate_small(trees.elements, relocation);
+            trees.members = elements_relocate_small(trees.members, relocation);
+            memcpy(outside->bytes, &trees, sizeof trees);
+        }
+        outside = relocation_move(relocation, outside, sizeof *outside + outside->size);
+        const size_t offset = (size_t)(element.value.data - leaf->bytes) + outside_offset(marks);
+        memcpy(leaf->bytes + offset, &outside, sizeof outside);
     }
 }
 

@@ -28,6 +28,7 @@ enum {
     RECORD_HAS_TREES = ITEM_HAS_TREES,
 
     INSIDE_MAX = 256,
+    RELOCATED_SIZE_MAX = 128 * 1024, /* A larger block would find no hole. */
     RECORD_SIZE_MAX = 1 + 5 * 8 + INSIDE_MAX,
 };
 
@@ -70,6 +71,12 @@ void outside_drop(struct outside_value *outside, bool has_trees, struct elements
 void records_share(struct slice leaf);
 /* Drops the leaf's reference to each outside value. */
 void records_drop(struct slice leaf, struct elements_garbage *garbage);
+/* Hands the outside values that only this leaf has to relocation_move. */
+void records_relocate(struct elements_leaf *leaf, struct relocation *relocation);
+
+/* The same for the top two levels of a collection's tree (elements_pack.c). Returns its root. */
+struct elements_node *elements_relocate_small(struct elements_node *root,
+                                              struct relocation *relocation);
 
 STATIC_CHECK((int)TYPE_OF_FIELDS <= (int)RECORD_TYPE, "the marks have room for it");
 

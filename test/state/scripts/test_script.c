@@ -587,6 +587,18 @@ static void an_endless_script_is_stopped_and_changes_nothing(void **state)
     }
 }
 
+static size_t get_limit(void *limit, size_t held, size_t wanted)
+{
+    (void)held;
+    (void)wanted;
+    return (uintptr_t)limit;
+}
+
+static void limit_memory(struct world *world, uintptr_t mebibytes)
+{
+    world->interpreter.limit = (struct lua_limit){get_limit, (void *)(mebibytes << 20)};
+}
+
 /* Each of them allocates more than a script may hold. */
 static void memory_that_a_script_no_longer_uses_does_not_count(void **state)
 {
@@ -605,7 +617,7 @@ static void memory_that_a_script_no_longer_uses_does_not_count(void **state)
     };
     struct world *world = *state;
     world->interpreter.steps_max = 50 * 1000 * 1000;
-    world->interpreter.memory_max = 128 * 1024 * 1024;
+    limit_memory(world, 96);
     (void)eval(world, "for i = 0, 4 do redis.call('set', 'v' .. i, ('x'):rep(1e6) .. i) end", "0");
     for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
         char program[256];
@@ -650,9 +662,9 @@ static void a_script_that_holds_too_much_is_stopped(void **state)
     struct world *world = *state;
     world->interpreter.steps_max = 50 * 1000 * 1000;
     for (size_t i = 0; i < sizeof programs / sizeof programs[0]; i++) {
-        world->interpreter.memory_max = 128 * 1024 * 1024;
-        assert_non_null(strstr(eval(world, programs[i], "0"), "more than the 128 MiB of memory"));
-        world->interpreter.memory_max = 1024 * 1024 * 1024;
+        limit_memory(world, 96);
+        assert_non_null(strstr(eval(world, programs[i], "0"), "more than the 96 MiB of memory"));
+        limit_memory(world, 1024);
         assert_string_equal(eval(world, programs[i], "0"), "$-1\r\n");
     }
 }

@@ -44,6 +44,7 @@ struct redis_uploads {
     struct buf error;      /* its reply if an upload has failed; else empty */
 
     struct buf join; /* what is sent in place of the batch's command; empty: nothing */
+    size_t promised; /* its part of memory_account.promised */
 };
 
 /* ---- upload.c ---- */
@@ -96,6 +97,9 @@ void large_room_set_limits(const struct front *front, struct resp_decoder *decod
 /* Call it before more of a request is decoded; `request` begins with its first byte. Returns true
  * if the connection now waits for memory. If that was in vain, the decoder discards the request. */
 bool large_room_waits(struct client_connection *connection, struct slice request);
+
+/* Returns the error code for exceeding this size limit: OOM if more memory would raise it. */
+const char *large_room_error_code(size_t size_max);
 
 /* Appends the error for a request or transaction that has found no memory. */
 void large_room_put_error(const struct resp_writer *writer);

@@ -27,6 +27,28 @@ bool large_command_needs_upload(const struct client_connection *connection)
     return command_needs_parts(command->bytes, command->count);
 }
 
+/* A sorted set has each member in two trees. Its growth is checked only after each member. */
+static uint64_t growth_of_members(const struct command *command)
+{
+    const bool adds = command->operation == OPERATION_CALL && command_has(command, ROW_DENYOOM) &&
+                      command->arguments.size > VALUE_SIZE_MAX;
+    const char *group = adds ? call_row(command->number)->group : "";
+    const bool is_sorted_set = strcmp(group, "sorted-set") == 0 || strcmp(group, "geo") == 0;
+    return is_sorted_set ? 2 * command->arguments.size : 0;
+}
+
+/* Returns the growth that the leader must check before it logs the JOIN. */
+static uint64_t growth_of(const struct map *map, struct slice bytes)
+{
+    struct command command;
+    CHECK(command_decode(bytes, &command) == 0);
+    uint64_t growth = growth_of_members(&command);
+    for (struct reader rest = reader_of(command.commands); command_next(&rest, &command);) {
+        growth += growth_of_members(&command);
+    }
+    return growth + (map == NULL ? 0 : bitop_growth(map, bytes));
+}
+
 static void put_join(struct redis_uploads *uploads, const struct front *front, struct slice command)
 {
     const struct map *map = kv_map(view_keys(front->node));
@@ -34,7 +56,7 @@ static void put_join(struct redis_uploads *uploads, const struct front *front, s
         buf_put_u8(&uploads->join, SCRIPT_UPLOADED);
         upload_encode(&uploads->newest, &uploads->join);
     } else {
-        uploads->newest.growth = map == NULL ? 0 : bitop_growth(map, command);
+        uploads->newest.growth = growth_of(map, command);
         if (view_level(front->node) < LEVEL_BUDGETS) {
             uploads->newest.growth += transaction_growth(map, command);
         }
@@ -91,6 +113,10 @@ struct slice large_command_upload(struct client_connection *connection)
     /* A script learns of full memory when it writes. */
     const bool may_free = script_is_request(command) || !write_needs_space(command);
     upload_begin(connection, command.size)->newest.may_free = may_free;
+    /* The batch has two of the request's copies. */
+    const size_t promised = (REQUEST_COPIES - 2) * command.size;
+    connection->front->memory->promised += promised - redis->uploads->promised;
+    redis->uploads->promised = promised;
     wait_for_room(connection);
     return slice_of(NULL, 0);
 }

@@ -1,9 +1,9 @@
 /*
- * Limits the size of requests that are received as a whole. A full cache has the same limit as an
- * empty one, so the memory for a request may first have to be freed:
+ * Limits the size of requests that are received as a whole. The memory for a request's copies may
+ * first have to be freed, by a cache's evictions or by the end of an earlier large request:
  *
- *     receiving ──the request outgrows the free memory──► waiting ──keys are evicted──► receiving
- *                                                            └──ten seconds──► OOM
+ *     receiving ──the request outgrows the free memory──► waiting ──memory is free──► receiving
+ *                                                            └──no hope, or ten seconds──► OOM
  *
  * The queue of a transaction counts as part of the request.
  */
@@ -18,12 +18,10 @@ enum {
      * reply. All arguments of a request may take half of the free memory. */
     ARGUMENT_COST = 2 * 128,
     ARGUMENTS_MIN = 8192,
-    /* A request is in the receive buffer, in its batch as text and as commands, in the state as an
-     * upload, and in the command that joins the upload. */
-    REQUEST_COPIES = 5,
-    /* The leader has five copies of a script's arguments, and reserves a sixth for the reply. It
-     * may also have less free memory than this server, because it caches log entries. */
-    SCRIPT_COPIES = 9,
+    ARGUMENT_SIZE = 32, /* of a request whose copies take as much as one argument */
+    /* The leader has six copies of an argument that a script stores. It may also have less free
+     * memory than this server, because it caches log entries. */
+    SCRIPT_COPIES = 8,
     /* Of an empty cache's memory. Eviction may not free more, so waiting for it would time out. */
     SCRIPT_PERCENT_MAX = 70,
     WAIT_MS_MAX = 10 * 1000,
@@ -35,7 +33,7 @@ static size_t request_size(const struct redis_connection *redis)
     const struct resp_decoder *decoder = &redis->decoder;
     const bool is_announced = decoder->in_argument || decoder->keeps_large;
     const size_t size = decoder->from + (is_announced ? decoder->argument_size : 0);
-    const size_t of_count = decoder->expected * (ARGUMENT_COST / REQUEST_PARTS);
+    const size_t of_count = decoder->expected * ARGUMENT_SIZE;
     const size_t queued = transaction_memory(&redis->transaction) / 2; /* text and commands */
     /* The decoder is about to discard a request that is too large, so no key must go for it. */
     if (decoder->discards || size > decoder->size_max) {
@@ -69,14 +67,17 @@ static bool has_room(struct client_connection *connection)
         least(size * SCRIPT_COPIES, memory->available_if_empty / 100 * SCRIPT_PERCENT_MAX);
     const uint64_t all = wants_more ? larger(wanted, needed) : needed;
     const size_t held = redis->received.size + transaction_memory(&redis->transaction);
-    return memory_demand(connection->front->memory, minus(all, held));
+    return memory_demand(connection->front->memory, minus(all, held) + memory->promised);
 }
 
 /* The limits fall if the policy spares most keys, and then the request is refused immediately. */
 static bool is_over(struct client_connection *connection)
 {
+    const struct memory_account *memory = connection->front->memory;
     large_room_set_limits(connection->front, &redis_of(connection)->decoder);
-    return has_room(connection) || redis_wait_is_due(connection);
+    return has_room(connection) || redis_wait_is_due(connection) ||
+           (!memory->is_cache && memory->promised == 0 && memory->held == 0 &&
+            !memory->needs_compaction);
 }
 
 static void end_wait(struct client_connection *connection)
@@ -129,6 +130,11 @@ void large_room_set_limits(const struct front *front, struct resp_decoder *decod
     const uint64_t available = front->memory->free + front->memory->freeable;
     decoder->size_max = front->memory->request_limit;
     decoder->count_max = available / ARGUMENT_COST + ARGUMENTS_MIN;
+}
+
+const char *large_room_error_code(size_t size_max)
+{
+    return size_max < LARGE_COMMANDS_SIZE_MAX ? "OOM" : "ERR";
 }
 
 void large_room_put_error(const struct resp_writer *writer)

@@ -48,6 +48,7 @@ struct reply_stream *reply_stream_new(struct client_connection *connection,
 static void free_stream(struct front *front, struct reply_stream *stream)
 {
     front->redis->frozen_reply_count--;
+    front->redis->begun_stream_count -= stream->fiber != NULL;
     list_remove(&stream->link);
     continuation_free(stream->continuation, &front->loans->garbage);
     fiber_free(stream->fiber);
@@ -196,6 +197,7 @@ static void run(struct front *front, struct reply_stream *stream, int64_t *budge
 {
     const bool is_new = stream->fiber == NULL;
     if (is_new) {
+        front->redis->begun_stream_count++;
         stream->fiber = fiber_new_sized(STACK_SIZE);
         stream->pauser = (struct pauser){.pause = on_pause, .allocations = INT64_MAX};
         stream->outlet.flush = on_flush;
@@ -225,6 +227,13 @@ static void run(struct front *front, struct reply_stream *stream, int64_t *budge
     }
 }
 
+/* Under `ulimit`, each stack counts with its whole size. One stream may always run. */
+static bool may_begin(struct front *front)
+{
+    return front->redis->begun_stream_count == 0 ||
+           memory_request_room(front->memory) >= STACK_SIZE + 2 * UNSENT_SIZE_MAX;
+}
+
 static bool can_run(struct reply_stream *stream)
 {
     struct client_connection *connection = stream->connection;
@@ -233,6 +242,9 @@ static bool can_run(struct reply_stream *stream)
     }
     if (stream->connection == NULL) {
         return true;
+    }
+    if (stream->fiber == NULL) {
+        return may_begin(connection->front);
     }
     struct memory_account *memory = connection->front->memory;
     const size_t unsent_size = send_buffer_size_ahead(&connection->out);

@@ -146,6 +146,10 @@ static void end_uploads(struct client_connection *connection)
     struct redis_uploads *uploads = redis_of(connection)->uploads;
     if (uploads != NULL) {
         uploads_drop(connection);
+        if (uploads->promised > 0) {
+            connection->front->memory->promised -= uploads->promised;
+            memory_note_freed(connection->front->memory, uploads->promised);
+        }
         buf_done(&uploads->part);
         buf_done(&uploads->head);
         buf_done(&uploads->places);

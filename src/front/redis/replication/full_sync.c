@@ -14,6 +14,7 @@
 
 enum {
     STEP_BUDGET = 1000 * 1000, /* in units of pause_point */
+    STACK_SIZE = 512 * 1024,
     FREE_NODES = 256,
     VALUE_COPIES = 3, /* of a list or stream while it is serialized, at worst */
 };
@@ -117,7 +118,7 @@ struct full_sync *full_sync_new(struct front *front, const struct copy_options *
     if (options->takes_eof_mark) {
         replication_id_choose(front, copy->mark);
     }
-    copy->fiber = fiber_new();
+    copy->fiber = fiber_new_sized(STACK_SIZE);
     copy->pauser = (struct pauser){.pause = on_budget_spent, .allocations = INT64_MAX};
     return copy;
 }

@@ -315,18 +315,26 @@ def inverted_zeros(megabytes: int) -> str:
             % (8 * megabytes * MB - 1))
 
 
+def scripts_that_need(megabytes: int) -> list[str]:
+    loop = "for i = 1, %d do " % megabytes
+    return [
+        strings_in_lua(megabytes),
+        "return #string.rep('x', %de6)" % megabytes,
+        "local t = {} for i = 1, %d do t[i] = i end" % (megabytes * 50000),
+        "local v = string.rep('x', 1e6) " + loop + "redis.call('SET', i, v) end",
+        "local v = string.rep('x', 1e6) " + loop + "redis.call('PUBLISH', i, v) end",
+        "redis.call('SET', 'k', string.rep('x', 1e6)) local t = {} " + loop +
+        "t[i] = 'k' end redis.call('MGET', unpack(t))",
+        "local v, t = string.rep('x', 1e6), {} " + loop + "t[i] = v end return t"]
+
+
 def hungry_scripts(cache: Cache) -> None:
-    for script in (strings_in_lua(60),
-                   "return #string.rep('x', 6e7)",
-                   "local t = {} for i = 1, 3e6 do t[i] = i end",
-                   "local v = string.rep('x', 1e6) for i = 1, 60 do redis.call('SET', i, v) end",
-                   "local v = string.rep('x', 1e6) for i = 1, 60 do redis.call('PUBLISH', i, v) "
-                   "end",
-                   "redis.call('SET', 'k', string.rep('x', 1e6)) local t = {} "
-                   "for i = 1, 60 do t[i] = 'k' end redis.call('MGET', unpack(t))",
-                   "local v, t = string.rep('x', 1e6), {} for i = 1, 60 do t[i] = v end return t"):
-        reply = cache.ask("EVAL", script, 0)
-        expect(isinstance(reply, resp.Error) and b"memory" in reply, "the error", script, reply)
+    """The smaller ones fit the leader if the clients of a follower have made the cache shrink."""
+    for megabytes, may_fit in (60, len(cache.cluster.servers) > 1), (140, False):
+        for script in scripts_that_need(megabytes):
+            reply = cache.ask("EVAL", script, 0)
+            expect(b"memory" in reply if isinstance(reply, resp.Error) else may_fit,
+                   "the error", script, reply)
     modest = "redis.call('SET', 'k', string.rep('x', 1e6)) return #redis.call('GET', 'k')"
     wait_until(lambda: cache.ask("EVAL", modest, 0) == MB, 30, "a modest script runs")
 

@@ -162,10 +162,10 @@ def full_memory_refuses_a_value_in_the_middle_and_is_free_again(env):
     for server in (cluster.wait_leader(), cluster.followers()[0]):
         with connect(server) as connection:
             answers = connection.pipeline([("SET", "k", TWO * 25), ("MULTI",), ("EXISTS", "k"),
-                                           ("EXEC",), ("RPUSH", "k", *[ONE[1:]] * 20)])
+                                           ("EXEC",), ("RPUSH", "k", *[ONE[1:]] * 64)])
             expect_error(answers[0], "OOM")
             expect_equal(answers[3], [0], "the key")
-            expect_error(answers[4], "ERR", "free memory")
+            expect_error(answers[4], "OOM", "free memory")
             expect_no_parts(connection)
             wait_until(lambda c=connection: c.ask("SET", "small", 1) == b"OK", 30, "writes go on")
 
@@ -176,11 +176,11 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
                          binary=release_of(env)).wait_leader()
     page, keys = ONE[:MIB // 2], ["k"] * 600000
     with connect(server) as connection:
-        def expect_at_fault(fitting, culprit, text):
+        def expect_at_fault(fitting, culprit, text, code="OOM"):
             small = [("SET", "k", 1), ("KV.FENCE", "k", 0)]
             replies = connection.pipeline(
                 [("MULTI",), *fitting, *small, culprit, *small, ("PING",), ("EXEC",)])
-            expect_error(replies.pop(len(fitting) + 3), "ERR", text)
+            expect_error(replies.pop(len(fitting) + 3), code, text)
             expect_error(replies.pop(), "EXECABORT", "previous errors")
             expect_equal(set(replies[1:]), {b"QUEUED"}, "the replies to the other commands")
 
@@ -191,9 +191,28 @@ def the_command_that_exceeds_a_limit_of_a_transaction_gets_the_error(env: Enviro
         expect_at_fault([most], ("RPUSH", "list", *[page] * (count // 2)), "keys and values")
         expect_at_fault([], ("RPUSH", "list", *[page] * count * 2), "free memory")
         connection.ask("CONFIG", "SET", "maxmemory", "2gb")
-        expect_at_fault([("INFO",)] * 1024, ("INFO",), "1024 administrative commands")
-        expect_at_fault([("MGET", *keys)], ("MGET", *keys), "1048576 commands or keys")
+        expect_at_fault([("INFO",)] * 1024, ("INFO",), "1024 administrative commands", "ERR")
+        expect_at_fault([("MGET", *keys)], ("MGET", *keys), "1048576 commands or keys", "ERR")
         expect_equal(connection.ask("DBSIZE"), 0, "keys")
+
+
+@case(timeout=120)
+def a_request_may_use_all_that_is_free_below_maxmemory(env: Environment) -> None:
+    cluster = env.cluster(arguments=["--maxmemory", "96mb"], binary=release_of(env))
+    page = ONE[:100000]
+    with connect(cluster.wait_settled()) as connection:
+        connection.pipeline([("SET", number, page) for number in range(400)])
+    for server in cluster.wait_leader(), cluster.followers()[0]:
+        with connect(server) as connection:
+            for requests in ([("EVAL", STORE, 1, "job", page * 250)],
+                             [("MULTI",), *[("RPUSH", "job", page)] * 250, ("EXEC",)]):
+                wait_until(lambda c=connection: int(c.ask(
+                    "CONFIG", "GET", "client-query-buffer-limit")[1]) > 30 * MIB, 20, "the limit")
+                replies = connection.pipeline([*requests, ("DEL", "job")])
+                expect_equal([one for one in replies if isinstance(one, resp.Error)], [], "errors")
+                expect_equal(replies[-1], 1, "the job was stored")
+            expect_error(connection.ask("EVAL", STORE, 1, "job", page * 600), "OOM")
+            expect_equal(connection.ask("SET", "small", 1), b"OK", "the next write")
 
 
 @case()

@@ -132,6 +132,29 @@ def a_slow_library_does_not_block_the_server(env: Environment) -> None:
         expect_equal(other.ask("FUNCTION", "LOAD", library_of("f", "")), b"f", "the next library")
 
 
+@case(timeout=120)
+def freeing_many_small_values_does_not_silence_the_server(env: Environment) -> None:
+    """CPU time does not depend on the machine's load."""
+    server = env.cluster(size=1, arguments=["--script-time-limit", "0"],
+                         binary=release_of(env)).wait_settled()
+
+    def cpu_seconds() -> float:
+        with open(f"/proc/{server.process.pid}/schedstat", encoding="ascii") as file:
+            return int(file.read().split()[0]) / 1e9
+
+    strings = "local t = {} for i = 1, 2e6 do t['k' .. i * 7919 % 2000003] = 'v' .. i end return 1"
+    with connect(server.client_address) as client, connect(server.client_address) as probe:
+        longest = 0.0
+        for request, wanted in (("EVAL", strings, 0), 1), (("MEMORY", "PURGE"), b"OK"):
+            client.send(resp.encode(*request))
+            while not select.select([client.socket], [], [], 0.005)[0]:
+                before = cpu_seconds()
+                probe.ask("PING")
+                longest = max(longest, cpu_seconds() - before)
+            expect_equal(client.receive(), wanted, "the reply")
+    expect(longest < 0.4, "the longest silence in seconds", longest)
+
+
 @case(timeout=60)
 def pairs_returns_a_large_array_in_order(env: Environment) -> None:
     script = "local t = {} for i = 300000, 1, -1 do t[i] = i end return (next(t))"

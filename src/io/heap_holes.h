@@ -1,0 +1,31 @@
+/*
+ * `ulimit` counts address space, so it also counts the holes that freed blocks leave in the heap,
+ * even after a trim. A hole can hold only blocks that are smaller than itself. To make it available
+ * for any block, this module allocates it and unmaps its pages. That must happen in the thread that
+ * has freed the blocks.
+ */
+#ifndef IO_HEAP_HOLES_H
+#define IO_HEAP_HOLES_H
+
+#include "io/io.h"
+
+/* Allocates blocks of this size until the holes run out, for some milliseconds at most. Returns a
+ * list in which each block begins with the address of the next one. The caller frees them. */
+void *heap_holes_take(size_t size);
+
+/* The holes whose pages are unmapped, oldest first. Zeroed: there are none. */
+struct unmapped_holes {
+    struct unmapped_hole *first;
+    struct unmapped_hole *last;
+    size_t count;
+};
+
+/* Frees about `wanted` bytes of address space if the heap has such holes, in a few milliseconds at
+ * most. Returns how many it has freed. It briefly takes a part of what the limit leaves. */
+uint64_t heap_holes_unmap(struct unmapped_holes *holes, uint64_t wanted,
+                          const struct io_memory_limit *limit);
+
+/* Gives the holes back to malloc. */
+void heap_holes_done(struct unmapped_holes *holes);
+
+#endif
