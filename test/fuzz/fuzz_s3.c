@@ -43,11 +43,17 @@ static void read_text(const char *text)
 
 static void read_credentials(struct slice input, const char *text)
 {
-    struct s3_config_file file = {.text = input};
-    while (s3_config_file_next(&file)) {
-        CHECK(s3_config_unquoted(s3_config_uncommented(file.entry.value)).size < input.size);
-    }
     struct buf words = {0};
+    for (unsigned mode = 0; mode < 4; mode++) {
+        struct s3_config_file file = {.text = input, .is_config = mode < 2, .is_lenient = mode % 2};
+        while (s3_config_file_next(&file)) {
+            if (file.entry.value.size > 0) {
+                CHECK(s3_config_join_lines(file.entry.value, true, &words) > 0);
+                CHECK(s3_config_unquoted(buf_slice(&words)).size < input.size);
+                buf_clear(&words);
+            }
+        }
+    }
     const size_t count = s3_config_split_command(text, &words);
     CHECK(count <= words.size && words.size <= input.size + 1);
     buf_done(&words);

@@ -46,6 +46,7 @@ def etag_of(body):
 
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    service = "s3"
 
     def log_message(self, *_):
         pass
@@ -64,7 +65,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         moment = self.headers["x-amz-date"]
         if abs(calendar.timegm(time.strptime(moment, "%Y%m%dT%H%M%SZ")) - time.time()) > 15 * 60:
             raise Refusal(403, "RequestTimeTooSkewed")
-        if (scope != "%s/%s/s3/aws4_request" % (moment[:8], bucket.region)
+        if (scope != "%s/%s/%s/aws4_request" % (moment[:8], bucket.region, self.service)
                 or names.split(";") != sorted(names.lower().split(";"))):
             raise Refusal(400, "AuthorizationHeaderMalformed")
         canonical = [self.command, encoded(path, "/"),
@@ -246,6 +247,7 @@ class Bucket(Service):
     def variables(self, **more):
         return {"AWS_ENDPOINT_URL": self.url, "AWS_ENDPOINT_URL_STS": self.url,
                 "AWS_ACCESS_KEY_ID": self.key_id, "AWS_SECRET_ACCESS_KEY": self.secret,
+                "AWS_CONFIG_FILE": "/dev/null", "AWS_SHARED_CREDENTIALS_FILE": "/dev/null",
                 "HTTPS_PROXY": "", "https_proxy": "", "NO_PROXY": "", "no_proxy": "", **more}
 
     def keys(self):

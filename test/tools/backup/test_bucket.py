@@ -204,9 +204,9 @@ def simultaneous_backups_do_not_delete_each_other(env: Environment) -> None:
     with Bucket() as bucket, ThreadPoolExecutor() as pool:
         both = threading.Barrier(2, timeout=20)
 
-        def keep_in_step(method: str, _: dict) -> None:
+        def keep_in_step(method: str, query: dict) -> None:
             """Both programs have uploaded before either lists, and read before either deletes."""
-            if method == "GET":
+            if method == "GET" and query.get("prefix") != "main/log/":
                 both.wait()
         bucket.on_request = keep_in_step
         texts = pool.map(lambda _: back_up(env, cluster, bucket.variables(), "--keep", "1", URL),
@@ -323,7 +323,7 @@ def regular_backups_outlast_an_outage_and_read_new_keys_from_the_file(env):
         write_file(path, "\ufeff[other]\r\naws_access_key_id = wrong\r\n[default]\r\n# mine\r\n"
                    "aws_access_key_id = %s\r\naws_secret_access_key=%s\r\n"
                    % (bucket.key_id, bucket.secret))
-        variables = {"AWS_ENDPOINT_URL": bucket.url, "AWS_SHARED_CREDENTIALS_FILE": path}
+        variables = bucket.variables(AWS_ACCESS_KEY_ID="", AWS_SHARED_CREDENTIALS_FILE=path)
         with RegularBackups(env, cluster, "--every", "1s", URL, variables=variables) as regular:
             regular.wait_for_more()
             usual, bucket.on_request = bucket.on_request, refuse

@@ -32,7 +32,9 @@ def back_up(env: Environment, cluster: Any, variables: dict[str, str], status: i
 
 
 def without_keys(bucket: Bucket, **more: str) -> dict[str, str]:
-    return bucket.variables(AWS_ACCESS_KEY_ID="", AWS_SECRET_ACCESS_KEY="", **more)
+    unset = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_CONFIG_FILE",
+             "AWS_SHARED_CREDENTIALS_FILE")
+    return bucket.variables(**{**dict.fromkeys(unset, ""), **more})
 
 
 def write_script(env: Environment, name: str, text: str) -> str:
@@ -77,7 +79,7 @@ def a_role_is_assumed_once_and_again_when_its_keys_are_rejected(env: Environment
     cluster = env.cluster(size=1)
     authority = Authority(env.folder)
     with Bucket() as bucket, TokenService(bucket, authority.sign("sts")) as sts:
-        path = write_file(os.path.join(env.folder, "token"), sts.token + "\n")
+        path = write_file(os.path.join(env.folder, "token"), sts.web_token + "\n")
         variables = without_keys(bucket, AWS_ENDPOINT_URL_STS=sts.url, AWS_CA_BUNDLE=authority.path,
                                  AWS_ROLE_ARN=ROLE, AWS_WEB_IDENTITY_TOKEN_FILE=path)
         sts.refusals = [Refusal(400, "IDPCommunicationError")]
@@ -87,8 +89,8 @@ def a_role_is_assumed_once_and_again_when_its_keys_are_rejected(env: Environment
 
         def expire(method: str, _query: dict[str, str]) -> None:
             if method == "PUT":
-                bucket.token, sts.token = "expired", "eyJ.rotated"
-                write_file(path, sts.token)
+                bucket.token, sts.web_token = "expired", "eyJ.rotated"
+                write_file(path, sts.web_token)
         bucket.on_done = expire
         back_up(env, cluster, variables)
         expect_equal((len(sts.sessions), len(bucket.keys())), (4, 1), "sessions and backups")
@@ -106,7 +108,7 @@ def a_role_is_assumed_once_and_again_when_its_keys_are_rejected(env: Environment
 def failures_of_a_role_name_the_remedy_and_never_the_token(env: Environment) -> None:
     cluster = env.cluster(size=1)
     with Bucket() as bucket, TokenService(bucket) as sts:
-        path = write_file(os.path.join(env.folder, "token"), sts.token)
+        path = write_file(os.path.join(env.folder, "token"), sts.web_token)
         old = write_file(os.path.join(env.folder, "old"), "eyJ.hidden")
         usual = without_keys(bucket, AWS_ENDPOINT_URL_STS=sts.url, AWS_ROLE_ARN=ROLE,
                              AWS_WEB_IDENTITY_TOKEN_FILE=path)

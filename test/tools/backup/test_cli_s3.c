@@ -15,8 +15,9 @@ static bool locate(struct s3_settings *settings, const char *endpoint, const cha
                    const char *style)
 {
     char error[512];
-    assert_int_equal(unsetenv("AWS_SHARED_CREDENTIALS_FILE"), 0);
-    assert_int_equal(unsetenv("AWS_CONFIG_FILE"), 0);
+    assert_int_equal(setenv("AWS_SHARED_CREDENTIALS_FILE", "/dev/null", 1), 0);
+    assert_int_equal(setenv("AWS_CONFIG_FILE", "/dev/null", 1), 0);
+    assert_int_equal(unsetenv("AWS_PROFILE"), 0);
     assert_int_equal(unsetenv("AWS_ENDPOINT_URL_S3"), 0);
     assert_int_equal(setenv("AWS_ACCESS_KEY_ID", "id", 1), 0);
     assert_int_equal(setenv("AWS_SECRET_ACCESS_KEY", "secret", 1), 0);

@@ -78,7 +78,7 @@ static int tear_down(void **state)
 static void open_bucket(struct s3 *s3)
 {
     *s3 = (struct s3){0};
-    assert_true(s3_settings_init(&s3->settings, "b", s3->error, sizeof s3->error));
+    assert_true(s3_settings_init(&s3->settings, "vault", s3->error, sizeof s3->error));
     s3->credentials = s3_credentials_new(&s3->settings);
 }
 
@@ -147,21 +147,89 @@ static void assert_setting(enum s3_setting setting, const char *expected)
     close_bucket(&s3);
 }
 
+static void assert_source(enum s3_source_field field, const char *expected)
+{
+    struct s3 s3;
+    open_bucket(&s3);
+    assert_non_null(s3.settings.identity.sources[0].values[field]);
+    assert_string_equal(s3.settings.identity.sources[0].values[field], expected);
+    close_bucket(&s3);
+}
+
 static void each_source_overrides_the_previous_one(void **state)
 {
     (void)state;
     write_file("config", FILE_KEYS);
-    assert_setting(S3_KEY_ID, "file");
+    assert_source(S3_KEY_ID, "file");
     write_file("config", FILE_KEYS "credential_process = \"a b\" 'c'");
-    assert_setting(S3_PROCESS, "\"a b\" 'c'");
-    set("AWS_ROLE_ARN", "role");
-    set("AWS_WEB_IDENTITY_TOKEN_FILE", "token");
-    assert_setting(S3_TOKEN_FILE, "token");
+    assert_source(S3_PROCESS, "\"a b\" 'c'");
     write_file("credentials", FILE_KEYS);
-    assert_setting(S3_SECRET, "a #b");
+    assert_source(S3_SECRET, "a #b");
+    set("AWS_ROLE_ARN", "pod");
+    set("AWS_WEB_IDENTITY_TOKEN_FILE", "token");
+    assert_source(S3_TOKEN_FILE, "token");
+    write_file("config", "[default]\nrole_arn = role\nsource_profile = default\n");
+    assert_source(S3_ROLE, "role");
     set("AWS_ACCESS_KEY_ID", "variable");
     set("AWS_SECRET_ACCESS_KEY", "s");
-    assert_setting(S3_KEY_ID, "variable");
+    assert_source(S3_KEY_ID, "variable");
+}
+
+static void encryption_applies_beside_variables_and_under_any_header(void **state)
+{
+    (void)state;
+    set("AWS_ACCESS_KEY_ID", "variable");
+    set("AWS_SECRET_ACCESS_KEY", "s");
+    set("AWS_PROFILE", "work");
+    write_file("config", "[profile work]\ns3_sse = aws:kms\n");
+    assert_setting(S3_ENCRYPTION, "aws:kms");
+    write_file("credentials", "[work]\n");
+    write_file("config", "[work]\ns3_sse = AES256\n");
+    assert_setting(S3_ENCRYPTION, "AES256");
+}
+
+/* test/accept/test_botocore.py reads this table. */
+static const struct {
+    const char *profile, *s3, *sts;
+} amazon_endpoints[] = {
+    {"region=eu-west-1", "vault.s3.eu-west-1.amazonaws.com", "sts.eu-west-1.amazonaws.com"},
+    {"region=cn-north-1", "vault.s3.cn-north-1.amazonaws.com.cn",
+     "sts.cn-north-1.amazonaws.com.cn"},
+    {"region=eusc-de-east-1", "vault.s3.eusc-de-east-1.amazonaws.eu",
+     "sts.eusc-de-east-1.amazonaws.eu"},
+    {"region=us-iso-east-1", "vault.s3.us-iso-east-1.c2s.ic.gov", "sts.us-iso-east-1.c2s.ic.gov"},
+    {"region=us-east-2\nuse_fips_endpoint=True", "vault.s3-fips.us-east-2.amazonaws.com",
+     "sts-fips.us-east-2.amazonaws.com"},
+    {"region=us-gov-west-1\nuse_fips_endpoint=true", "vault.s3-fips.us-gov-west-1.amazonaws.com",
+     "sts.us-gov-west-1.amazonaws.com"},
+    {"region=us-east-2\nuse_dualstack_endpoint=true", "vault.s3.dualstack.us-east-2.amazonaws.com",
+     "sts.us-east-2.api.aws"},
+    {"region=us-east-2\ns3=\n use_dualstack_endpoint=true",
+     "vault.s3.dualstack.us-east-2.amazonaws.com", "sts.us-east-2.amazonaws.com"},
+    {"region=us-east-2\ns3=\n use_accelerate_endpoint=true", "vault.s3-accelerate.amazonaws.com",
+     "sts.us-east-2.amazonaws.com"},
+    {"region=us-east-2\nuse_fips_endpoint=false\ns3=\n addressing_style=path",
+     "s3.us-east-2.amazonaws.com", "sts.us-east-2.amazonaws.com"},
+    {"region=us-east-2\nendpoint_url=http://a\nignore_configured_endpoint_urls=true",
+     "vault.s3.us-east-2.amazonaws.com", "sts.us-east-2.amazonaws.com"},
+};
+
+static void amazons_endpoints_follow_the_region_and_the_profile(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < sizeof amazon_endpoints / sizeof amazon_endpoints[0]; i++) {
+        char text[300];
+        (void)snprintf(text, sizeof text, FILE_KEYS "%s", amazon_endpoints[i].profile);
+        write_file("config", text);
+        struct s3 s3;
+        struct s3_settings sts;
+        open_bucket(&s3);
+        assert_true(s3_settings_init_sts(&sts, &s3.settings, s3.error, sizeof s3.error));
+        assert_string_equal(s3.settings.host, amazon_endpoints[i].s3);
+        assert_string_equal(sts.host, amazon_endpoints[i].sts);
+        s3_settings_done(&sts);
+        close_bucket(&s3);
+    }
 }
 
 static void assert_sts(const char *address)
@@ -241,6 +309,8 @@ int main(void)
         TEST(temporary_keys_are_renewed_early_and_outlast_a_failed_renewal),
         TEST(a_rotated_file_is_noticed_and_an_incomplete_one_is_ignored),
         TEST(each_source_overrides_the_previous_one),
+        TEST(encryption_applies_beside_variables_and_under_any_header),
+        TEST(amazons_endpoints_follow_the_region_and_the_profile),
         TEST(sts_is_regional_unless_an_endpoint_is_set),
         TEST(an_expiration_may_have_a_fraction_and_an_offset),
         TEST(a_program_that_hangs_is_killed),

@@ -26,43 +26,82 @@ static bool skip_word(struct slice *text, const char *word)
     return true;
 }
 
-static void read_section(struct s3_config_entry *entry, struct slice line)
+static void read_header(struct s3_config_file *file, struct slice line)
 {
-    struct slice name = s3_config_trimmed(slice_of(line.data + 1, find(line, "]") - 1));
-    const bool is_services = skip_word(&name, "services");
-    if (!is_services) {
-        (void)skip_word(&name, "profile");
+    const struct slice header = slice_of(line.data + 1, find(line, "]") - 1);
+    struct s3_config_entry *entry = &file->entry;
+    *entry =
+        (struct s3_config_entry){.kind = S3_SECTION_PROFILE, .header = header, .section = header};
+    if (slice_equal(header, slice_of_string("DEFAULT"))) {
+        entry->kind = S3_SECTION_DEFAULTS;
+        return;
     }
-    *entry = (struct s3_config_entry){
-        .kind = slice_of_string(is_services ? "services" : "profile"),
-        .section = s3_config_unquoted(name),
-    };
+    if (!file->is_lenient &&
+        (!file->is_config || slice_equal(header, slice_of_string("default")))) {
+        return;
+    }
+    struct slice name = file->is_lenient ? s3_config_trimmed(header) : header;
+    const bool is_services = skip_word(&name, "services");
+    const bool has_kind = is_services || skip_word(&name, "profile");
+    entry->section = s3_config_unquoted(name);
+    const bool is_one_word = entry->section.size < name.size || find(name, " \t") == name.size;
+    entry->kind = !file->is_lenient && !(has_kind && is_one_word) ? S3_SECTION_OTHER
+                  : is_services                                   ? S3_SECTION_SERVICES
+                                                                  : S3_SECTION_PROFILE;
+}
+
+/* Removes lines from the text until one is neither empty nor a comment. Returns that one, trimmed;
+ * at the end, an empty one. */
+static struct slice next_line(struct slice *text, size_t *ret_indent)
+{
+    while (text->size > 0) {
+        const struct slice raw = slice_of(text->data, find(*text, "\r\n"));
+        const struct slice line = s3_config_trimmed(raw);
+        *text = after(*text, raw.size + (raw.size < text->size ? 1 : 0));
+        if (line.size > 0 && line.data[0] != '#' && line.data[0] != ';') {
+            *ret_indent = (size_t)(line.data - raw.data);
+            return line;
+        }
+    }
+    *ret_indent = 0;
+    return *text;
+}
+
+/* Extends the value over the lines that are indented further than its name. */
+static void continue_value(struct s3_config_file *file, size_t name_indent)
+{
+    struct slice *value = &file->entry.value;
+    struct slice rest = file->text;
+    size_t indent;
+    for (struct slice line = next_line(&rest, &indent); indent > name_indent;
+         line = next_line(&rest, &indent)) {
+        value->size = (size_t)(slice_end(line) - value->data);
+        file->text = rest;
+    }
 }
 
 bool s3_config_file_next(struct s3_config_file *file)
 {
     struct s3_config_entry *entry = &file->entry;
-    while (file->text.size > 0) {
-        const struct slice raw = slice_of(file->text.data, find(file->text, "\r\n"));
-        file->text = after(file->text, raw.size + (raw.size < file->text.size ? 1 : 0));
-        struct slice line = s3_config_trimmed(raw);
-        if (line.size == 0 || line.data[0] == '#' || line.data[0] == ';') {
-            continue;
-        }
+    size_t indent;
+    for (struct slice line; (line = next_line(&file->text, &indent)).size > 0;) {
         if (line.data[0] == '[') {
-            read_section(entry, line);
-            continue;
+            read_header(file, line);
+            return true;
         }
-        const size_t indent = (size_t)(line.data - raw.data);
         (void)skip_word(&line, "export");
-        const size_t equals = find(line, "=");
-        if (equals == line.size) {
+        const size_t delimiter = find(line, "=:");
+        if (delimiter == line.size) {
             continue;
         }
         entry->block.size = indent > file->block_indent ? entry->block.size : 0;
-        entry->name = s3_config_trimmed(slice_of(line.data, equals));
-        entry->value = s3_config_trimmed(after(line, equals + 1));
+        entry->name = s3_config_trimmed(slice_of(line.data, delimiter));
+        entry->value = s3_config_trimmed(after(line, delimiter + 1));
         if (entry->value.size > 0) {
+            if (entry->block.size == 0 &&
+                (!file->is_lenient || slice_is_word(entry->name, "credential_process"))) {
+                continue_value(file, indent);
+            }
             return true;
         }
         if (entry->block.size == 0) {
@@ -71,6 +110,19 @@ bool s3_config_file_next(struct s3_config_file *file)
         }
     }
     return false;
+}
+
+size_t s3_config_join_lines(struct slice value, bool uncomments, struct buf *out)
+{
+    /* The first line is no comment, even if it begins with #. */
+    struct slice line = slice_of(value.data, find(value, "\r\n"));
+    value = after(value, line.size);
+    size_t count = 0;
+    for (size_t indent; line.size > 0; line = next_line(&value, &indent)) {
+        buf_print(out, "%s", count++ == 0 ? "" : " ");
+        buf_append_slice(out, uncomments ? s3_config_uncommented(line) : s3_config_trimmed(line));
+    }
+    return count;
 }
 
 /* ---- values ---- */

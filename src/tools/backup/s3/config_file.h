@@ -1,35 +1,55 @@
-/* Parses the format of AWS's config and credentials files, and of files that set variables. Pure.
+/*
+ * Parses AWS's config and credentials files as the AWS CLI does, and files that set variables.
+ * Pure.
+ *
+ *     [profile section]
+ *     name = value
+ *       that continues on an indented line
+ *     name: value
+ *     block =
+ *       name = value
+ *
+ * The lenient reading is for files that only kvapp has ever read. There, "profile" is optional in a
+ * header of either file, and only a credential_process continues on the next line.
  */
 #ifndef TOOLS_BACKUP_S3_CONFIG_FILE_H
 #define TOOLS_BACKUP_S3_CONFIG_FILE_H
 
 #include "base/bytes.h"
 
-/*
- *     [kind section]
- *     name = value
- *     block =
- *       name = value
- *
- * The slices point into the text. Those that do not apply are empty.
- */
+enum s3_section_kind {
+    S3_SECTION_NONE, /* before the first header */
+    S3_SECTION_PROFILE,
+    S3_SECTION_SERVICES,
+    S3_SECTION_DEFAULTS, /* [DEFAULT] */
+    S3_SECTION_OTHER,
+};
+
+/* An assignment, or a header. The slices point into the text. Those that do not apply are empty. */
 struct s3_config_entry {
-    struct slice kind; /* "profile" or "services" */
+    enum s3_section_kind kind;
+    struct slice header; /* between the brackets */
     struct slice section;
     struct slice block;
     struct slice name;
-    struct slice value; /* with its quotes and any trailing comment */
+    struct slice value; /* with its quotes, comments and line breaks */
 };
 
-/* The caller sets `text`, and leaves the rest zero. */
+/* The caller sets the first three fields, and leaves the rest zero. */
 struct s3_config_file {
     struct slice text; /* the lines that have not been read */
+    bool is_config;    /* Otherwise it is a credentials file. */
+    bool is_lenient;
     struct s3_config_entry entry;
     size_t block_indent;
 };
 
-/* Reads the next assignment into file->entry. Returns false at the end. */
+/* Reads the next entry into file->entry. Returns false at the end. */
 bool s3_config_file_next(struct s3_config_file *file);
+
+/* Appends the lines of a value, separated by spaces, without those that are comments. With
+ * `uncomments`, also removes the comment at the end of each. Returns their number. */
+size_t s3_config_join_lines(struct slice value, bool uncomments, struct buf *out);
 
 /* These remove whitespace at both ends, and also: nothing; enclosing quotes; a trailing comment. */
 struct slice s3_config_trimmed(struct slice text);

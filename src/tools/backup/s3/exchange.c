@@ -87,7 +87,7 @@ static void put_head(const struct attempt *attempt, const struct s3_checksums *s
 {
     const struct s3_request *request = attempt->request;
     const struct s3_settings *settings = &attempt->s3->settings;
-    if (settings->is_for_sts) {
+    if (request->keys->id == NULL) {
         s3_put_form_head(settings, &request->target, out);
     } else {
         s3_signature_put_head(settings, request->keys, &request->target, sums, time(NULL), out);

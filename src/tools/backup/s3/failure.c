@@ -79,6 +79,16 @@ static const struct refusal sts_refusals[] = {
     {0},
 };
 
+/* For AssumeRole, these come first. */
+static const struct refusal role_refusals[] = {
+    {"AccessDenied", S3_REFUSED,
+     "check role_arn and external_id, and that the role's trust policy allows source_profile"},
+    {"Token", S3_REFUSED, "check the keys of source_profile"},
+    {"SignatureDoesNotMatch", S3_REFUSED, "check the keys of source_profile"},
+    {"ValidationError", S3_REFUSED, "check role_arn, role_session_name and duration_seconds"},
+    {0},
+};
+
 static const struct refusal refusals[] = {
     {"NoSuchBucket", S3_REFUSED, "create the bucket first"},
     {"NoSuchKey", S3_MISSING, NULL},
@@ -131,9 +141,11 @@ static struct refusal refusal_by_status(unsigned status, const char *code, const
     };
 }
 
-static struct refusal refusal_of_sts(unsigned status, const char *code)
+static struct refusal refusal_of_sts(const struct s3_request *request, const char *code)
 {
-    const struct refusal *known = find(sts_refusals, code);
+    const unsigned status = request->response.status;
+    const struct refusal *known = request->keys->id == NULL ? NULL : find(role_refusals, code);
+    known = known != NULL ? known : find(sts_refusals, code);
     return known != NULL ? *known : refusal_by_status(status, code, "check AWS_ENDPOINT_URL_STS");
 }
 
@@ -169,7 +181,7 @@ static struct refusal refusal_of_s3(const struct s3 *s3, struct s3_request *requ
     const struct refusal *known = find(key_refusals, code);
     if (known != NULL) {
         request->has_bad_keys = true;
-        char *const *values = s3->settings.values;
+        char *const *values = s3->settings.identity.sources[0].values;
         return (struct refusal){
             .failure = known->failure,
             .remedy = values[S3_PROCESS] != NULL ? "check the keys that credential_process prints"
@@ -219,7 +231,7 @@ void s3_fail_by_response(struct s3 *s3, struct s3_request *request)
     char *message = text_in(request, "Message");
     char *region = request->response.region;
     const struct refusal refusal = s3->settings.is_for_sts
-                                       ? refusal_of_sts(request->response.status, code)
+                                       ? refusal_of_sts(request, code)
                                        : refusal_of_s3(s3, request, code, message);
     char remedy[192] = "";
     s3->retry_after_s = http_response_retry_after_s(&request->response, time(NULL));

@@ -114,7 +114,7 @@ bool s3_request_run(struct s3 *s3, struct s3_request *request)
         }
         if (request->has_bad_keys) {
             /* They may have been revoked or rotated, or have expired by the server's clock. */
-            s3_credentials_discard(s3->credentials);
+            s3_credentials_discard(s3);
             has_new_keys = true;
         } else if (s3->failure == S3_PASSING && back_off(s3, request)) {
             request->retries++;

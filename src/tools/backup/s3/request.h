@@ -20,7 +20,8 @@ struct s3_request {
     bool only_creates;  /* fails with S3_EXISTS if the object exists, on servers that support it */
     const char *result; /* the XML element that a successful response has; NULL: none */
 
-    /* What signs the request, and what messages must hide. The caller sets it only for STS. */
+    /* What signs the request, and what messages must hide. The caller sets it only for STS, where
+     * keys without an id sign nothing. */
     const struct s3_keys *keys;
     bool has_bad_keys; /* The server has rejected them. */
     unsigned retries;  /* after transient failures, since a download last advanced */

@@ -8,7 +8,7 @@
  * instance role credentials are not supported.
  *
  * A `struct s3` may live for any time, since it renews its credentials. It belongs to one thread
- * at a time, and shares nothing with other ones.
+ * at a time, and shares only its keys with other ones.
  */
 #ifndef TOOLS_BACKUP_S3_S3_H
 #define TOOLS_BACKUP_S3_S3_H

@@ -60,6 +60,12 @@ static bool check_values(const struct s3_settings *settings, char *error, size_t
         return EXPLAINED(false, error, error_size,
                          "AWS_S3_ADDRESSING_STYLE must be auto, path or virtual");
     }
+    if (settings->values[S3_ACCELERATE] != NULL && settings->values[S3_ENDPOINT] == NULL &&
+        (settings->values[S3_FIPS] != NULL || has_style(settings, "path"))) {
+        return EXPLAINED(false, error, error_size,
+                         "use_accelerate_endpoint cannot be combined with use_fips_endpoint or "
+                         "addressing_style = path");
+    }
     return consists_of(settings->values[S3_REGION], NAME_BYTES) ||
            EXPLAINED(false, error, error_size,
                      "AWS_REGION must be a region name, such as eu-central-1");
@@ -125,23 +131,59 @@ bool s3_settings_try_virtual_host(struct s3_settings *settings)
 static bool wants_virtual_host(const struct s3_settings *settings, const char *bucket)
 {
     return has_style(settings, "virtual") ||
+           (settings->values[S3_ACCELERATE] != NULL && settings->values[S3_ENDPOINT] == NULL) ||
            (has_style(settings, "auto") && settings->values[S3_ENDPOINT] == NULL &&
             consists_of(bucket, "abcdefghijklmnopqrstuvwxyz0123456789-"));
+}
+
+static void write_amazon_url(const struct s3_settings *settings, struct buf *url)
+{
+    static const struct partition {
+        const char *regions; /* their prefix */
+        const char *domain;
+        const char *dualstack_domain; /* S3 does not use it. */
+    } partitions[] = {
+        {"cn-", "amazonaws.com.cn", "api.amazonwebservices.com.cn"},
+        {"eusc-", "amazonaws.eu", "api.amazonwebservices.eu"},
+        {"us-iso-", "c2s.ic.gov", "api.aws.ic.gov"},
+        {"us-isob-", "sc2s.sgov.gov", "api.aws.scloud"},
+        {"us-isof-", "csp.hci.ic.gov", "api.aws.hci.ic.gov"},
+        {"eu-isoe-", "cloud.adc-e.uk", "api.cloud-aws.adc-e.uk"},
+        {"", "amazonaws.com", "api.aws"},
+    };
+    char *const *values = settings->values;
+    const struct slice region = slice_of_string(values[S3_REGION]);
+    const struct partition *partition = partitions;
+    while (!slice_has_prefix(region, slice_of_string(partition->regions))) {
+        partition++;
+    }
+    const bool is_dual = values[S3_DUALSTACK] != NULL;
+    const char *fips = values[S3_FIPS] != NULL ? "-fips" : "";
+    if (settings->is_for_sts) {
+        /* GovCloud's ordinary endpoints of STS are those for FIPS. */
+        const bool is_usual = !is_dual && slice_has_prefix(region, slice_of_string("us-gov-"));
+        buf_print(url, "https://sts%s.%s.%s", is_usual ? "" : fips, values[S3_REGION],
+                  is_dual ? partition->dualstack_domain : partition->domain);
+    } else if (values[S3_ACCELERATE] != NULL) {
+        buf_print(url, "https://s3-accelerate%s.%s", is_dual ? ".dualstack" : "",
+                  partition->domain);
+    } else {
+        buf_print(url, "https://s3%s%s.%s.%s", fips, is_dual ? ".dualstack" : "", values[S3_REGION],
+                  partition->domain);
+    }
 }
 
 /* Writes the URL of the server, and then the bucket unless it is NULL. */
 static void write_url(const struct s3_settings *settings, const char *bucket, struct buf *url)
 {
     const char *endpoint = settings->values[S3_ENDPOINT];
-    const char *region = settings->values[S3_REGION];
-    const char *domain = strncmp(region, "cn-", 3) == 0 ? "amazonaws.com.cn" : "amazonaws.com";
     if (endpoint != NULL) {
         buf_print(url, "%s%s", strstr(endpoint, "://") == NULL ? "https://" : "", endpoint);
         if (url->data[url->size - 1] == '/' && url->data[url->size - 2] != '/') {
             url->size--;
         }
     } else {
-        buf_print(url, "https://%s.%s.%s", settings->is_for_sts ? "sts" : "s3", region, domain);
+        write_amazon_url(settings, url);
     }
     if (bucket != NULL) {
         buf_print(url, "/%s", bucket);
@@ -225,7 +267,7 @@ bool s3_settings_init(struct s3_settings *settings, const char *bucket, char *er
                       size_t error_size)
 {
     *settings = (struct s3_settings){0};
-    if (!s3_profile_read(settings->values, false, error, error_size)) {
+    if (!s3_profile_read(settings->values, &settings->identity, false, error, error_size)) {
         return false;
     }
     set_default(settings, S3_REGION, "us-east-1");
@@ -246,11 +288,13 @@ bool s3_settings_init_sts(struct s3_settings *sts, const struct s3_settings *buc
     *sts = (struct s3_settings){.is_for_sts = true};
     set_default(sts, S3_REGION, bucket->values[S3_REGION]);
     set_default(sts, S3_ENDPOINT, bucket->values[S3_STS_ENDPOINT]);
+    set_default(sts, S3_FIPS, bucket->values[S3_FIPS]);
+    set_default(sts, S3_DUALSTACK, bucket->values[S3_STS_DUALSTACK]);
     return find_server(sts, NULL, error, error_size) && find_proxy(sts, error, error_size);
 }
 
 void s3_settings_done(struct s3_settings *settings)
 {
-    s3_profile_done(settings->values);
+    s3_profile_done(settings->values, &settings->identity);
     free(settings->root);
 }

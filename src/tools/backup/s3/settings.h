@@ -7,6 +7,7 @@
 
 struct s3_settings {
     char *values[S3_SETTING_COUNT]; /* NULL: not set. There always is a region. */
+    struct s3_identity identity;
     bool is_for_sts;
     bool uses_tls;
     char host[ADDRESS_SIZE_MAX];      /* without port and brackets */

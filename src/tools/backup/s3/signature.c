@@ -1,6 +1,6 @@
 /*
  *     canonical request ──SHA-256──► text to sign ──HMAC──► signature
- *     secret ──HMAC with day, region, "s3" and "aws4_request", one after the other──► its key
+ *     secret ──HMAC with day, region, service and "aws4_request", one after the other──► its key
  */
 #include "tools/backup/s3/signature.h"
 
@@ -10,6 +10,8 @@
 #include <openssl/hmac.h>
 #include <openssl/sha.h>
 #include <stdio.h>
+
+#define FORM_TYPE "application/x-www-form-urlencoded"
 
 enum { HEX_SIZE = 2 * S3_SHA256_SIZE + 1, DAY_SIZE = 8 /* of 20261222T130000Z */ };
 
@@ -64,8 +66,7 @@ void s3_put_form_head(const struct s3_settings *settings, const struct s3_target
                       struct buf *out)
 {
     put_request_line(settings, target, out);
-    buf_print(out, "host: %s\r\ncontent-type: application/x-www-form-urlencoded\r\n",
-              settings->authority);
+    buf_print(out, "host: %s\r\ncontent-type: " FORM_TYPE "\r\n", settings->authority);
 }
 
 /* Replaces the key by the HMAC of the text. */
@@ -85,22 +86,23 @@ static void put_authorization(const struct s3_settings *settings, const struct s
                               struct buf *out)
 {
     const char *region = settings->values[S3_REGION];
+    const char *service = settings->is_for_sts ? "sts" : "s3";
     uint8_t hash[S3_SHA256_SIZE];
     char hex[HEX_SIZE];
     struct buf text = {0};
     struct buf key = {0};
-    buf_print(&text, "AWS4-HMAC-SHA256\n%s\n%.*s/%s/s3/aws4_request\n%s", moment, DAY_SIZE, moment,
-              region, hex_of(SHA256(canonical.data, canonical.size, hash), hex));
+    buf_print(&text, "AWS4-HMAC-SHA256\n%s\n%.*s/%s/%s/aws4_request\n%s", moment, DAY_SIZE, moment,
+              region, service, hex_of(SHA256(canonical.data, canonical.size, hash), hex));
     buf_print(&key, "AWS4%s", keys->secret);
     mix(&key, slice_of(moment, DAY_SIZE));
     mix(&key, slice_of_string(region));
-    mix(&key, slice_of_string("s3"));
+    mix(&key, slice_of_string(service));
     mix(&key, slice_of_string("aws4_request"));
     mix(&key, buf_slice(&text));
     buf_print(out,
-              "AWS4-HMAC-SHA256 Credential=%s/%.*s/%s/s3/aws4_request, SignedHeaders=%s, "
+              "AWS4-HMAC-SHA256 Credential=%s/%.*s/%s/%s/aws4_request, SignedHeaders=%s, "
               "Signature=%s",
-              keys->id, DAY_SIZE, moment, region, names, hex_of(key.data, hex));
+              keys->id, DAY_SIZE, moment, region, service, names, hex_of(key.data, hex));
     buf_done(&key);
     buf_done(&text);
 }
@@ -116,6 +118,7 @@ void s3_signature_put_head(const struct s3_settings *settings, const struct s3_k
     /* Sorted by name. A header without a value is not sent. */
     const struct s3_parameter headers[] = {
         {"content-md5", sums->md5[0] == '\0' ? NULL : sums->md5},
+        {"content-type", settings->is_for_sts ? FORM_TYPE : NULL},
         {"host", settings->authority},
         {"x-amz-content-sha256", hex_of(sums->sha256, body)},
         {"x-amz-date", moment},

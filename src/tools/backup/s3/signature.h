@@ -1,4 +1,5 @@
-/* The head of a request to S3, signed by AWS Signature Version 4. Pure: the caller has the time. */
+/* The head of a request to S3 or STS, signed by AWS Signature Version 4. Pure: the caller has the
+ * time. */
 #ifndef TOOLS_BACKUP_S3_SIGNATURE_H
 #define TOOLS_BACKUP_S3_SIGNATURE_H
 

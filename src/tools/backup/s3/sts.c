@@ -1,8 +1,10 @@
-#include "tools/backup/s3/web_identity.h"
+#include "tools/backup/s3/sts.h"
 
 #include "io/tls.h"
 #include "tools/backup/s3/config_file.h"
 #include "tools/backup/s3/failure.h"
+
+#include <stdio.h>
 
 enum { TOKEN_SIZE_MAX = 20000 /* the limit of STS */ };
 
@@ -10,7 +12,7 @@ enum { TOKEN_SIZE_MAX = 20000 /* the limit of STS */ };
 static bool read_token(struct s3 *s3, const char *path, struct buf *out)
 {
     struct buf text = {0};
-    const char *cause = s3_profile_read_text(path, &text);
+    const char *cause = s3_files_read_text(path, &text);
     const struct slice token = s3_config_trimmed(buf_slice(&text));
     if (cause == NULL && (token.size == 0 || token.size > TOKEN_SIZE_MAX)) {
         cause = token.size == 0 ? "it is empty" : "it is too large for a token";
@@ -24,33 +26,43 @@ static bool read_token(struct s3 *s3, const char *path, struct buf *out)
                    strncmp(path, "eyJ", 3) == 0 ? "the file" : path, cause);
 }
 
-static void put_form(char *const *source, const char *token, struct buf *out)
+static void put_field(const char *name, const char *value, struct buf *out)
 {
-    buf_print(out, "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn=");
-    s3_put_encoded(source[S3_ROLE], out);
-    buf_print(out, "&WebIdentityToken=");
-    s3_put_encoded(token, out);
-    buf_print(out, "&RoleSessionName=");
-    if (source[S3_SESSION_NAME] != NULL) {
-        s3_put_encoded(source[S3_SESSION_NAME], out);
-    } else {
-        buf_print(out, "kvapp-%lld", (long long)time(NULL));
+    if (value != NULL) {
+        buf_print(out, "&%s=", name);
+        s3_put_encoded(value, out);
     }
 }
 
-static bool ask(struct s3 *sts, char *const *source, struct s3_keys *ret_keys)
+/* `token` is NULL for AssumeRole. */
+static void put_form(char *const *source, const char *token, struct buf *out)
+{
+    char session[32];
+    (void)snprintf(session, sizeof session, "kvapp-%lld", (long long)time(NULL));
+    buf_print(out, "Action=AssumeRole%s&Version=2011-06-15",
+              token == NULL ? "" : "WithWebIdentity");
+    put_field("RoleArn", source[S3_ROLE], out);
+    put_field("WebIdentityToken", token, out);
+    put_field("RoleSessionName",
+              source[S3_SESSION_NAME] != NULL ? source[S3_SESSION_NAME] : session, out);
+    put_field("ExternalId", source[S3_EXTERNAL_ID], out);
+    put_field("DurationSeconds", source[S3_DURATION], out);
+}
+
+static bool ask(struct s3 *sts, char *const *source, const struct s3_keys *signer,
+                struct s3_keys *ret_keys)
 {
     struct buf token = {0};
     struct buf form = {0};
-    bool has_keys = read_token(sts, source[S3_TOKEN_FILE], &token);
+    bool has_keys = signer != NULL || read_token(sts, source[S3_TOKEN_FILE], &token);
     if (has_keys) {
         put_form(source, (const char *)token.data, &form);
         const struct s3_keys hidden = {.token = (char *)token.data};
         struct s3_request request = {
             .target.method = "POST",
-            .keys = &hidden,
+            .keys = signer != NULL ? signer : &hidden,
             .text = buf_slice(&form),
-            .result = "AssumeRoleWithWebIdentityResponse",
+            .result = signer != NULL ? "AssumeRoleResponse" : "AssumeRoleWithWebIdentityResponse",
         };
         has_keys = s3_request_run(sts, &request);
         const char *mistake =
@@ -67,8 +79,8 @@ static bool ask(struct s3 *sts, char *const *source, struct s3_keys *ret_keys)
     return has_keys;
 }
 
-bool s3_web_identity_assume(struct s3 *s3, char *const source[S3_SETTING_COUNT],
-                            struct s3_keys *ret_keys)
+bool s3_sts_assume(struct s3 *s3, const struct s3_source *source, const struct s3_keys *signer,
+                   struct s3_keys *ret_keys)
 {
     /* STS has the same transport, retries and error format as S3. */
     struct s3 sts = {.interrupted = s3->interrupted, .failure = S3_REFUSED, .io = s3->io};
@@ -77,7 +89,7 @@ bool s3_web_identity_assume(struct s3 *s3, char *const source[S3_SETTING_COUNT],
         s3_settings_init_sts(&sts.settings, &s3->settings, sts.error, sizeof sts.error) &&
         (!sts.settings.uses_tls ||
          io_tls_new(s3->io, &options, sts.error, sizeof sts.error, &sts.tls) == 0) &&
-        ask(&sts, source, ret_keys);
+        ask(&sts, source->values, signer, ret_keys);
     io_tls_free(sts.tls);
     s3_settings_done(&sts.settings);
     s3->retry_after_s = sts.retry_after_s;
