@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 2b5e35fe3404a868782402284c35cecc57bd9f45b2652e1b005b96a5da5abda3
+# Checksum of the chart: 8f7401566c1dd12ccd94f348e4b90fefe9d9141c5d43af14b92d0cfa50730c17
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

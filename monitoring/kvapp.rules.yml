@@ -292,6 +292,18 @@ groups:
             restorable range. Start the backup job, or check its output for errors.
           runbook: docs/MONITORING.md#log-archive
 
+      - alert: KvappArchiveDamaged
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="archive_damaged"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: The log archive of cluster {{ $labels.cluster }} has missing or damaged files
+          description: >-
+            Some moments may no longer be restorable. `kvapp client health` names a file, and
+            `kvapp verify` lists the damage and the remaining ranges.
+          runbook: docs/MONITORING.md#log-archive
+
       - alert: KvappCertificateEnds
         # A one-day certificate always expires soon. The server knows whether it is overdue for
         # renewal: in the last quarter of its lifetime.

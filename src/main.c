@@ -41,6 +41,7 @@ static const struct backup_functions backup_functions = {
     .verify = backup_verify,
     .read = backup_read_facts,
     .archive = archive_run,
+    .find_archived = archive_find_position,
 };
 
 static const char *const version_note = KVAPP_TINY ? " with tiny limits, for tests only" : "";

@@ -188,7 +188,8 @@ const struct subcommand subcommand_table[] = {
             "directory, it also shows the identity of the server, its term and vote, its "
             "snapshots\n"
             "and its log, and verifies the checksums of everything it reads. The server may be\n"
-            "running, since inspect changes nothing.\n"
+            "running, since inspect changes nothing. For an archive, it reads all files, warns\n"
+            "about damage, and lists only what the intact files can restore.\n"
             "\n"
             "With --key, --pattern, --command, --since or --until, it lists the committed writes\n"
             "that match all of these, and suggests the next command:\n"
@@ -196,22 +197,24 @@ const struct subcommand subcommand_table[] = {
             "    kvapp inspect data --command flush\n"
             "    kvapp inspect s3://backups/kvapp --key user:42 --since '2h ago'\n"
             "\n"
-            "Exit status: 0 everything that was read is intact; 1 something is damaged; 2 usage\n"
-            "error, PLACE cannot be read, or the output could not be written.\n",
+            "Exit status: 0 success; 1 the data directory is damaged, or a search is incomplete\n"
+            "because of a gap; 2 usage error, PLACE cannot be read, or the output could not be\n"
+            "written.\n",
         .takes_arguments = true,
     },
     {
         .owner = OWNER_VERIFY,
         .name = "verify",
         .usage = " DIR|FILE",
-        .summary = "check a server's data directory or a backup for corruption",
+        .summary = "check a server's data directory, a backup or an archive",
         .about =
             "Reads all files of a data directory and checks every checksum and the order of the\n"
             "entries. For each corruption, it reports what a server would do at startup.\n"
             "The server may be running, since verify changes nothing. FILE is a backup; - stands\n"
             "for standard input, and s3://BUCKET/PREFIX[/FILE] for one in a bucket, as in "
             "restore.\n"
-            "In a directory of backups, it checks the newest one.\n"
+            "In a directory of backups, it checks the newest one. In an archive, it checks every\n"
+            "backup and log object, and lists what can be restored.\n"
             "With --apply, it also loads the data into memory and applies the log, as a server "
             "would.\n"
             "\n"
@@ -234,7 +237,8 @@ const struct subcommand subcommand_table[] = {
             "interrupted, run it again.\n"
             "\n"
             "s3://BUCKET/PREFIX/FILE is a backup in a bucket; without FILE, the newest one there.\n"
-            "Given a directory of scheduled backups, restore also uses the newest one.\n"
+            "Given a directory of scheduled backups, restore also uses the newest one. It does\n"
+            "not apply an archived log, but prints the `kvapp rewind` command that does.\n"
             "\"kvapp client backup --help\" lists the environment variables for S3.\n"
             "\n"
             "Exit status: 0 success; 1 failure; 2 usage error.\n",
@@ -275,6 +279,7 @@ const struct subcommand subcommand_table[] = {
             "\n"
             "    kvapp rewind data --to-time '10m ago' --output before.backup\n"
             "    kvapp rewind s3://backups/kvapp --to-revision 4711 --output before.backup\n"
+            "    kvapp rewind /var/backups/kvapp --to-end --output end.backup\n"
             "\n"
             "A time has one of these formats. Without a zone it is local time, and without a date\n"
             "it is within the last 24 hours:\n"

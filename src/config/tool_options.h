@@ -95,7 +95,7 @@ OPTION(EVERY, "every", OPTION_MS, "TIME", OWNER_BACKUP,
 OPTION(KEEP, "keep", OPTION_U64, "N", OWNER_BACKUP,
     RANGE(1, INT64_MAX),
     .help = "Write the backup to the directory or bucket, and keep only the newest N backups "
-            "there. Other files are not deleted.")
+            "there. Other files are not deleted, nor backups that another job keeps.")
 
 OPTION(LOG_EVERY, "log-every", OPTION_MS, "TIME", OWNER_BACKUP,
     RANGE(0, 3600 * 1000),
@@ -355,6 +355,9 @@ OPTION(TO_REVISION, "to-revision", OPTION_U64, "N", OWNER_REWIND | OWNER_UNDO,
 OPTION(TO_ETCD_REVISION, "to-etcd-revision", OPTION_U64, "N", OWNER_REWIND | OWNER_UNDO,
     RANGE(1, INT64_MAX),
     .help = "Include the writes up to this revision of the etcd keyspace, as etcdctl shows it.")
+
+OPTION(TO_END, "to-end", OPTION_FLAG, NULL, OWNER_REWIND,
+    .help = "Include all writes, up to the end of the newest restorable range.")
 
 OPTION(OUTPUT, "output", OPTION_PATH, "FILE", OWNER_REWIND,
     .help = "The new backup file; - stands for standard output.")

@@ -13,11 +13,13 @@
 
 enum {
     ARCHIVE_MAGIC = 0x6c61564b,
-    ARCHIVE_VERSION = 1,
+    FIRST_VERSION = 1,
+    CLOCK_VERSION = 2, /* adds clock_ms */
+    LEVEL_CLOCK_VERSION = 10,
     AT_MAGIC = 8,
     AT_VERSION = 12,
     AT_FIELDS = 16,
-    FIELDS_SIZE = 8 * (14 + 2 * MEMBERS_MAX),
+    FIELDS_SIZE = 8 * (15 + 2 * MEMBERS_MAX),
     /* A chunk ends before the entry that would exceed this, so it fits the CPU's cache. */
     CHUNK_SIZE = LIMIT(256 * 1024, 1024),
 };
@@ -50,9 +52,15 @@ static void header_fields(struct codec *codec, struct archive_header *header)
         codec_u64(codec, &header->members[i].id);
         codec_u64(codec, &header->members[i].incarnation);
     }
+    codec_u64(codec, &header->clock_ms);
     codec_zeros(codec, ARCHIVE_HEADER_SIZE - AT_FIELDS - FIELDS_SIZE);
     CODEC_CHECK(codec, header->chain != 0 && header->after.index < header->last.index &&
                            header->last.index <= INT64_MAX && header->size > ARCHIVE_HEADER_SIZE);
+}
+
+static uint32_t version_of(const struct archive_header *header)
+{
+    return header->clock_ms == 0 ? FIRST_VERSION : CLOCK_VERSION;
 }
 
 static uint64_t header_checksum(const uint8_t *at)
@@ -67,7 +75,7 @@ void archive_header_encode(const struct archive_header *header, struct buf *out)
     struct codec codec = codec_encoder(out);
     buf_put_u64(out, 0);
     buf_put_u32(out, ARCHIVE_MAGIC);
-    buf_put_u32(out, ARCHIVE_VERSION);
+    buf_put_u32(out, version_of(header));
     header_fields(&codec, &fields);
     put_u64(out->data + start, header_checksum(out->data + start));
 }
@@ -78,14 +86,15 @@ int archive_header_decode(struct slice bytes, struct archive_header *ret_header)
         get_u64(bytes.data) != header_checksum(bytes.data)) {
         return KV_ERR_DAMAGED;
     }
-    if (get_u32(bytes.data + AT_VERSION) != ARCHIVE_VERSION) {
+    const uint32_t version = get_u32(bytes.data + AT_VERSION);
+    if (version != FIRST_VERSION && version != CLOCK_VERSION) {
         return KV_ERR_VERSION;
     }
     struct archive_header header = {0};
     struct codec codec =
         codec_decoder(slice_of(bytes.data + AT_FIELDS, ARCHIVE_HEADER_SIZE - AT_FIELDS));
     header_fields(&codec, &header);
-    if (!reader_finished(&codec.in)) {
+    if (!reader_finished(&codec.in) || version != version_of(&header)) {
         return KV_ERR_DAMAGED;
     }
     *ret_header = header;
@@ -116,6 +125,22 @@ void archive_header_set_mark(struct archive_header *header, const struct log_mar
         const struct raft_member *member = &mark->membership.members[i];
         header->members[i] = (struct archive_member){member->id, member->incarnation};
     }
+}
+
+void archive_header_set_clock(struct archive_header *header, const struct log_mark *mark,
+                              uint64_t before_ms, uint64_t after_ms)
+{
+    /* The nearest possible time, so that a slow fetch does not look like a wrong clock. */
+    if (mark->membership.level >= LEVEL_CLOCK_VERSION) {
+        header->clock_ms = least(larger(header->complete_ms, before_ms), after_ms);
+    }
+}
+
+int64_t archive_header_lead_ms(const struct archive_header *header)
+{
+    const uint64_t ahead_ms = least(minus(header->complete_ms, header->clock_ms), INT64_MAX);
+    const uint64_t behind_ms = least(minus(header->clock_ms, header->complete_ms), INT64_MAX);
+    return header->clock_ms == 0 ? 0 : (int64_t)ahead_ms - (int64_t)behind_ms;
 }
 
 bool archive_header_voids(const struct archive_header *header, uint64_t index)

@@ -38,6 +38,7 @@ struct archive_header {
         uint64_t id;
         uint64_t incarnation;
     } members[MEMBERS_MAX];
+    uint64_t clock_ms; /* the archiver's own time at `complete_ms`; 0: unknown, as in format 1 */
 };
 
 /* Appends ARCHIVE_HEADER_SIZE bytes. The object must have at least one entry. */
@@ -52,6 +53,14 @@ void archive_header_begin(struct archive_header *tail, const struct log_mark *ma
 
 /* Fills in the mark at which the object ends. */
 void archive_header_set_mark(struct archive_header *header, const struct log_mark *mark);
+
+/* Records the archiver's clock, which has shown these times before it asked for the mark and after
+ * it got it. Does nothing below the feature level that allows format 2. */
+void archive_header_set_clock(struct archive_header *header, const struct log_mark *mark,
+                              uint64_t before_ms, uint64_t after_ms);
+
+/* Returns how far cluster time was ahead of the archiver's clock; 0 if that is unknown. */
+int64_t archive_header_lead_ms(const struct archive_header *header);
 
 /* Whether a VOID in the object cancels an entry that the state at `index` has executed. */
 bool archive_header_voids(const struct archive_header *header, uint64_t index);

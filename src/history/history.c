@@ -26,6 +26,22 @@ void history_add_base(struct history *history, struct history_point at, const ch
     history->bases[history->base_count++] = base;
 }
 
+bool history_has_gap(const struct history *history, struct history_point from,
+                     struct history_point to)
+{
+    for (size_t i = 0; i < history->range_count; i++) {
+        const struct history_range *range = &history->ranges[i];
+        const bool is_over =
+            i + 1 < history->range_count && range[1].chain == range->chain &&
+            (range[1].first.index < from.index || range[1].first.time_ms < from.time_ms);
+        if (range->ends_at_gap && !is_over && range->last.index < to.index &&
+            range->last.time_ms < to.time_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool history_fail(struct history *history, const char *format, ...)
 {
     va_list arguments;

@@ -6,6 +6,9 @@
  *
  * Every index of a range can be restored. A source embeds struct history, fills the two lists when
  * it is opened, and implements history_source. This directory does no I/O itself.
+ *
+ * A source may find damage only when it reads a file. It then changes both lists in place: a failed
+ * read shortens its range and may insert others after it, and a failed load removes its base.
  */
 #ifndef HISTORY_HISTORY_H
 #define HISTORY_HISTORY_H
@@ -16,6 +19,7 @@ struct history;
 struct kv;
 
 enum { HISTORY_ERROR_SIZE = 1024, HISTORY_NAME_SIZE = 64 };
+enum { HISTORY_CLOCK_ERROR_MS = 5000 }; /* Cluster time that is further off gets a warning. */
 
 /* A log index, which users know as a revision, and the cluster time there. */
 struct history_point {
@@ -28,7 +32,8 @@ struct history_range {
     struct history_point last;  /* Its time is when the cluster was last known to be at this index,
                                    so it may be later than the time of the entry. */
     uint64_t cluster_id;
-    uint64_t chain; /* 0: a data directory */
+    uint64_t chain;   /* 0: a data directory */
+    bool ends_at_gap; /* Later entries were stored, but are missing or damaged. */
 };
 
 struct history_base {
@@ -66,6 +71,14 @@ struct history_source {
     void (*free)(struct history *history);
 };
 
+/* Another log with the same entries, for those that a history has lost. */
+struct history_substitute {
+    /* Visits the entries after the state, as far as it has them. NULL: there is no substitute. */
+    void (*read)(void *context, uint64_t cluster_id, const struct history_state *after,
+                 struct history_visitor *visitor);
+    void *context;
+};
+
 struct history {
     const struct history_source *source;
     const char *name;             /* the place as the user has written it; borrowed */
@@ -73,6 +86,11 @@ struct history {
     size_t range_count;
     struct history_base *bases; /* ordered by range, then by index */
     size_t base_count;
+    bool is_unchecked;   /* The ranges rely on files that have not been read. */
+    uint64_t loss_count; /* how often a failed load or read has changed the lists */
+    struct history_substitute substitute;
+    /* Is called when moment_load has found a time, to warn if a clock was wrong. May be NULL. */
+    void (*on_time_found)(struct history *history);
     char error[HISTORY_ERROR_SIZE];
 };
 
@@ -80,6 +98,10 @@ struct history {
 void history_add_range(struct history *history, const struct history_range *range);
 /* Appends a base to the newest range. `name` is copied. */
 void history_add_base(struct history *history, struct history_point at, const char *name);
+
+/* Whether a gap may hide entries from `from` to `to`, which limit both the index and the time. */
+bool history_has_gap(const struct history *history, struct history_point from,
+                     struct history_point to);
 
 /* Sets history->error to a sentence, and returns false. */
 __attribute__((format(printf, 2, 3))) bool history_fail(struct history *history, const char *format,

@@ -116,11 +116,27 @@ bool moment_advance(struct moment *moment, struct moment_target target)
     struct replaying replaying = {
         .visitor = {.on_entry = on_entry, .on_mark = on_mark}, .moment = moment, .target = target};
     struct history *history = moment->history;
-    const bool is_read = history->source->read(
-        history, moment->range, kv_applied_index(moment->state.kv) + 1, &replaying.visitor);
-    /* Damage after the target does not matter. */
-    return !replaying.has_failed &&
-           (replaying.is_reached || (is_read && ends_at_target(moment, target)));
+    const uint64_t loss_count = history->loss_count;
+    /* Damage has shortened the range, whose new end may still be the target. */
+    const bool is_read =
+        history->source->read(history, moment->range, kv_applied_index(moment->state.kv) + 1,
+                              &replaying.visitor) ||
+        history->loss_count != loss_count;
+    if (replaying.has_failed || replaying.is_reached || !is_read) {
+        return !replaying.has_failed && replaying.is_reached;
+    }
+    if (ends_at_target(moment, target)) {
+        return true;
+    }
+    if (moment->range->ends_at_gap && history->substitute.read != NULL) {
+        (void)history_fail(history,
+                           "%s: that moment is after a gap, and the cluster cannot supply the "
+                           "missing entries",
+                           history->name);
+        history->substitute.read(history->substitute.context, moment->range->cluster_id,
+                                 &moment->state, &replaying.visitor);
+    }
+    return replaying.is_reached;
 }
 
 /* ---- choosing the base ---- */
@@ -151,13 +167,18 @@ static const struct history_base *find_base(struct moment *moment, struct moment
     struct history *history = moment->history;
     const char *noun = target.kind == MOMENT_TIME ? "time" : "revision";
     const struct history_base *found = NULL;
+    const struct history_base *before = NULL; /* the newest one whose range ends too early */
     for (size_t i = 0; i < history->base_count; i++) {
         const struct history_base *base = &history->bases[i];
         const struct history_range *range = &history->ranges[base->range];
         const bool reaches =
             target.kind == MOMENT_END || (position_of(base->at, target.kind) <= target.value &&
                                           target.value <= position_of(range->last, target.kind));
-        if (!reaches || !may_use(moment, range)) {
+        if (!may_use(moment, range)) {
+            continue;
+        }
+        if (!reaches) {
+            before = position_of(base->at, target.kind) <= target.value ? base : before;
             continue;
         }
         if (found != NULL && target.kind != MOMENT_END &&
@@ -168,6 +189,10 @@ static const struct history_base *find_base(struct moment *moment, struct moment
             return NULL;
         }
         found = base;
+    }
+    if (found == NULL && before != NULL && history->ranges[before->range].ends_at_gap &&
+        history->substitute.read != NULL) {
+        return before;
     }
     if (found == NULL) {
         (void)history_fail(history, "%s: that %s is not in a restorable range%s", history->name,
@@ -187,7 +212,7 @@ static uint64_t chain_for_etcd(const struct moment *moment)
  * Loads a base from before an etcd revision. Only a loaded base tells its revision. Most targets
  * are recent, so the search goes back in steps that double, and then replays from the first base
  * that fits. A base that already has the revision may have later writes to Redis keys and leases,
- * so it only fits if its range has no earlier one.
+ * so it only fits if its range has no earlier one, and the log has reached it.
  */
 static const struct history_base *load_etcd_base(struct moment *moment, uint64_t revision)
 {
@@ -206,7 +231,10 @@ static const struct history_base *load_etcd_base(struct moment *moment, uint64_t
             return NULL;
         }
         oldest = etcd_revision_of(moment);
-        if (oldest < revision || (oldest == revision && begins_range)) {
+        const bool is_alone = moment->range->last.index == base->at.index && i > 0 &&
+                              history->ranges[base[-1].range].chain == chain &&
+                              !history->ranges[base[-1].range].ends_at_gap;
+        if (oldest < revision || (oldest == revision && begins_range && !is_alone)) {
             return base;
         }
         step *= 2;
@@ -223,10 +251,9 @@ static const struct history_base *load_etcd_base(struct moment *moment, uint64_t
     return NULL;
 }
 
-bool moment_load(struct moment *moment, struct history *history, struct moment_target target)
+static bool load_once(struct moment *moment, struct moment_target target)
 {
-    CHECK(history->base_count > 0);
-    moment->history = history;
+    struct history *history = moment->history;
     const bool is_etcd = target.kind == MOMENT_ETCD_REVISION;
     const struct history_base *base =
         is_etcd ? load_etcd_base(moment, target.value) : find_base(moment, target);
@@ -247,6 +274,30 @@ bool moment_load(struct moment *moment, struct history *history, struct moment_t
     /* Entries cannot be taken back, and this is too rare for a lookahead. */
     const struct moment_target before = {MOMENT_REVISION, moment->whole_index};
     return load_base(moment, base) && moment_advance(moment, before);
+}
+
+bool moment_load(struct moment *moment, struct history *history, struct moment_target target)
+{
+    CHECK(history->base_count > 0);
+    moment->history = history;
+    bool is_loaded;
+    uint64_t loss_count;
+    do { /* Each loss takes something from the lists, so this ends. */
+        loss_count = history->loss_count;
+        is_loaded = load_once(moment, target);
+    } while (history->loss_count != loss_count && history->base_count > 0 &&
+             (!is_loaded || (target.kind == MOMENT_END &&
+                             moment->range != &history->ranges[history->range_count - 1])));
+    if (is_loaded && target.kind == MOMENT_END && moment->range->ends_at_gap) {
+        return history_fail(history,
+                            "%s: the end cannot be restored, because of a gap; to restore "
+                            "everything before the gap, use --to-revision %" PRIu64,
+                            history->name, moment->range->last.index);
+    }
+    if (is_loaded && target.kind == MOMENT_TIME && history->on_time_found != NULL) {
+        history->on_time_found(history);
+    }
+    return is_loaded;
 }
 
 void moment_done(struct moment *moment)

@@ -2,6 +2,9 @@
  * The state of a cluster at a moment of its history: the newest base before that moment, and the
  * entries up to it. The digest of every mark on the way is checked. A moment that the history does
  * not reach is an error, never an earlier state. A moment inside a series is rounded down.
+ *
+ * If a base is damaged, the replay begins at an older one. After a gap, it continues with the
+ * history's substitute, if there is one.
  */
 #ifndef HISTORY_MOMENT_H
 #define HISTORY_MOMENT_H
@@ -44,7 +47,8 @@ struct moment {
 bool moment_load(struct moment *moment, struct history *history, struct moment_target target);
 
 /* Applies the entries up to a later target in the same range. Unlike moment_load, it may stop
- * inside a series. After a failure, the state has the entries that could be applied. */
+ * inside a series. MOMENT_END is reached at a gap, too: moment->range then has `ends_at_gap`. After
+ * a failure, the state has the entries that could be applied. */
 bool moment_advance(struct moment *moment, struct moment_target target);
 
 void moment_done(struct moment *moment);

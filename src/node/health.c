@@ -325,6 +325,17 @@ static void check_archive(struct kvapp_node *node, struct health *health)
             archive.note.place, number_describe_duration(archive.lag_ms, lag),
             archive.note.position + 1);
     }
+    struct item room;
+    const struct slice damage = archive.note.chain == 0
+                                    ? slice_of(NULL, 0)
+                                    : archives_find_damage(kv_map(node->machine.kv), &room);
+    if (damage.size > 0) {
+        add(health, HEALTH_ARCHIVE_DAMAGED, node->config.id,
+            "the log archive is damaged: %.*s. The archiver takes a new backup. `kvapp verify` "
+            "lists "
+            "the damage and what can still be restored",
+            SLICE_ARGS(damage));
+    }
 }
 
 static void check_migration(struct kvapp_node *node, struct health *health)

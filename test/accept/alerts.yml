@@ -309,12 +309,15 @@ tests:
               job="kvapp", cluster="cron"}
             value: 1
 
-  # Log archives: that of `main` is late, that of `lost` has a gap, and that of `well` keeps up.
+  # Log archives: that of `main` is late, that of `lost` has a gap, that of `torn` is damaged, and
+  # that of `well` keeps up.
   - interval: 1m
     input_series:
       - series: kvapp_problem{problem="archive_overdue", job="kvapp", cluster="main", instance="a"}
         values: 1x5
       - series: kvapp_problem{problem="archive_gap", job="kvapp", cluster="lost", instance="a"}
+        values: 1x5
+      - series: kvapp_problem{problem="archive_damaged", job="kvapp", cluster="torn", instance="a"}
         values: 1x5
       - series: kvapp_problem{problem="archive_overdue", job="kvapp", cluster="well", instance="a"}
         values: 0x5
@@ -327,6 +330,9 @@ tests:
             value: 1
           - labels: ALERTS{alertname="KvappArchiveOverdue", alertstate="firing", severity="warning",
               job="kvapp", cluster="lost"}
+            value: 1
+          - labels: ALERTS{alertname="KvappArchiveDamaged", alertstate="firing", severity="warning",
+              job="kvapp", cluster="torn"}
             value: 1
 
   # A server was tried alone, and now has a list of members.

@@ -768,6 +768,30 @@ def an_archive_begins_during_an_upgrade_and_continues_after_it(env: Environment)
     archive.check(writes, after, 3)
 
 
+@case(timeout=120)
+def a_cluster_at_level_9_gets_a_checked_archive_that_its_release_reads(env: Environment) -> None:
+    old = old_binary(env, "6c11fd36")
+    cluster = env.cluster(size=1, binary=old)
+    archive, writes = Archive(env), Writes(cluster)
+    with archive.archiver(cluster, "--keep", "2") as archiver:
+        for binary in (env.binary, old):
+            first = archive.wait_for()[0].first
+            archive.wait_for(writes.add())
+            done = env.client(cluster, "backup", "--keep", "1", archive.place)
+            expect(b"to the archiver" in done.stderr, "another job leaves the bases", done)
+            expect_equal(archive.wait_for(writes.add())[0].first, first, "the range's start")
+            count = archiver.count()
+            for name in archive.names(".backup"):
+                archive.replace(name, None)
+            wait_until(lambda count=count: archiver.count() > count, 40, "a new backup")
+            exchange(cluster, cluster.servers[0], binary, [])
+        revision = writes.add()
+        archive.wait_for(revision)
+    done = of_version(env, old).run("rewind", archive.place, "--to-revision", str(revision),
+                                    "--output", "-")
+    expect_equal(done.returncode, 0, "exit status of the release's rewind: %r" % done.stderr)
+
+
 @case(timeout=60)
 def large_elements_are_refused_until_the_upgrade_is_finished(env: Environment) -> None:
     cluster = env.cluster(binary=old_binary(env, "732657f8"))

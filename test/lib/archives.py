@@ -116,8 +116,10 @@ class Archive:
         elif content is None:
             os.remove(os.path.join(self.place, name))
         else:
-            with open(os.path.join(self.place, name), "wb") as file:
+            path = os.path.join(self.place, name)
+            with open(path + ".new", "wb") as file:
                 file.write(content)
+            os.replace(path + ".new", path)
 
     # ---- reading ----
 
@@ -126,11 +128,13 @@ class Archive:
             *words, environment=self.variables, timeout=60)
         return done
 
-    def ranges(self) -> list[Range]:
+    def ranges(self, lone_backups: bool = False) -> list[Range]:
+        """A backup is a range of its own until the log has reached it."""
         done = self.run("inspect", "--json", self.place)
         found = json.loads(done.stdout)["restorable"] if done.returncode == 0 else []
         return [Range(one["first_revision"], one["last_revision"], one["last_time_ms"],
-                      one["chain"]) for one in found]
+                      one["chain"]) for one in found
+                if lone_backups or one["first_revision"] < one["last_revision"]]
 
     def wait_for(self, revision: int = 0, count: int = 1) -> list[Range]:
         """Waits until there are so many ranges, and the newest one reaches the revision."""

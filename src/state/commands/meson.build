@@ -22,6 +22,7 @@ commands_sources = files(
     'sort.c',
     'translation.c',
     'admin/archives.c',
+    'admin/backup_claims.c',
     'admin/backups.c',
     'admin/follow.c',
     'admin/settings.c',

@@ -1,19 +1,34 @@
 /*
- * The archiver's thread only adds objects. Everything else happens here, between backups: asking
- * for a base when the chain lacks one or has grown long, and deleting the log that no base needs.
- * The place is only surveyed when a backup is due or the chain has changed.
+ * The archiver's thread only adds objects. Everything else happens here, between backups, in a
+ * survey of the place: looking for damage, telling the cluster what is restorable, asking for a
+ * base when the chain lacks one or has grown long, and deleting the log that no base needs.
  */
 #include "tools/archive/archive.h"
 
 #include "base/amounts.h"
+#include "base/fixed_text.h"
+#include "client/log.h"
 #include "tools/archive/archiver.h"
-#include "tools/archive/catalog.h"
+#include "tools/archive/scrub.h"
+#include "tools/backup/notes.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
-enum { NS_PER_MS = 1000000, NAP_MS = 10, PAUSE_MS_MIN = 1000, PAUSE_MS_MAX = 60 * 1000 };
+enum {
+    NS_PER_MS = 1000000,
+    NAP_MS = 10,
+    PAUSE_MS_MIN = 1000,
+    PAUSE_MS_MAX = 60 * 1000,
+    SURVEY_INTERVALS = 6, /* of --log-every between two surveys, within these limits: */
+    SURVEY_MS_MIN = 2000,
+    SURVEY_MS_MAX = 60 * 1000,
+    /* A lifecycle rule may damage old files all the time, which must not cause a backup each time.
+     */
+    DAMAGE_BACKUP_MS = 15 * 60 * 1000,
+};
 
 struct archive {
     struct backup_companion companion;
@@ -21,13 +36,24 @@ struct archive {
     const struct backup_plan *plan;
     struct archiver *archiver;
 
+    struct catalog catalog;
+    struct scrub scrub;
     uint64_t surveyed_chain; /* 0: a survey is needed */
+    uint64_t survey_ns;      /* when the next one is due anyway */
     uint64_t due_bytes;      /* A base is due when the archiver's progress reaches this. */
     uint64_t pause_ms;       /* doubles while surveys fail, or backups do not become bases */
     uint64_t paused_until_ns;
 
+    uint64_t based_chain;      /* the last chain whose end was restorable */
+    size_t problem_count;      /* in the last survey */
+    bool has_new_damage;       /* since this program's newest backup */
+    uint64_t damage_backup_ns; /* Until then, damage causes a backup only if the chain needs one. */
+    char damage[ARCHIVE_DAMAGE_SIZE];
+    uint64_t tell_ns; /* when the cluster is told the damage again */
+
     struct backup_facts stored; /* this program's newest backup; index 0: there is none */
     uint64_t stored_chain;      /* the archiver's chain at that time */
+    bool has_rotated;           /* in this round */
 };
 
 static struct archive *archive_of(struct backup_companion *companion)
@@ -72,7 +98,7 @@ static bool delete_objects(const struct archive *archive, struct backup_place *p
 {
     for (size_t i = 0; i < count && !cli_is_interrupted(archive->cli); i++) {
         char name[BACKUP_NAME_SIZE];
-        if (!backup_place_delete(place, log_object_name(chain->objects[i], name))) {
+        if (!backup_place_delete(place, log_object_name(chain->objects[i].id, name))) {
             return false;
         }
     }
@@ -92,7 +118,7 @@ static bool trim_log(const struct archive *archive, struct backup_place *place,
         based != NULL ? based->tail.cluster_id : archive->stored.origin.cluster_id;
     for (size_t i = 0; i < catalog->chain_count; i++) {
         const struct archive_chain *chain = &catalog->chains[i];
-        size_t count = stalled ? chain->count - 1 : 0;
+        size_t count = stalled ? archive_chain_find(chain, chain->tail.last.index) : 0;
         if (chain->needed_index != UINT64_MAX) {
             count = archive_chain_find(chain, chain->needed_index + 1);
         } else if (based != NULL && chain < based) {
@@ -105,58 +131,190 @@ static bool trim_log(const struct archive *archive, struct backup_place *place,
     return true;
 }
 
+/* ---- damage ---- */
+
+static void describe_damage(const struct archive *archive, bool lacks_base,
+                            char text[ARCHIVE_DAMAGE_SIZE])
+{
+    const struct catalog *catalog = &archive->catalog;
+    text[0] = '\0';
+    if (catalog->problem_count > 0) {
+        const char *first = (const char *)catalog->problems.data;
+        const char *end = memchr(first, '\n', catalog->problems.size);
+        (void)snprintf(text, ARCHIVE_DAMAGE_SIZE, "%.*s%s", (int)(end - first), first,
+                       catalog->problem_count > 1 ? ", among other files" : "");
+    } else if (lacks_base) {
+        (void)snprintf(text, ARCHIVE_DAMAGE_SIZE,
+                       "%.200s has lost the files that restore the newest revisions",
+                       archive->plan->place);
+    }
+}
+
+/* The text is repeated while it applies, because another archiver may not have found it yet. */
+static void report_damage(struct archive *archive, const struct backup_place *place,
+                          bool lacks_base)
+{
+    struct cli *cli = archive->cli;
+    char text[ARCHIVE_DAMAGE_SIZE];
+    describe_damage(archive, lacks_base, text);
+    if (strcmp(text, archive->damage) != 0) {
+        (void)fprintf(cli->remarks, "%s%s\n",
+                      text[0] == '\0' ? "Note: the archive has no known damage anymore"
+                                      : "Warning: the archive is damaged: ",
+                      text);
+        memcpy(archive->damage, text, sizeof text);
+        archive->tell_ns = 0;
+    }
+    if (clock_now_ns() >= archive->tell_ns) {
+        cli_read_login_again(cli);
+        const bool is_final = backup_notes_damage(cli, place->identity, text) && text[0] == '\0';
+        archive->tell_ns =
+            is_final ? UINT64_MAX : clock_now_ns() + (uint64_t)ARCHIVE_NOTE_MS * NS_PER_MS;
+    }
+    archive->has_new_damage |= archive->catalog.problem_count > archive->problem_count;
+    archive->problem_count = archive->catalog.problem_count;
+}
+
 /* ---- surveys ---- */
 
-/* Returns how many more bytes of log make the next base due. */
-static uint64_t bytes_until_base(const struct archive *archive, const struct archive_base *newest)
+/* Returns the range that reaches the archiver's newest object, or NULL. */
+static const struct history_range *find_present_range(const struct catalog *catalog,
+                                                      const struct archiver_progress *progress)
 {
-    const struct archive_chain *chain = newest->chain;
-    uint64_t bytes = 0;
-    for (size_t i = chain->count; i > 0 && chain->objects[i - 1].first > newest->backup.index;
-         i--) {
-        bytes += chain->objects[i - 1].size;
+    for (size_t i = 0; i < catalog->range_count; i++) {
+        const struct history_range *range = &catalog->ranges[i];
+        if (range->chain == progress->chain && range->last.index >= progress->last_index &&
+            !range->ends_at_gap) {
+            return range;
+        }
     }
-    return minus(larger(archive->plan->every_bytes, newest->backup.size), bytes);
+    return NULL;
+}
+
+/* Returns NULL if the chain has no intact backup up to that revision. */
+static const struct catalog_backup *find_newest_backup(const struct catalog *catalog,
+                                                       uint64_t chain, uint64_t until_index)
+{
+    for (size_t i = catalog->backup_count; i > 0 && chain != 0; i--) {
+        const struct catalog_backup *backup = &catalog->backups[i - 1];
+        if (backup->chain == chain && backup->problem == NULL &&
+            backup->file.index <= until_index) {
+            return backup;
+        }
+    }
+    return NULL;
+}
+
+/* Returns how many more bytes of log make the next base due. */
+static uint64_t bytes_until_base(const struct archive *archive, const struct history_range *range)
+{
+    const struct archive_chain *chain = catalog_find_chain(&archive->catalog, range->chain);
+    const struct placed_backup *newest =
+        &find_newest_backup(&archive->catalog, range->chain, range->last.index)->file;
+    uint64_t bytes = 0;
+    for (size_t i = chain->count; i > 0 && chain->objects[i - 1].id.first > newest->index; i--) {
+        bytes += chain->objects[i - 1].id.size;
+    }
+    return minus(larger(archive->plan->every_bytes, newest->size), bytes);
 }
 
 static bool use_catalog(struct archive *archive, struct backup_place *place,
-                        const struct catalog *catalog, const struct archiver_progress *progress)
+                        const struct archiver_progress *progress)
 {
-    const struct archive_base *newest = NULL;
+    const struct catalog *catalog = &archive->catalog;
+    const struct history_range *range = find_present_range(catalog, progress);
+    const struct archive_chain *chain =
+        range == NULL ? NULL : catalog_find_chain(catalog, range->chain);
     struct history_point start = {0};
-    for (size_t i = 0; i < catalog->base_count; i++) {
-        const struct archive_base *base = &catalog->bases[i];
-        if (base->chain->tail.chain == progress->chain) {
-            start =
-                newest == NULL ? (struct history_point){base->backup.index, base->time_ms} : start;
-            newest = base;
-        }
+    if (range != NULL) {
+        start = range->first;
+        archive->based_chain = range->chain;
     }
     archiver_set_range_start(archive->archiver, progress->chain, start);
     archive->surveyed_chain = progress->chain;
-    archive->due_bytes = progress->bytes + (newest == NULL ? 0 : bytes_until_base(archive, newest));
-    return archive->plan->keep == 0 ||
-           trim_log(archive, place, catalog, newest == NULL ? NULL : newest->chain,
-                    is_stalled(archive, progress));
+    if (progress->chain != 0) {
+        report_damage(archive, place, range == NULL && archive->based_chain == progress->chain);
+    }
+    const bool needs_base =
+        chain == NULL || (archive->has_new_damage && clock_now_ns() >= archive->damage_backup_ns);
+    archive->due_bytes = progress->bytes + (needs_base ? 0 : bytes_until_base(archive, range));
+    const bool is_based = chain != NULL && chain->needed_index != UINT64_MAX;
+    return archive->plan->keep == 0 || trim_log(archive, place, catalog, is_based ? chain : NULL,
+                                                is_stalled(archive, progress));
 }
 
-static void survey(struct archive *archive, const struct archiver_progress *progress)
+/* `progress` must be older than the listing, or its newest object would seem to be missing. */
+static bool refresh(struct archive *archive, struct backup_place *place,
+                    const struct archiver_progress *progress)
+{
+    archive->catalog.own_chain = progress->chain;
+    return catalog_refresh(&archive->catalog, place) && !cli_is_interrupted(archive->cli);
+}
+
+/* Backups that the log has not reached, and damaged ones, must not displace the intact bases. */
+static uint64_t count_spares(const struct catalog *catalog, const struct backup_facts *newest)
+{
+    uint64_t damaged = 0;
+    bool is_base = false;
+    for (size_t i = 0; i < catalog->backup_count; i++) {
+        const struct catalog_backup *backup = &catalog->backups[i];
+        const struct archive_chain *chain = catalog_find_chain(catalog, backup->chain);
+        if (backup->has_facts && backup->facts.origin.cluster_id == newest->origin.cluster_id) {
+            damaged += backup->problem != NULL;
+            is_base |= backup->file.index == newest->index && chain != NULL &&
+                       newest->index <= chain->tail.last.index;
+        }
+    }
+    return damaged + (is_base ? 0 : 1);
+}
+
+/* Other jobs leave the bases to the archiver, and may take all the backups that are due. */
+static bool rotate(struct archive *archive, struct backup_place *place,
+                   const struct archiver_progress *progress, struct backup_retention retention)
+{
+    const struct catalog_backup *newest =
+        find_newest_backup(&archive->catalog, progress->chain, UINT64_MAX);
+    if (newest == NULL) {
+        return true;
+    }
+    const struct backup_rotation rotation = {
+        .place = place,
+        .functions = archive->cli->backups,
+        .origin = newest->facts.origin,
+        .span_ms = retention.span_ms,
+        .spare_count = count_spares(&archive->catalog, &newest->facts),
+    };
+    const int deleted = backup_rotation_trim(&rotation, newest->file.name, retention.count);
+    return deleted == 0 || (deleted > 0 && refresh(archive, place, progress));
+}
+
+/* Old backups are deleted, too, unless `retention` is NULL. */
+static void survey(struct archive *archive, const struct archiver_progress *progress,
+                   const struct backup_retention *retention)
 {
     struct backup_place place;
+    const uint64_t began_ns = clock_now_ns();
+    const bool scrubs = began_ns >= archive->survey_ns;
     bool is_done = backup_place_init(&place, archive->plan->place);
     archive->surveyed_chain = 0;
     if (is_done) {
-        struct catalog catalog;
         place.s3.interrupted = archive->cli->interrupted;
-        is_done = catalog_init(&catalog, &place) && catalog_find_bases(&catalog, &place) &&
-                  !cli_is_interrupted(archive->cli) &&
-                  use_catalog(archive, &place, &catalog, progress);
-        catalog_done(&catalog);
+        is_done = refresh(archive, &place, progress) &&
+                  (retention == NULL || rotate(archive, &place, progress, *retention)) &&
+                  (!scrubs || (scrub_step(&archive->scrub, &archive->catalog, &place) &&
+                               catalog_confirm(&archive->catalog, &place))) &&
+                  use_catalog(archive, &place, progress);
         backup_place_done(&place);
     }
     if (!is_done && !cli_is_interrupted(archive->cli)) {
         (void)output_error(&archive->cli->output, KV_ERR_IO, place.error);
         (void)fflush(archive->cli->output.out);
+    }
+    if (scrubs) { /* Surveys of a very large archive take at most a quarter of the time. */
+        const uint64_t now_ns = clock_now_ns();
+        const uint64_t pause_ms = least(
+            larger(SURVEY_INTERVALS * archive->plan->log_every_ms, SURVEY_MS_MIN), SURVEY_MS_MAX);
+        archive->survey_ns = now_ns + larger(pause_ms * NS_PER_MS, 3 * (now_ns - began_ns));
     }
 }
 
@@ -170,10 +328,11 @@ static bool wants_backup(struct backup_companion *companion)
     /* Another backup would not become a base before the log has reached the previous one. */
     if (progress.chain == 0 || is_stalled(archive, &progress) ||
         clock_now_ns() < archive->paused_until_ns ||
-        (progress.chain == archive->surveyed_chain && progress.bytes < archive->due_bytes)) {
+        (progress.chain == archive->surveyed_chain && progress.bytes < archive->due_bytes &&
+         clock_now_ns() < archive->survey_ns)) {
         return false;
     }
-    survey(archive, &progress);
+    survey(archive, &progress, NULL);
     const bool has_failed = archive->surveyed_chain == 0;
     if (!has_failed && progress.bytes < archive->due_bytes) {
         archive->pause_ms = 0;
@@ -184,60 +343,49 @@ static bool wants_backup(struct backup_companion *companion)
     return !has_failed;
 }
 
-/* Extra backups must not shorten the time that --keep covers, and the old bases may only go once
- * the log has reached the new one. */
-static uint64_t count_to_keep(struct backup_companion *companion, struct backup_place *place,
-                              const struct backup_facts *stored)
+/* The old bases may only go once the log has reached the new one. */
+static bool on_stored(struct backup_companion *companion, struct backup_place *place,
+                      const struct backup_facts *stored, uint64_t *ret_spare_count)
 {
     struct archive *archive = archive_of(companion);
-    const struct backup_plan *plan = archive->plan;
     await_archiver(archive, stored);
-    if (plan->keep == 0) {
-        return 0;
+    if (archive->has_new_damage) {
+        archive->damage_backup_ns = clock_now_ns() + (uint64_t)DAMAGE_BACKUP_MS * NS_PER_MS;
     }
-    struct catalog catalog;
-    const bool is_read = catalog_init(&catalog, place) && catalog_find_bases(&catalog, place);
-    const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
-    uint64_t recent = 0;
-    bool is_base = false;
-    /* Rotation counts all backups of the cluster, whether or not they are bases. */
-    for (size_t i = 0; i < catalog.backups.count; i++) {
-        const uint64_t time_ms = (uint64_t)catalog.backups.at[i].time * 1000;
-        recent += catalog.cluster_ids[i] == stored->origin.cluster_id && time_ms <= now_ms &&
-                  (now_ms - time_ms) / plan->every_ms < plan->keep - 1;
+    archive->has_new_damage = false;
+    archive->has_rotated = true;
+    if (archive->plan->keep == 0 || !catalog_refresh(&archive->catalog, place)) {
+        return false;
     }
-    for (size_t i = 0; i < catalog.base_count; i++) {
-        const struct archive_base *base = &catalog.bases[i];
-        is_base = is_base || (base->chain->tail.cluster_id == stored->origin.cluster_id &&
-                              base->backup.index == stored->index);
-    }
-    catalog_done(&catalog);
-    archive->paused_until_ns = is_base ? 0 : archive->paused_until_ns;
-    return is_read ? larger(plan->keep, recent) + (is_base ? 0 : 1) : 0;
+    *ret_spare_count = count_spares(&archive->catalog, stored);
+    return true;
 }
 
 /* This program or another may have taken a backup, and deleted old ones. */
-static void on_round(struct backup_companion *companion)
+static void on_round(struct backup_companion *companion, struct backup_retention retention)
 {
     struct archive *archive = archive_of(companion);
     struct archiver_progress progress;
     archiver_get_progress(archive->archiver, &progress);
     if ((progress.chain != 0 || is_stalled(archive, &progress)) &&
         !cli_is_interrupted(archive->cli)) {
-        survey(archive, &progress);
+        survey(archive, &progress,
+               archive->has_rotated || archive->plan->keep == 0 ? NULL : &retention);
     }
+    archive->has_rotated = false;
     if (archive->surveyed_chain != 0 && progress.bytes < archive->due_bytes) {
-        archive->pause_ms = 0;
+        archive->pause_ms = archive->paused_until_ns = 0;
     }
 }
 
 int archive_run(struct cli *cli, const struct backup_plan *plan)
 {
     struct archive archive = {
-        .companion = {wants_backup, count_to_keep, on_round},
+        .companion = {wants_backup, on_stored, on_round},
         .cli = cli,
         .plan = plan,
         .archiver = archiver_new(cli, plan),
+        .scrub.position = clock_now_ns(), /* Restarts must not keep it at the oldest files. */
     };
     if (archive.archiver == NULL) {
         return (int)output_usage(&cli->output, "Error: cannot start the archiver thread: %s",
@@ -250,5 +398,33 @@ int archive_run(struct cli *cli, const struct backup_plan *plan)
     }
     backup_schedule_run(cli, plan, &archive.companion);
     archiver_free(archive.archiver);
+    catalog_done(&archive.catalog);
     return EXIT_DONE;
+}
+
+/* ---- for other backup jobs ---- */
+
+bool archive_find_position(struct cli *cli, struct backup_place *place, uint64_t *ret_index)
+{
+    struct log_objects list;
+    if (!log_objects_list(place, &list)) {
+        return false;
+    }
+    struct log_fetch fetch = {.place = place->identity};
+    int err = list.count == 0 ? 0 : client_log_mark(cli->client, &fetch);
+    bool is_archived = fetch.note.chain != 0;
+    if (err == 0 && list.count > 0 && !is_archived) {
+        fetch.place = NULL; /* The archiver may have mounted the directory at another path. */
+        err = client_log_mark(cli->client, &fetch);
+        for (size_t i = 0; i < list.count; i++) {
+            is_archived |= list.at[i].chain == fetch.note.chain;
+        }
+    }
+    free(list.at);
+    *ret_index = is_archived ? fetch.note.position : 0;
+    return err == 0 || err == KV_ERR_VERSION ||
+           EXPLAINED(false, place->error, sizeof place->error,
+                     "%.200s has an archived log, and the cluster has not said whether it is in "
+                     "use, so no old backup was deleted: %.400s",
+                     place->name, kvapp_client_error(cli->client));
 }

@@ -7,4 +7,7 @@
 /* Runs until SIGINT or SIGTERM, like backup_schedule_run. Returns an exit status. */
 int archive_run(struct cli *cli, const struct backup_plan *plan);
 
+/* Implements backup_functions.find_archived. */
+bool archive_find_position(struct cli *cli, struct backup_place *place, uint64_t *ret_index);
+
 #endif

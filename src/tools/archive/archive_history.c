@@ -1,43 +1,39 @@
 /*
- * Each chain with a base is one range. A listing does not show where an object ends, so a missing
- * or damaged object is only found when it is needed. The range is then split, so that the error
- * names what can really be restored.
- *
- * Threads download the next objects while the present one is replayed.
+ * The ranges are those of the catalog. Whatever is read on the way to a moment is checked, and
+ * damage changes the ranges immediately. So a rewind reads only the files that it needs, and yet
+ * continues with an older backup if one of them is damaged.
  */
 #include "tools/archive/archive_history.h"
 
 #include "base/amounts.h"
+#include "base/fixed_text.h"
 #include "base/memory.h"
-#include "kvapp/err.h"
-#include "tools/archive/catalog.h"
-#include "tools/backup/backup_file.h"
+#include "base/number.h"
+#include "tools/archive/checks.h"
+#include "tools/archive/downloads.h"
+#include "tools/archive/ranges.h"
 #include "tools/rewind/history_place.h"
+#include "tools/transfer/progress.h"
 
 #include <inttypes.h>
-#include <pthread.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { DOWNLOADS_MAX = 4 };
-
-struct download {
-    struct backup_place place; /* A client of S3 serves one request at a time. */
-    bool has_place;
-    bool has_thread;
-    pthread_t thread;
-    struct log_object object;
-    enum object_result result;
-    struct object_input input;
+enum {
+    SMALL_BYTES = 256 * 1024 * 1024,
+    /* What it costs to open a file, in bytes that could be read in that time. */
+    FILE_COST = 16 * 1024,
+    REQUEST_COST = 256 * 1024,
 };
 
 struct archive_history {
     struct history history;
     struct backup_place place;
     struct catalog catalog;
-    struct download downloads[DOWNLOADS_MAX];
-    bool is_split;
+    struct buf warned; /* the problems that were printed */
+    /* How far cluster time was ahead of the archiver's clock, in the last two objects that were
+     * read. A clock may have been set between them. */
+    int64_t leads_ms[2];
 };
 
 static struct archive_history *archive_of(struct history *history)
@@ -45,254 +41,276 @@ static struct archive_history *archive_of(struct history *history)
     return CONTAINER_OF(history, struct archive_history, history);
 }
 
-/* ---- downloads ---- */
-
-static void *run_download(void *context)
+static bool fail_with_place(struct archive_history *archive)
 {
-    struct download *download = context;
-    download->result = object_input_open(&download->input, &download->place, download->object);
-    return NULL;
+    return history_fail(&archive->history, "%s", archive->place.error);
 }
 
-static void start_download(struct download *download, const char *word, struct log_object object)
+static void warn_about_problems(struct archive_history *archive)
 {
-    download->object = object;
-    download->result = OBJECT_FAILED;
-    download->has_place = download->has_place || backup_place_init(&download->place, word);
-    if (download->has_place && download->place.is_bucket) {
-        /* The signals that guard the replay must reach the thread that applies entries. */
-        sigset_t all;
-        sigset_t before;
-        (void)sigfillset(&all);
-        (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-        download->has_thread = pthread_create(&download->thread, NULL, run_download, download) == 0;
-        (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    }
-    if (download->has_place && !download->has_thread) {
-        (void)run_download(download);
+    struct buf *warned = &archive->warned;
+    for (struct reader rest = reader_of(buf_slice(&archive->catalog.problems)); rest.left > 0;) {
+        const uint8_t *start = slice_end(buf_slice(&archive->catalog.problems)) - rest.left;
+        const uint8_t *end = memchr(start, '\n', rest.left);
+        const struct slice line = reader_bytes(&rest, (size_t)(end - start) + 1);
+        if (warned->size == 0 || memmem(warned->data, warned->size, line.data, line.size) == NULL) {
+            (void)fflush(stdout);
+            (void)fprintf(stderr, "kvapp: warning: %.*s", SLICE_ARGS(line));
+            buf_append_slice(warned, line);
+        }
     }
 }
 
-static void await_download(struct download *download)
+/* Gives the history the catalog's ranges. */
+static void publish(struct archive_history *archive)
 {
-    if (download->has_thread) {
-        (void)pthread_join(download->thread, NULL);
-        download->has_thread = false;
+    struct history *history = &archive->history;
+    const struct catalog *catalog = &archive->catalog;
+    history->ranges = catalog->ranges;
+    history->range_count = catalog->range_count;
+    history->bases = catalog->bases;
+    history->base_count = catalog->base_count;
+    if (!catalog->wants_all_backups) {
+        warn_about_problems(archive);
     }
 }
 
-static void end_download(struct download *download)
+static void show_downloads(struct archive_history *archive, bool is_shown)
 {
-    await_download(download);
-    if (download->result == OBJECT_DONE) {
-        object_input_close(&download->input);
+    struct s3 *s3 = &archive->place.s3;
+    if (s3->progress != NULL) {
+        backup_progress_end();
     }
+    s3->progress = is_shown && isatty(STDERR_FILENO) == 1 ? backup_progress_show : NULL;
 }
 
 /* ---- reading entries ---- */
 
 struct reading {
-    struct history_visitor own; /* tracks `last`, and passes everything on */
-    struct history_visitor *visitor;
     struct archive_history *archive;
-    size_t range;
-    struct history_point last; /* the last entry that was visited; time 0: none yet */
-    uint64_t checksum;         /* of the last entry of the previous object; 0: unknown */
-    bool has_failed;
+    const struct archive_chain *chain;
+    struct history_visitor *visitor;
+    uint64_t from;
+    uint64_t next;
+    bool is_ended; /* by the visitor */
 };
 
-static bool on_entry(struct history_visitor *visitor, const struct entry *entry, bool is_void)
+static bool read_object(void *context, struct catalog_object *object, struct object_input *input)
 {
-    struct reading *reading = CONTAINER_OF(visitor, struct reading, own);
-    reading->last = (struct history_point){entry->index, entry->time_ms};
-    return reading->visitor->on_entry(reading->visitor, entry, is_void);
-}
-
-static bool on_mark(struct history_visitor *visitor, uint64_t index, uint64_t digest)
-{
-    struct reading *reading = CONTAINER_OF(visitor, struct reading, own);
-    return reading->visitor->on_mark(reading->visitor, index, digest);
-}
-
-/* Ends the range at the last good entry. Its later bases form a new range, for which add_ranges
- * has left room, because callers hold pointers into the list. */
-static void split_range(const struct reading *reading)
-{
-    struct history *history = &reading->archive->history;
-    struct history_range *range = &history->ranges[reading->range];
-    struct history_range rest = *range;
-    bool has_rest = false;
-    range->last = reading->last;
-    for (size_t i = 0; i < history->base_count; i++) {
-        struct history_base *base = &history->bases[i];
-        const bool is_own = base->range == reading->range;
-        if (is_own && base->at.index <= reading->last.index) {
-            range->last.time_ms = larger(range->last.time_ms, base->at.time_ms);
-        } else if (is_own && !has_rest) {
-            rest.first = base->at;
-            has_rest = true;
-        }
-        base->range += has_rest ? 1 : 0;
-    }
-    if (has_rest) {
-        memmove(range + 1, range, (history->range_count++ - reading->range) * sizeof *range);
-        range[1] = rest;
-    }
-}
-
-/* Reports that the entry after reading->last is lost. Returns false. */
-static bool fail_at_gap(struct reading *reading, const char *cause)
-{
+    struct reading *reading = context;
     struct archive_history *archive = reading->archive;
-    if (!archive->is_split) {
-        split_range(reading);
-        archive->is_split = true;
+    if (input == NULL || object->id.first > reading->next ||
+        (object->id.first > reading->from &&
+         ranges_is_foreign(reading->chain, (size_t)(object - reading->chain->objects)))) {
+        return false;
     }
-    reading->has_failed = true;
-    return history_fail(&archive->history, "%s, so the archive has a gap after revision %" PRIu64,
-                        cause, reading->last.index);
-}
-
-/* Returns whether to continue with the next object. */
-static bool read_object(struct reading *reading, struct download *download)
-{
-    struct backup_place *place = &download->place;
-    if (download->result == OBJECT_FAILED) {
-        reading->has_failed = true;
-        return history_fail(&reading->archive->history, "%s", place->error);
-    }
-    if (download->object.first > reading->last.index + 1) {
-        const struct log_object next = {download->object.chain, reading->last.index + 1, 0};
-        char name[BACKUP_NAME_SIZE];
-        (void)snprintf(place->error, sizeof place->error, "%.200s/%s is missing", place->name,
-                       log_object_name(next, name));
-        return fail_at_gap(reading, place->error);
-    }
-    if (download->result != OBJECT_DONE) {
-        return fail_at_gap(reading, place->error);
-    }
-    const struct archive_header *header = &download->input.reader.header;
-    const bool is_foreign = header->after.index == reading->last.index && reading->checksum != 0 &&
-                            header->after.checksum != reading->checksum;
-    const int err = is_foreign ? KV_ERR_DAMAGED
-                               : archive_reader_visit(&download->input.reader,
-                                                      reading->last.index + 1, &reading->own);
-    if (err != 0 && err != KV_ERR_STOPPED) {
-        (void)log_object_explain(place, download->object, err);
-        return fail_at_gap(reading, place->error);
-    }
-    if (header->last.index == reading->last.index) {
-        reading->checksum = header->last.checksum;
-    }
-    return err == 0;
+    archive->leads_ms[0] = archive->leads_ms[1];
+    archive->leads_ms[1] = archive_header_lead_ms(&input->reader.header);
+    reading->is_ended =
+        !check_entries(object, &archive->place, input, reading->next, reading->visitor);
+    reading->next = larger(reading->next, object->readable.index + 1);
+    return !reading->is_ended;
 }
 
 static bool read_entries(struct history *history, const struct history_range *range, uint64_t from,
                          struct history_visitor *visitor)
 {
     struct archive_history *archive = archive_of(history);
-    struct reading reading = {
-        .own = {.on_entry = on_entry, .on_mark = on_mark},
-        .visitor = visitor,
-        .archive = archive,
-        .range = (size_t)(range - history->ranges),
-        .last.index = from - 1,
-    };
-    const struct archive_chain *chain = archive->catalog.chains;
-    while (chain->tail.chain != range->chain) {
-        chain++;
+    const uint64_t last = range->last.index;
+    const struct archive_chain *chain = catalog_find_chain(&archive->catalog, range->chain);
+    if (from > last) {
+        archive->leads_ms[0] = archive->leads_ms[1] = archive_header_lead_ms(&chain->tail);
+        return true;
     }
-    const size_t end = archive_chain_find(chain, range->last.index) + 1;
-    size_t at = from > range->last.index ? end : archive_chain_find(chain, from);
-    size_t started = at;
-    for (bool continues = true; at < (continues ? end : started); at++) {
-        for (; continues && started < least(end, at + DOWNLOADS_MAX); started++) {
-            start_download(&archive->downloads[started % DOWNLOADS_MAX], history->name,
-                           chain->objects[started]);
-        }
-        struct download *download = &archive->downloads[at % DOWNLOADS_MAX];
-        await_download(download);
-        continues = continues && read_object(&reading, download);
-        end_download(download);
+    struct reading reading = {archive, chain, visitor, from, from, false};
+    const size_t first = archive_chain_find(chain, from);
+    archive->leads_ms[1] = 0;
+    const bool is_read =
+        downloads_run(&archive->place, chain->objects + first,
+                      archive_chain_find(chain, last) + 1 - first, read_object, &reading) ||
+        fail_with_place(archive);
+    (void)catalog_update(&archive->catalog, &archive->place);
+    publish(archive);
+    if (!is_read || reading.is_ended || reading.next > last) {
+        return is_read;
     }
-    return !reading.has_failed;
+    history->loss_count += range->last.index < last;
+    return history_fail(history, "%s has a gap after revision %" PRIu64, history->name,
+                        reading.next - 1);
 }
 
-/* ---- the source ---- */
+static void warn_about_clock(struct history *history)
+{
+    const int64_t *leads_ms = archive_of(history)->leads_ms;
+    const int64_t lead_ms = leads_ms[llabs(leads_ms[0]) > llabs(leads_ms[1]) ? 0 : 1];
+    char text[DURATION_TEXT_SIZE];
+    if (llabs(lead_ms) > HISTORY_CLOCK_ERROR_MS) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "kvapp: warning: around that time, cluster time was %s %s the archiver's "
+                      "clock. The log has cluster time, so this state may be that much %s than you "
+                      "mean; find the write with `kvapp inspect`, and use --to-revision\n",
+                      number_describe_duration((uint64_t)llabs(lead_ms), text),
+                      lead_ms > 0 ? "ahead of" : "behind", lead_ms > 0 ? "older" : "newer");
+    }
+}
+
+/* ---- loading a base ---- */
+
+struct loading {
+    struct history *history;
+    struct history_state *state;
+};
+
+static bool load_file(void *context, const char *path, char *error, size_t error_size)
+{
+    struct loading *loading = context;
+    show_downloads(archive_of(loading->history), false);
+    return history_load_file(loading->history, path, loading->state) ||
+           EXPLAINED(false, error, error_size, "%s", loading->history->error);
+}
 
 static bool load_base(struct history *history, const struct history_base *base,
                       struct history_state *ret_state)
 {
-    char *word = backup_place_path(&archive_of(history)->place, base->name);
-    struct backup_file file;
-    bool is_loaded = backup_file_open(&file, word, history->error, sizeof history->error);
-    if (is_loaded) {
-        is_loaded = history_load_file(history, file.path, ret_state);
-        backup_file_name_it(&file, history->error, sizeof history->error);
-        backup_file_close(&file);
+    struct archive_history *archive = archive_of(history);
+    struct catalog_backup *backup = archive->catalog.backups;
+    while (strcmp(backup->file.name, base->name) != 0) {
+        backup++;
     }
-    free(word);
-    return is_loaded;
+    show_downloads(archive, true);
+    const bool is_read =
+        check_backup(backup, &archive->place, load_file, &(struct loading){history, ret_state});
+    show_downloads(archive, false);
+    if (!is_read || backup->problem == NULL) {
+        return is_read || fail_with_place(archive);
+    }
+    ranges_find(&archive->catalog, archive->place.name);
+    publish(archive);
+    history->loss_count++;
+    return history_fail(history, "%s", backup->problem);
+}
+
+/* ---- checking ---- */
+
+struct checking {
+    struct archive_history *archive;
+    struct progress progress;
+    size_t count; /* of the files that were read */
+};
+
+static void show_progress(struct checking *checking)
+{
+    const struct catalog *catalog = &checking->archive->catalog;
+    checking->count++;
+    if (progress_is_due(&checking->progress)) {
+        (void)fprintf(stderr, "checking: file %zu of %zu", checking->count,
+                      catalog->backup_count + catalog->object_count);
+    }
+}
+
+static bool check_download(void *context, struct catalog_object *object, struct object_input *input)
+{
+    struct checking *checking = context;
+    show_progress(checking);
+    return input == NULL || check_entries(object, &checking->archive->place, input, 0, NULL);
+}
+
+static bool needs_check(const struct catalog *catalog, const struct catalog_backup *backup)
+{
+    return !backup->is_checked && backup->has_facts && ranges_cover_backup(catalog, backup);
+}
+
+static uint64_t cost_of_check(const struct archive_history *archive)
+{
+    const struct catalog *catalog = &archive->catalog;
+    const uint64_t each = archive->place.is_bucket ? REQUEST_COST : FILE_COST;
+    uint64_t cost = 0;
+    for (size_t i = 0; i < catalog->object_count; i++) {
+        cost += catalog->objects[i].is_checked ? 0 : each + catalog->objects[i].id.size;
+    }
+    for (size_t i = 0; i < catalog->backup_count; i++) {
+        cost +=
+            needs_check(catalog, &catalog->backups[i]) ? each + catalog->backups[i].file.size : 0;
+    }
+    return cost;
+}
+
+static bool check_files(struct archive_history *archive)
+{
+    struct catalog *catalog = &archive->catalog;
+    struct checking checking = {.archive = archive, .progress = progress_of(false)};
+    bool is_read = true;
+    for (size_t i = 0; i < catalog->backup_count && is_read; i++) {
+        show_progress(&checking);
+        is_read = !needs_check(catalog, &catalog->backups[i]) ||
+                  check_backup(&catalog->backups[i], &archive->place, NULL, NULL);
+    }
+    for (size_t start = 0, end = 0; start < catalog->object_count && is_read; start = ++end) {
+        while (end < catalog->object_count && !catalog->objects[end].is_checked) {
+            end++;
+        }
+        is_read = end == start || downloads_run(&archive->place, catalog->objects + start,
+                                                end - start, check_download, &checking);
+    }
+    progress_end(&checking.progress);
+    return is_read;
 }
 
 static void free_archive(struct history *history)
 {
     struct archive_history *archive = archive_of(history);
-    for (size_t i = 0; i < DOWNLOADS_MAX; i++) {
-        if (archive->downloads[i].has_place) {
-            backup_place_done(&archive->downloads[i].place);
-        }
-    }
+    archive->catalog.ranges = NULL; /* history_free has freed both lists. */
+    archive->catalog.bases = NULL;
     catalog_done(&archive->catalog);
     backup_place_done(&archive->place);
+    buf_done(&archive->warned);
     free(archive);
 }
 
 static const struct history_source source = {
     .load = load_base, .read = read_entries, .free = free_archive};
 
-static void add_ranges(struct history *history, const struct catalog *catalog)
+bool archive_history_check(struct history *history, enum archive_check check)
 {
-    for (size_t i = 0; i < catalog->chain_count; i++) {
-        const struct archive_header *tail = &catalog->chains[i].tail;
-        const struct history_range range = archive_header_range(tail);
-        const size_t count = history->base_count;
-        for (size_t j = 0; j < catalog->base_count; j++) {
-            const struct archive_base *base = &catalog->bases[j];
-            if (base->chain != &catalog->chains[i]) {
-                continue;
-            }
-            if (history->base_count == count) {
-                history_add_range(history, &range);
-            }
-            history_add_base(history, (struct history_point){base->backup.index, base->time_ms},
-                             base->backup.name);
-        }
+    if (history->source != &source || check == ARCHIVE_CHECK_LAZILY) {
+        return true;
     }
-    history->ranges =
-        memory_grow(history->ranges, (history->range_count + 1) * sizeof *history->ranges);
+    struct archive_history *archive = archive_of(history);
+    if (check == ARCHIVE_CHECK_IF_SMALL && cost_of_check(archive) > SMALL_BYTES) {
+        return true;
+    }
+    /* The listing that confirms a problem may have new files. */
+    const bool is_read = check_files(archive) &&
+                         catalog_confirm(&archive->catalog, &archive->place) &&
+                         check_files(archive) && catalog_update(&archive->catalog, &archive->place);
+    history->is_unchecked = !is_read;
+    publish(archive);
+    return is_read || fail_with_place(archive);
 }
 
-static void explain_nothing(const struct archive_history *archive, char *error, size_t error_size)
+const struct catalog *archive_history_catalog(struct history *history)
+{
+    CHECK(history->source == &source);
+    return &archive_of(history)->catalog;
+}
+
+/* ---- opening ---- */
+
+static bool explain_nothing(struct archive_history *archive)
 {
     const struct catalog *catalog = &archive->catalog;
-    const char *name = archive->place.name;
-    if (catalog->damage[0] != '\0') {
-        (void)snprintf(error, error_size,
-                       "%.700s, so no range can be restored; `kvapp restore` can still use the "
-                       "intact backups",
-                       catalog->damage);
+    const char *why =
+        "has no archived log; `kvapp client backup --every 1h --log-every 10s` writes "
+        "one, and `kvapp restore` restores plain backups";
+    if (catalog->problem_count > 0) {
+        why = "is damaged, and no range can be restored; `kvapp restore` can still use the intact "
+              "backups";
     } else if (catalog->chain_count > 0) {
-        (void)snprintf(error, error_size,
-                       "%.200s has an archived log, but no backup to apply it to; the archiver "
-                       "takes one when it runs",
-                       name);
-    } else {
-        (void)snprintf(error, error_size,
-                       "%.200s has no archived log; `kvapp client backup --every 1h --log-every "
-                       "10s` writes one, and `kvapp restore` restores plain backups",
-                       name);
+        why = "has an archived log, but no backup to apply it to; the archiver takes one when it "
+              "runs";
     }
+    return history_fail(&archive->history, "%.200s %s", archive->place.name, why);
 }
 
 bool archive_history_is_at(const char *word)
@@ -311,29 +329,43 @@ bool archive_history_is_at(const char *word)
     return has_files;
 }
 
-struct history *archive_history_open(const char *word, char *error, size_t error_size)
+enum archive_log archive_history_find_log(const char *word, char *error, size_t error_size)
+{
+    struct backup_place place;
+    struct log_objects objects = {0};
+    bool is_listed = backup_place_init(&place, word);
+    if (is_listed) {
+        is_listed = log_objects_list(&place, &objects);
+        backup_place_done(&place);
+    }
+    free(objects.at);
+    if (!is_listed) {
+        return EXPLAINED(ARCHIVE_LOG_UNKNOWN, error, error_size, "%s", place.error);
+    }
+    return objects.count > 0 ? ARCHIVE_LOG_FOUND : ARCHIVE_LOG_NONE;
+}
+
+struct history *archive_history_open(const char *word, enum archive_check check, char *error,
+                                     size_t error_size)
 {
     struct archive_history *archive = memory_new(1, sizeof *archive);
-    struct backup_place *place = &archive->place;
-    struct catalog *catalog = &archive->catalog;
-    if (!backup_place_init(place, word)) {
-        (void)snprintf(error, error_size, "%s", place->error);
+    struct history *history = &archive->history;
+    if (!backup_place_init(&archive->place, word)) {
+        (void)snprintf(error, error_size, "%s", archive->place.error);
         free(archive);
         return NULL;
     }
-    archive->history.source = &source;
-    archive->history.name = word;
-    if (!catalog_init(catalog, place) || !catalog_find_bases(catalog, place)) {
-        (void)snprintf(error, error_size, "%s", place->error);
-    } else if (catalog->base_count == 0) {
-        explain_nothing(archive, error, error_size);
-    } else {
-        if (catalog->damage[0] != '\0') {
-            (void)fprintf(stderr, "kvapp: warning: %s\n", catalog->damage);
-        }
-        add_ranges(&archive->history, catalog);
-        return &archive->history;
+    *history = (struct history){
+        .source = &source, .name = word, .is_unchecked = true, .on_time_found = warn_about_clock};
+    archive->catalog.wants_all_backups = check == ARCHIVE_CHECK_ALL;
+    const bool is_listed =
+        catalog_refresh(&archive->catalog, &archive->place) || fail_with_place(archive);
+    publish(archive);
+    if (is_listed && archive_history_check(history, check) &&
+        (history->range_count > 0 || check == ARCHIVE_CHECK_ALL || explain_nothing(archive))) {
+        return history;
     }
-    history_free(&archive->history);
+    (void)snprintf(error, error_size, "%s", history->error);
+    history_free(history);
     return NULL;
 }

@@ -4,10 +4,34 @@
 
 #include "history/history.h"
 
+struct catalog;
+
+/* How much of an archive is read before its ranges are used. Damage that is found, then or later,
+ * shortens the ranges and is a warning on standard error. */
+enum archive_check {
+    ARCHIVE_CHECK_LAZILY,   /* a few headers */
+    ARCHIVE_CHECK_IF_SMALL, /* as the next one, if that takes only seconds */
+    ARCHIVE_CHECK_RANGES,   /* the whole log, and all its bases */
+    /* Every file. There are no warnings, and the history may have no ranges. */
+    ARCHIVE_CHECK_ALL,
+};
+
 /* Whether the word names a bucket, or a directory with backups or an archived log. */
 bool archive_history_is_at(const char *word);
 
+enum archive_log { ARCHIVE_LOG_NONE, ARCHIVE_LOG_FOUND, ARCHIVE_LOG_UNKNOWN };
+
+/* Tells an archive from a place with only backups. ARCHIVE_LOG_UNKNOWN comes with a sentence. */
+enum archive_log archive_history_find_log(const char *word, char *error, size_t error_size);
+
 /* `word` is borrowed. Returns NULL with a sentence if nothing can be restored from there. */
-struct history *archive_history_open(const char *word, char *error, size_t error_size);
+struct history *archive_history_open(const char *word, enum archive_check check, char *error,
+                                     size_t error_size);
+
+/* Checks more of an opened history, whose ranges then move. Ignores other kinds of history.
+ * Returns false with history->error if the place has failed. */
+bool archive_history_check(struct history *history, enum archive_check check);
+
+const struct catalog *archive_history_catalog(struct history *history);
 
 #endif

@@ -75,9 +75,8 @@ static struct history_point exchange(struct archiver *archiver, bool ends_round)
     const bool is_known = archiver->range_chain == writer->tail.chain;
     const struct history_point start = archiver->range_start;
     (void)pthread_mutex_unlock(&archiver->mutex);
-    /* Another archiver may have deleted old backups more recently than this one has looked. */
-    if (note->chain == writer->tail.chain &&
-        (!is_known || (start.index != 0 && note->first_index > start.index))) {
+    /* Until the first survey, the range is what the previous archiver has reported. */
+    if (note->chain == writer->tail.chain && !is_known) {
         return (struct history_point){note->first_index, note->first_ms};
     }
     return is_known ? start : (struct history_point){0};

@@ -1,38 +1,115 @@
 #include "tools/archive/catalog.h"
 
 #include "base/amounts.h"
+#include "base/hash.h"
 #include "base/memory.h"
+#include "tools/archive/checks.h"
+#include "tools/archive/ranges.h"
 #include "tools/backup/rotation.h"
-#include "tools/common/storage_blocking.h"
 
 #include <stdlib.h>
 
-/* ---- chains ---- */
+/* ---- listings ---- */
 
-static void note_damage(struct catalog *catalog, const struct backup_place *place)
+static void free_objects(struct catalog *catalog)
 {
-    memcpy(catalog->damage, place->error, sizeof catalog->damage);
+    for (size_t i = 0; i < catalog->object_count; i++) {
+        free(catalog->objects[i].problem);
+    }
+    free(catalog->objects);
 }
 
+static void free_backups(struct catalog *catalog)
+{
+    for (size_t i = 0; i < catalog->backup_count; i++) {
+        free(catalog->backups[i].problem);
+    }
+    free(catalog->backups);
+}
+
+static bool list_objects(struct catalog *catalog, struct backup_place *place)
+{
+    struct log_objects list;
+    if (!log_objects_list(place, &list)) {
+        return false;
+    }
+    struct catalog_object *objects = memory_new(list.count + 1, sizeof *objects);
+    for (size_t i = 0, old = 0; i < list.count; i++) {
+        while (old < catalog->object_count &&
+               log_objects_compare(&catalog->objects[old].id, &list.at[i]) < 0) {
+            old++;
+        }
+        objects[i].id = list.at[i];
+        if (old < catalog->object_count &&
+            log_objects_compare(&catalog->objects[old].id, &list.at[i]) == 0 &&
+            catalog->objects[old].id.size == list.at[i].size) {
+            objects[i] = catalog->objects[old];
+            catalog->objects[old].problem = NULL;
+        }
+    }
+    free_objects(catalog);
+    catalog->objects = objects;
+    catalog->object_count = list.count;
+    catalog->chain_count = 0;
+    free(list.at);
+    return true;
+}
+
+static int compare_backups(const void *left, const void *right)
+{
+    const struct placed_backup *a = left;
+    const struct placed_backup *b = right;
+    return a->index == b->index ? strcmp(a->name, b->name) : a->index < b->index ? -1 : 1;
+}
+
+static bool list_backups(struct catalog *catalog, struct backup_place *place)
+{
+    struct placed_backups list;
+    if (!backup_place_list(place, &list)) {
+        return false;
+    }
+    if (list.count > 0) {
+        qsort(list.at, list.count, sizeof *list.at, compare_backups);
+    }
+    struct catalog_backup *backups = memory_new(list.count + 1, sizeof *backups);
+    for (size_t i = 0, old = 0; i < list.count; i++) {
+        while (old < catalog->backup_count &&
+               compare_backups(&catalog->backups[old].file, &list.at[i]) < 0) {
+            old++;
+        }
+        const bool is_known = old < catalog->backup_count &&
+                              compare_backups(&catalog->backups[old].file, &list.at[i]) == 0;
+        backups[i] = (struct catalog_backup){.file = list.at[i], .has_changed = is_known};
+        if (is_known && catalog->backups[old].file.size == list.at[i].size) {
+            backups[i] = catalog->backups[old];
+            catalog->backups[old].problem = NULL;
+        }
+    }
+    free_backups(catalog);
+    catalog->backups = backups;
+    catalog->backup_count = list.count;
+    catalog->ranges = memory_grow(catalog->ranges, (list.count + 1) * sizeof *catalog->ranges);
+    catalog->bases = memory_grow(catalog->bases, (list.count + 1) * sizeof *catalog->bases);
+    catalog->range_count = catalog->base_count = 0;
+    free(list.at);
+    return true;
+}
+
+/* ---- chains ---- */
+
 static bool add_chain(struct catalog *catalog, struct backup_place *place,
-                      const struct log_object *objects, size_t count)
+                      struct catalog_object *objects, size_t count)
 {
     struct archive_chain chain = {.objects = objects, .count = count, .needed_index = UINT64_MAX};
-    for (; chain.count > 0; chain.count--) {
-        const enum object_result result =
-            log_object_read_header(place, objects[chain.count - 1], &chain.tail);
-        if (result == OBJECT_FAILED) {
-            return false;
-        }
-        if (result == OBJECT_DONE) {
-            catalog->chains =
-                memory_grow(catalog->chains, (catalog->chain_count + 1) * sizeof chain);
-            catalog->chains[catalog->chain_count++] = chain;
-            break;
-        }
-        note_damage(catalog, place);
+    enum object_result result = OBJECT_MISSING;
+    for (size_t i = count; i > 0 && result != OBJECT_DONE && result != OBJECT_FAILED; i--) {
+        result = check_header(&objects[i - 1], place, &chain.tail);
     }
-    return true;
+    if (result == OBJECT_DONE) {
+        catalog->chains = memory_grow(catalog->chains, (catalog->chain_count + 1) * sizeof chain);
+        catalog->chains[catalog->chain_count++] = chain;
+    }
+    return result != OBJECT_FAILED;
 }
 
 static int compare_chains(const void *left, const void *right)
@@ -45,18 +122,17 @@ static int compare_chains(const void *left, const void *right)
     return (a->chain > b->chain) - (a->chain < b->chain);
 }
 
-bool catalog_init(struct catalog *catalog, struct backup_place *place)
+bool catalog_find_chains(struct catalog *catalog, struct backup_place *place)
 {
-    *catalog = (struct catalog){0};
-    if (!log_objects_list(place, &catalog->objects)) {
+    if (!list_objects(catalog, place)) {
         return false;
     }
-    const struct log_objects *list = &catalog->objects;
-    for (size_t start = 0, end = 0; start < list->count; start = end) {
-        while (end < list->count && list->at[end].chain == list->at[start].chain) {
+    struct catalog_object *objects = catalog->objects;
+    for (size_t start = 0, end = 0; start < catalog->object_count; start = end) {
+        while (end < catalog->object_count && objects[end].id.chain == objects[start].id.chain) {
             end++;
         }
-        if (!add_chain(catalog, place, list->at + start, end - start)) {
+        if (!add_chain(catalog, place, objects + start, end - start)) {
             return false;
         }
     }
@@ -66,13 +142,14 @@ bool catalog_init(struct catalog *catalog, struct backup_place *place)
     return true;
 }
 
-void catalog_done(struct catalog *catalog)
+struct archive_chain *catalog_find_chain(const struct catalog *catalog, uint64_t chain)
 {
-    free(catalog->objects.at);
-    free(catalog->chains);
-    free(catalog->backups.at);
-    free(catalog->cluster_ids);
-    free(catalog->bases);
+    for (size_t i = 0; i < catalog->chain_count; i++) {
+        if (catalog->chains[i].tail.chain == chain) {
+            return &catalog->chains[i];
+        }
+    }
+    return NULL;
 }
 
 size_t archive_chain_find(const struct archive_chain *chain, uint64_t index)
@@ -80,7 +157,7 @@ size_t archive_chain_find(const struct archive_chain *chain, uint64_t index)
     size_t low = 0;
     for (size_t high = chain->count; high - low > 1;) {
         const size_t middle = low + (high - low) / 2;
-        if (chain->objects[middle].first <= index) {
+        if (chain->objects[middle].id.first <= index) {
             low = middle;
         } else {
             high = middle;
@@ -100,123 +177,142 @@ void archive_header_origin(const struct archive_header *header, struct backup_or
 
 /* ---- bases ---- */
 
-struct time_search {
-    struct history_visitor visitor;
-    uint64_t time_ms;
+/* How a backup is related to a chain. It belongs to the newest chain with the highest value. */
+enum relation {
+    RELATION_NONE,
+    RELATION_AFTER,  /* The log has not reached it yet, or has lost its end. */
+    RELATION_BEFORE, /* The log has lost its beginning. */
+    RELATION_INSIDE,
+    RELATION_MATCHED,
+    RELATION_VOIDED, /* It has an entry that was voided afterwards, with --even-if-applied. */
+    RELATION_FAILED, /* The place has failed. */
 };
 
-static bool take_time(struct history_visitor *visitor, const struct entry *entry, bool is_void)
+static int compare_origins(const struct catalog_backup *backup, const struct archive_header *header)
 {
-    (void)is_void;
-    CONTAINER_OF(visitor, struct time_search, visitor)->time_ms = entry->time_ms;
-    return false;
+    struct backup_origin origin;
+    archive_header_origin(header, &origin);
+    return backup_origins_compare(&backup->facts.origin, &origin);
 }
 
-/* Returns the time of an entry in the object, or `bound_ms` if the object cannot be read. */
-static uint64_t find_time_ms(struct backup_place *place, struct log_object object, uint64_t index,
-                             uint64_t bound_ms)
+static enum relation find_relation(const struct catalog_backup *backup,
+                                   const struct archive_chain *chain, struct backup_place *place)
 {
-    struct time_search search = {.visitor.on_entry = take_time, .time_ms = bound_ms};
-    struct object_input input;
-    if (object_input_open(&input, place, object) == OBJECT_DONE) {
-        (void)archive_reader_visit(&input.reader, index, &search.visitor);
-        object_input_close(&input);
+    const uint64_t index = backup->file.index;
+    const struct archive_header *tail = &chain->tail;
+    const bool is_before = index + 1 < chain->objects[0].id.first;
+    if (!backup->has_facts) {
+        return is_before || index > tail->last.index ? RELATION_NONE : RELATION_INSIDE;
     }
-    return search.time_ms;
+    if (backup->facts.origin.cluster_id != tail->cluster_id ||
+        (is_before && backup->facts.time_ms < tail->began_ms)) {
+        return RELATION_NONE;
+    }
+    if (index > tail->last.index) {
+        return compare_origins(backup, tail) > 0 ? RELATION_AFTER : RELATION_NONE;
+    }
+    struct archive_header header = *tail;
+    const enum object_result result =
+        check_header(&chain->objects[archive_chain_find(chain, index + 1)], place, &header);
+    if (result == OBJECT_FAILED) {
+        return RELATION_FAILED;
+    }
+    if (result != OBJECT_DONE) { /* All members may have been replaced before the tail. */
+        return compare_origins(backup, tail) >= 0 ? RELATION_INSIDE : RELATION_NONE;
+    }
+    if (compare_origins(backup, &header) <= 0) {
+        return RELATION_NONE;
+    }
+    if (is_before) {
+        return header.after.checksum != 0 ? RELATION_BEFORE : RELATION_NONE;
+    }
+    return archive_header_voids(&header, index) ? RELATION_VOIDED : RELATION_MATCHED;
 }
 
-static bool reaches(const struct archive_chain *chain, uint64_t index)
+static bool choose_chain(struct catalog *catalog, struct backup_place *place,
+                         struct catalog_backup *backup)
 {
-    return chain->objects[0].first - 1 <= index && index <= chain->tail.last.index;
+    enum relation best = RELATION_NONE;
+    backup->chain = 0;
+    for (size_t i = catalog->chain_count; i > 0 && best < RELATION_MATCHED; i--) {
+        const enum relation relation = find_relation(backup, &catalog->chains[i - 1], place);
+        if (relation > best) {
+            best = relation;
+            backup->chain = relation <= RELATION_MATCHED ? catalog->chains[i - 1].tail.chain : 0;
+        }
+    }
+    backup->is_matched = best == RELATION_MATCHED;
+    return best != RELATION_FAILED;
 }
 
-/* Adds the backup to the bases if it belongs to the chain. */
-static bool try_chain(struct catalog *catalog, struct backup_place *place,
-                      struct archive_chain *chain, const struct placed_backup *backup,
-                      const struct backup_origin *origin)
+static bool find_bases(struct catalog *catalog, struct backup_place *place)
 {
-    const uint64_t index = backup->index;
-    const struct log_object object = chain->objects[archive_chain_find(chain, index + 1)];
-    struct archive_header header;
-    const enum object_result result = log_object_read_header(place, object, &header);
-    if (result != OBJECT_DONE) {
-        note_damage(catalog, place);
-        chain->needed_index = least(chain->needed_index, index);
-        return result != OBJECT_FAILED;
+    for (size_t i = 0; i < catalog->backup_count; i++) {
+        struct catalog_backup *backup = &catalog->backups[i];
+        const bool stays = backup->is_matched && catalog_find_chain(catalog, backup->chain) != NULL;
+        if ((!backup->has_facts && catalog->object_count > 0 && !check_facts(backup, place)) ||
+            (!stays && !choose_chain(catalog, place, backup))) {
+            return false;
+        }
+        struct archive_chain *chain = catalog_find_chain(catalog, backup->chain);
+        if (chain != NULL && backup->file.index <= chain->tail.last.index) {
+            chain->needed_index = least(chain->needed_index, backup->file.index);
+        }
     }
-    struct backup_origin own;
-    archive_header_origin(&header, &own);
-    /* A backup may contain an entry that was voided afterwards, with --even-if-applied. */
-    const bool may_differ = archive_header_voids(&header, index);
-    if (backup_origins_compare(origin, &own) <= 0 || may_differ) {
-        return true;
-    }
-    if (header.last.index < index) {
-        (void)snprintf(catalog->damage, sizeof catalog->damage,
-                       "%.200s lacks the log object that follows %s", place->name, backup->name);
-        chain->needed_index = least(chain->needed_index, index);
-        return true;
-    }
-    struct archive_base base = {.backup = *backup, .chain = chain, .time_ms = header.last.time_ms};
-    if (index == header.after.index) {
-        base.time_ms = header.after.time_ms;
-    } else if (index <= chain->needed_index) {
-        base.time_ms = find_time_ms(place, object, index, base.time_ms);
-    }
-    chain->needed_index = least(chain->needed_index, index);
-    catalog->bases[catalog->base_count++] = base;
     return true;
 }
 
-/* If several chains have the backup's revision, it goes to the newest one. */
-static bool add_backup(struct catalog *catalog, struct backup_place *place, size_t position)
+/* ---- all of it ---- */
+
+bool catalog_update(struct catalog *catalog, struct backup_place *place)
 {
-    const struct placed_backup *backup = &catalog->backups.at[position];
-    struct buf start = {0};
-    struct backup_facts facts;
-    bool is_read = backup_place_read(place, backup->name, BACKUP_START_SIZE, &start);
-    const bool is_known = backup_read_facts(buf_slice(&start), &facts);
-    const size_t count = catalog->base_count;
-    buf_done(&start);
-    catalog->cluster_ids[position] = is_known ? facts.origin.cluster_id : 0;
-    for (size_t i = catalog->chain_count; i > 0 && is_read && catalog->base_count == count; i--) {
-        struct archive_chain *chain = &catalog->chains[i - 1];
-        if (!reaches(chain, backup->index)) {
-            continue;
-        }
-        if (!is_known) {
-            (void)snprintf(catalog->damage, sizeof catalog->damage,
-                           "%.200s/%s is damaged or cannot be read", place->name, backup->name);
-            chain->needed_index = least(chain->needed_index, backup->index);
-        } else if (facts.index == backup->index &&
-                   facts.origin.cluster_id == chain->tail.cluster_id) {
-            is_read = try_chain(catalog, place, chain, backup, &facts.origin);
-        }
+    /* Only the header of the object before a damaged one tells when their range ends. */
+    bool is_read = true;
+    for (size_t i = catalog->object_count; i > 1 && is_read; i--) {
+        struct catalog_object *before = &catalog->objects[i - 2];
+        struct archive_header header;
+        is_read = before[1].problem == NULL || before->problem != NULL || before->has_header ||
+                  check_header(before, place, &header) != OBJECT_FAILED;
     }
+    ranges_find(catalog, place->name);
     return is_read;
 }
 
-static int compare_backups(const void *left, const void *right)
+/* The backups are listed first, so that the log has usually reached all of them. */
+static bool list(struct catalog *catalog, struct backup_place *place)
 {
-    const struct placed_backup *a = left;
-    const struct placed_backup *b = right;
-    return (a->index > b->index) - (a->index < b->index);
+    return list_backups(catalog, place) && catalog_find_chains(catalog, place) &&
+           find_bases(catalog, place);
 }
 
-bool catalog_find_bases(struct catalog *catalog, struct backup_place *place)
+static uint64_t hash_problems(const struct catalog *catalog)
 {
-    struct placed_backups *list = &catalog->backups;
-    if (!backup_place_list(place, list)) {
+    return catalog->problem_count == 0 ? 0
+                                       : hash_bytes(catalog->problems.data, catalog->problems.size);
+}
+
+bool catalog_confirm(struct catalog *catalog, struct backup_place *place)
+{
+    if (!catalog_update(catalog, place) ||
+        (catalog->problem_count > 0 && hash_problems(catalog) != catalog->confirmed_problems &&
+         !(list(catalog, place) && catalog_update(catalog, place)))) {
         return false;
     }
-    if (list->count > 0) {
-        qsort(list->at, list->count, sizeof *list->at, compare_backups);
-        catalog->cluster_ids = memory_new(list->count, sizeof *catalog->cluster_ids);
-        catalog->bases = memory_new(list->count, sizeof *catalog->bases);
-    }
-    bool is_read = true;
-    for (size_t i = 0; i < list->count && is_read && catalog->chain_count > 0; i++) {
-        is_read = add_backup(catalog, place, i);
-    }
-    return is_read;
+    catalog->confirmed_problems = hash_problems(catalog);
+    return true;
+}
+
+bool catalog_refresh(struct catalog *catalog, struct backup_place *place)
+{
+    return list(catalog, place) && catalog_confirm(catalog, place);
+}
+
+void catalog_done(struct catalog *catalog)
+{
+    free_objects(catalog);
+    free_backups(catalog);
+    free(catalog->chains);
+    free(catalog->ranges);
+    free(catalog->bases);
+    buf_done(&catalog->problems);
 }

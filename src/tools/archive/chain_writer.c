@@ -4,6 +4,7 @@
 #include "tools/archive/catalog.h"
 #include "tools/backup/rotation.h"
 #include "tools/common/clock.h"
+#include "tools/common/time_text.h"
 
 #include <inttypes.h>
 #include <openssl/rand.h>
@@ -69,8 +70,8 @@ static const struct archive_chain *find_chain(const struct chain_writer *writer,
 static bool has_begun_chain(const struct chain_writer *writer, const struct catalog *catalog)
 {
     const struct archive_note *note = &writer->fetch.note;
-    for (size_t i = 0; i < catalog->objects.count; i++) {
-        if (catalog->objects.at[i].chain == note->chain) {
+    for (size_t i = 0; i < catalog->object_count; i++) {
+        if (catalog->objects[i].id.chain == note->chain) {
             return false;
         }
     }
@@ -106,8 +107,8 @@ static int begin_chain(struct chain_writer *writer, const struct catalog *catalo
 
 static int choose_chain(struct chain_writer *writer)
 {
-    struct catalog catalog;
-    int err = catalog_init(&catalog, writer->place) ? 0 : KV_ERR_IO;
+    struct catalog catalog = {0};
+    int err = catalog_find_chains(&catalog, writer->place) ? 0 : KV_ERR_IO;
     if (err == 0) {
         err = client_log_mark(writer->cli->client, &writer->fetch);
     }
@@ -191,6 +192,7 @@ static int fill_and_store(struct chain_writer *writer)
     fetch->on_entries = on_entries;
     fetch->after = archive_header_cursor(tail);
     writer->has_output_failed = false;
+    const uint64_t asked_ms = time_text_now_ms();
     const int err = client_log_fetch(writer->cli->client, fetch);
     if (err == KV_ERR_MISMATCH ||
         ((err == 0 || err == KV_ERR_NOT_FOUND) && !may_continue(tail, &fetch->mark))) {
@@ -210,6 +212,7 @@ static int fill_and_store(struct chain_writer *writer)
         return end_chain(writer, "entries that were already archived have been voided");
     }
     archive_header_set_mark(header, &fetch->mark);
+    archive_header_set_clock(header, &fetch->mark, asked_ms, time_text_now_ms());
     const enum object_result result = object_output_store(&writer->output);
     if (result != OBJECT_DONE) {
         return result == OBJECT_EXISTS ? AGAIN : KV_ERR_IO;

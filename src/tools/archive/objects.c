@@ -35,7 +35,7 @@ static void add_to_list(void *context, const char *name, uint64_t size)
     }
 }
 
-static int compare_objects(const void *left, const void *right)
+int log_objects_compare(const void *left, const void *right)
 {
     const struct log_object *a = left;
     const struct log_object *b = right;
@@ -53,7 +53,7 @@ bool log_objects_list(struct backup_place *place, struct log_objects *ret_list)
         return false;
     }
     if (list.count > 0) {
-        qsort(list.at, list.count, sizeof *list.at, compare_objects);
+        qsort(list.at, list.count, sizeof *list.at, log_objects_compare);
     }
     *ret_list = list;
     return true;
@@ -100,6 +100,10 @@ static enum object_result fail_to_read(struct backup_place *place, const char *n
 {
     const bool is_missing = place->is_bucket ? place->s3.failure == S3_MISSING : errno == ENOENT;
     (void)backup_place_fail(place, name, "cannot be read");
+    /* An object in Glacier must not make the rest of the archive unusable. */
+    if (place->is_bucket && place->s3.failure == S3_ARCHIVED) {
+        return OBJECT_DAMAGED;
+    }
     return is_missing ? OBJECT_MISSING : OBJECT_FAILED;
 }
 
@@ -168,9 +172,7 @@ enum object_result log_object_read_header(struct backup_place *place, struct log
     if (s3_get_first(&place->s3, log_object_name(object, name), ARCHIVE_HEADER_SIZE, &bytes)) {
         result = decode_header(place, object, buf_slice(&bytes), ret_header);
     } else {
-        /* An object in Glacier must not make the rest of the archive unusable. */
         result = fail_to_read(place, name);
-        result = place->s3.failure == S3_ARCHIVED ? OBJECT_DAMAGED : result;
     }
     buf_done(&bytes);
     return result;

@@ -37,6 +37,9 @@ enum object_result {
 /* Returns `name`, which is relative to the place. */
 const char *log_object_name(struct log_object object, char name[BACKUP_NAME_SIZE]);
 
+/* The order of a list, for qsort. */
+int log_objects_compare(const void *left, const void *right);
+
 bool log_objects_list(struct backup_place *place, struct log_objects *ret_list);
 
 /* Makes the names in a directory durable, in case their archiver was killed before it did so. */

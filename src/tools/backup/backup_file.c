@@ -104,6 +104,24 @@ bool backup_file_open(struct backup_file *file, const char *word, char *error, s
     return opened;
 }
 
+bool backup_file_open_in(struct backup_file *file, struct backup_place *place, const char *name)
+{
+    char *path = backup_place_path(place, name);
+    *file = (struct backup_file){.name = path, .path = path, .chosen = path};
+    if (!place->is_bucket) {
+        return true;
+    }
+    place->s3.failure = S3_REFUSED;
+    file->spooled = spool_open(&file->spool, place->error, sizeof place->error);
+    file->path = file->spool.path;
+    if (file->spooled && (s3_get(&place->s3, name, file->spool.file) ||
+                          backup_place_fail(place, name, "cannot be read"))) {
+        return true;
+    }
+    backup_file_close(file);
+    return false;
+}
+
 void backup_file_close(struct backup_file *file)
 {
     if (file->spooled) {

@@ -8,6 +8,8 @@
 
 #include "tools/common/spool.h"
 
+struct backup_place;
+
 struct backup_file {
     const char *name; /* the name for messages, borrowed */
     const char *path; /* the path to open */
@@ -19,6 +21,8 @@ struct backup_file {
 /* Returns false with a message in `error` if the file cannot be read. The caller must not call
  * backup_file_close then. */
 bool backup_file_open(struct backup_file *file, const char *word, char *error, size_t error_size);
+/* The same for a backup in a place. Only a bucket can fail, with place->error and s3.failure. */
+bool backup_file_open_in(struct backup_file *file, struct backup_place *place, const char *name);
 void backup_file_close(struct backup_file *file);
 
 /* If a message begins with the path, replaces the path by the user's name for the file. */

@@ -1,7 +1,7 @@
 #include "tools/backup/commands_backup.h"
 
 #include "tools/backup/job.h"
-#include "tools/backup/schedule.h"
+#include "tools/backup/notes.h"
 #include "tools/common/interrupt.h"
 
 #include <stdlib.h>
@@ -33,10 +33,13 @@ static enum exit_status run_in_place(struct cli *cli, const struct backup_plan *
         backup_schedule_run(cli, plan, NULL);
         return EXIT_DONE;
     }
+    struct backup_claim_state claim;
+    backup_claim_init(&claim, plan);
     struct backup_job job = {
-        .cli = cli, .place = &place, .keep = plan->keep, .may_make_room = true};
+        .cli = cli, .place = &place, .keep = plan->keep, .claim = &claim, .may_make_room = true};
     place.s3.interrupted = cli->interrupted;
     const enum exit_status exit_status = backup_job_run(&job);
+    backup_claim_done(&claim);
     backup_place_done(&place);
     return exit_status;
 }

@@ -7,8 +7,6 @@
 #include "tools/backup/job.h"
 
 #include "base/fixed_text.h"
-#include "tools/backup/notes.h"
-#include "tools/backup/rotation.h"
 #include "tools/common/clock.h"
 #include "tools/common/spool.h"
 
@@ -230,6 +228,7 @@ static struct backup_rotation rotation_of(const struct attempt *attempt)
         .place = attempt->job->place,
         .functions = attempt->job->cli->backups,
         .origin = attempt->origin,
+        .cli = attempt->job->companion == NULL ? attempt->job->cli : NULL,
     };
 }
 
@@ -263,6 +262,10 @@ static struct backup_origin ask_origin(struct cli *cli)
 /* The newest data matter more than the oldest. Returns whether there is more room now. */
 static bool make_room(struct backup_job *job, const struct attempt *attempt)
 {
+    backup_notes_claim(job->cli, job->place, job->claim);
+    if (job->claim->shared.count == BACKUPS_ALL) {
+        return false;
+    }
     struct backup_rotation rotation = rotation_of(attempt);
     if (rotation.origin.cluster_id == 0) { /* There was no room even for an empty file. */
         rotation.origin = ask_origin(job->cli);
@@ -293,12 +296,16 @@ static void add_cure_for_full(const struct backup_job *job, struct attempt *atte
 static int trim(struct attempt *attempt)
 {
     const struct backup_job *job = attempt->job;
-    const struct backup_rotation rotation = rotation_of(attempt);
-    const struct backup_facts stored = {attempt->origin, attempt->backup.index};
-    const uint64_t keep = job->companion == NULL
-                              ? job->keep
-                              : job->companion->count_to_keep(job->companion, job->place, &stored);
-    if (keep == 0 || backup_rotation_trim(&rotation, attempt->name, keep) >= 0) {
+    struct backup_rotation rotation = rotation_of(attempt);
+    const struct backup_facts stored = {.origin = attempt->origin, .index = attempt->backup.index};
+    if ((job->companion != NULL &&
+         !job->companion->on_stored(job->companion, job->place, &stored, &rotation.spare_count)) ||
+        job->keep == 0) {
+        return 0;
+    }
+    backup_notes_claim(job->cli, job->place, job->claim);
+    rotation.span_ms = job->claim->shared.span_ms;
+    if (backup_rotation_trim(&rotation, attempt->name, job->claim->shared.count) >= 0) {
         return 0;
     }
     memcpy(attempt->sentence, job->place->error, sizeof job->place->error);
@@ -315,6 +322,13 @@ static void note_what_stays(const struct backup_job *job)
                       "restore from a backup taken before that\n",
                       place->name, place->unrelated_count,
                       place->unrelated_count == 1 ? "backup" : "backups");
+    }
+    if (place->base_count > 0) {
+        (void)fprintf(job->cli->remarks,
+                      "Note: --keep leaves %zu older %s to the archiver that uses %s; if archiving "
+                      "has ended, run `kvapp client kv.backup forget`\n",
+                      place->base_count, place->base_count == 1 ? "backup" : "backups",
+                      place->name);
     }
     if (place->archived_count > 0) {
         (void)fprintf(

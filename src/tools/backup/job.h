@@ -2,8 +2,7 @@
 #ifndef TOOLS_BACKUP_JOB_H
 #define TOOLS_BACKUP_JOB_H
 
-#include "tools/backup/place.h"
-#include "tools/backup/schedule.h"
+#include "tools/backup/notes.h"
 #include "tools/common/destination.h"
 #include "tools/shell/commands.h"
 
@@ -14,8 +13,9 @@ struct backup_job {
     struct backup_place *place;
     const struct destination *destination;
     const char *name;
-    uint64_t keep;      /* 0: all */
-    uint64_t every_ms;  /* 0: this is a single backup */
+    uint64_t keep;                    /* 0: all */
+    struct backup_claim_state *claim; /* is needed with `keep` */
+    uint64_t every_ms;                /* 0: this is a single backup */
     bool may_make_room; /* If the place is full, fewer than `keep` backups may stay. */
     struct backup_companion *companion; /* may be NULL */
 

@@ -1,53 +1,50 @@
 #include "tools/backup/notes.h"
 
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "state/commands/admin/backups.h"
 #include "tools/common/clock.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
-enum { ATTEMPTS_MAX = 3, TEXT_SIZE = 128, NS_PER_MS = 1000000 };
+enum { ATTEMPTS_MAX = 3, WORDS_MAX = 7, NS_PER_MS = 1000000, WITHDRAW_MS = 3000 };
 
-static struct kvapp_word word_of(const char *text)
+struct text {
+    char at[256];
+};
+
+static struct text number_text(uint64_t number)
 {
-    return (struct kvapp_word){text, strlen(text)};
+    struct text text;
+    (void)snprintf(text.at, sizeof text.at, "%" PRIu64, number);
+    return text;
 }
 
-/* `began_ns` is 0 for TURN. */
-static int call_once(struct cli *cli, const char *place, uint64_t every_ms, uint64_t began_ns,
-                     struct kvapp_reply *ret_reply)
+static struct text program_name(void)
 {
-    const char *user = cli->connection == NULL ? NULL : cli->connection->options.user;
     struct utsname machine;
-    char every[TEXT_SIZE];
-    char program[TEXT_SIZE];
-    char took[TEXT_SIZE];
-    char by[2 * TEXT_SIZE];
+    struct text text;
     (void)uname(&machine);
-    (void)snprintf(every, sizeof every, "%" PRIu64, every_ms);
-    (void)snprintf(program, sizeof program, "%s/%d", machine.nodename, (int)getpid());
-    (void)snprintf(took, sizeof took, "%" PRIu64, (clock_now_ns() - began_ns) / NS_PER_MS);
-    (void)snprintf(by, sizeof by, "%.60s%s%s", user == NULL ? "" : user, user == NULL ? "" : "@",
-                   machine.nodename);
-    const struct kvapp_word words[] = {
-        KVAPP_WORD("kv.backup"),
-        word_of(began_ns == 0 ? "turn" : "done"),
-        word_of(place),
-        word_of(every),
-        word_of(program),
-        word_of(took),
-        word_of(by),
-    };
-    return kvapp_call(cli->client, words, began_ns == 0 ? 5 : 7, ret_reply);
+    (void)snprintf(text.at, sizeof text.at, "%s/%d", machine.nodename, (int)getpid());
+    return text;
 }
 
-/* Both calls may be applied twice, so they are repeated when a leader dies meanwhile. */
-static int call(struct cli *cli, const char *place, uint64_t every_ms, uint64_t began_ns,
-                struct kvapp_reply *ret_reply)
+/* Calls KV.BACKUP with the arguments, which end with NULL. Any of these calls may be applied twice,
+ * so it is repeated when a leader dies meanwhile. */
+static int call(struct cli *cli, const char *const *arguments, struct kvapp_reply *ret_reply)
 {
+    struct kvapp_word words[WORDS_MAX] = {KVAPP_WORD("kv.backup")};
+    size_t count = 1;
+    for (; *arguments != NULL; arguments++) {
+        CHECK(count < WORDS_MAX);
+        words[count++] = (struct kvapp_word){*arguments, strlen(*arguments)};
+    }
     int status = KV_ERR_OUTCOME_UNKNOWN;
     for (int i = 0; i < ATTEMPTS_MAX && status == KV_ERR_OUTCOME_UNKNOWN; i++) {
-        status = call_once(cli, place, every_ms, began_ns, ret_reply);
+        status = kvapp_call(cli->client, words, count, ret_reply);
     }
     return status;
 }
@@ -55,10 +52,13 @@ static int call(struct cli *cli, const char *place, uint64_t every_ms, uint64_t 
 bool backup_notes_ask_turn(struct cli *cli, const char *place, uint64_t every_ms,
                            uint64_t *ret_wait_ms)
 {
+    const struct text every = number_text(every_ms);
+    const struct text program = program_name();
+    const char *const arguments[] = {"turn", place, every.at, program.at, NULL};
     struct kvapp_reply reply;
     struct kvapp_value value;
     size_t cursor = 0;
-    if (call(cli, place, every_ms, 0, &reply) != 0 || !kvapp_reply_value(&reply, &cursor, &value)) {
+    if (call(cli, arguments, &reply) != 0 || !kvapp_reply_value(&reply, &cursor, &value)) {
         return false;
     }
     *ret_wait_ms = (uint64_t)value.integer;
@@ -67,8 +67,18 @@ bool backup_notes_ask_turn(struct cli *cli, const char *place, uint64_t every_ms
 
 void backup_notes_done(struct cli *cli, const char *place, uint64_t every_ms, uint64_t began_ns)
 {
+    const char *user = cli->connection == NULL ? NULL : cli->connection->options.user;
+    struct utsname machine;
+    struct text by;
+    (void)uname(&machine);
+    (void)snprintf(by.at, sizeof by.at, "%.60s%s%s", user == NULL ? "" : user,
+                   user == NULL ? "" : "@", machine.nodename);
+    const struct text every = number_text(every_ms);
+    const struct text program = program_name();
+    const struct text took = number_text((clock_now_ns() - began_ns) / NS_PER_MS);
+    const char *const arguments[] = {"done", place, every.at, program.at, took.at, by.at, NULL};
     struct kvapp_reply reply;
-    const int status = call(cli, place, every_ms, began_ns, &reply);
+    const int status = call(cli, arguments, &reply);
     /* Older servers know no such call, and their users miss nothing. */
     if (status != 0 && status != KV_ERR_COMMAND_UNKNOWN && status != KV_ERR_MALFORMED &&
         !cli->output.quiet) {
@@ -76,4 +86,93 @@ void backup_notes_done(struct cli *cli, const char *place, uint64_t every_ms, ui
                       "Note: the backup succeeded, but could not be recorded for `health`: %s\n",
                       kvapp_client_error(cli->client));
     }
+}
+
+bool backup_notes_damage(struct cli *cli, const char *place, const char *text)
+{
+    const char *const arguments[] = {"damage", place, text, NULL};
+    struct kvapp_reply reply;
+    return call(cli, arguments, &reply) == 0;
+}
+
+/* ---- claims ---- */
+
+void backup_claim_init(struct backup_claim_state *claim, const struct backup_plan *plan)
+{
+    *claim = (struct backup_claim_state){
+        .every_ms = plan->every_ms,
+        .own.count = plan->keep == 0 ? BACKUPS_ALL : plan->keep,
+        .shared.count = BACKUPS_ALL,
+    };
+    /* An archiver's extra backups must not shorten the time that --keep covers. */
+    if (plan->log_every_ms != 0 && plan->keep != 0) {
+        claim->own.span_ms =
+            least(plan->keep - 1, (uint64_t)BACKUP_TIME_MS_MAX / plan->every_ms) * plan->every_ms;
+    }
+}
+
+void backup_claim_done(struct backup_claim_state *claim)
+{
+    free(claim->place);
+}
+
+static int call_keep(struct cli *cli, const char *place, uint64_t every_ms,
+                     struct backup_retention retention, struct kvapp_reply *ret_reply)
+{
+    const struct text every = number_text(every_ms);
+    const struct text count = number_text(retention.count);
+    const struct text span = number_text(retention.span_ms);
+    /* The runs of a cron job are different processes, but share one claim. */
+    const struct text program = every_ms == 0 ? count : program_name();
+    const char *const arguments[] = {"keep", place, every.at, program.at, count.at, span.at, NULL};
+    return call(cli, arguments, ret_reply);
+}
+
+static void note_others(const struct cli *cli, const struct backup_place *place, uint64_t count)
+{
+    const struct text number = number_text(count);
+    (void)fprintf(cli->remarks, "Note: another job keeps %s backups in %s, so this one does too\n",
+                  count == BACKUPS_ALL ? "all" : number.at, place->name);
+}
+
+void backup_notes_claim(struct cli *cli, const struct backup_place *place,
+                        struct backup_claim_state *claim)
+{
+    struct kvapp_reply reply;
+    struct kvapp_value values[3]; /* an array of two numbers */
+    size_t cursor = 0;
+    const int status = call_keep(cli, place->identity, claim->every_ms, claim->own, &reply);
+    if (status == 0 && kvapp_reply_value(&reply, &cursor, &values[0]) &&
+        kvapp_reply_value(&reply, &cursor, &values[1]) &&
+        kvapp_reply_value(&reply, &cursor, &values[2])) {
+        const uint64_t count = larger(claim->own.count, (uint64_t)values[1].integer);
+        if (count > claim->own.count && (!claim->has_reply || count != claim->shared.count) &&
+            !cli->output.quiet) {
+            note_others(cli, place, count);
+        }
+        claim->shared = (struct backup_retention){count, (uint64_t)values[2].integer};
+        claim->has_reply = true;
+        free(claim->place);
+        claim->place = memory_copy_string(place->identity);
+    } else if (!claim->has_reply && status != KV_ERR_TIMEOUT && status != KV_ERR_CONNECTION &&
+               status != KV_ERR_OUTCOME_UNKNOWN && status != KV_ERR_STOPPED) {
+        claim->shared = claim->own;
+    }
+}
+
+void backup_notes_withdraw(const struct cli *cli, const struct backup_claim_state *claim)
+{
+    if (claim->place == NULL) {
+        return;
+    }
+    struct cli copy;
+    struct cli_connection connection;
+    struct kvapp_reply reply;
+    cli_copy_init(&copy, &connection, cli);
+    connection.options.timeout_ms = WITHDRAW_MS;
+    if (cli_copy_connect(&copy) == 0) {
+        kvapp_client_interrupt_when(copy.client, NULL, NULL);
+        (void)call_keep(&copy, claim->place, claim->every_ms, (struct backup_retention){0}, &reply);
+    }
+    cli_copy_done(&copy);
 }

@@ -28,6 +28,7 @@ struct backup_place {
     struct s3 s3;
     size_t archived_count;              /* objects that backup_place_read has found in an archive */
     size_t unrelated_count;             /* backups of other clusters with the same id: rotation.h */
+    size_t base_count;                  /* old backups that were left to an archiver: rotation.h */
     char unreadable[BACKUP_ERROR_SIZE]; /* the last error in reading an object, or empty */
     char error[BACKUP_ERROR_SIZE];
 };

@@ -1,5 +1,7 @@
 #include "tools/backup/rotation.h"
 
+#include "base/amounts.h"
+
 #include <stdlib.h>
 
 /* The newest first. A cluster's revisions only grow, while a clock may have been wrong. */
@@ -77,6 +79,23 @@ static bool choose_own(const struct backup_rotation *rotation, const char *excep
     return is_read;
 }
 
+/* Removes the backups that belong to an archiver from the list, if any after the first `kept` would
+ * otherwise be deleted. */
+static bool leave_bases(const struct backup_rotation *rotation, size_t kept,
+                        struct placed_backups *list)
+{
+    uint64_t archived = 0;
+    if (rotation->cli != NULL && list->count > kept &&
+        !rotation->functions->find_archived(rotation->cli, rotation->place, &archived)) {
+        return false;
+    }
+    rotation->place->base_count = 0;
+    for (; list->count > kept && list->at[list->count - 1].index <= archived; list->count--) {
+        rotation->place->base_count++;
+    }
+    return true;
+}
+
 /* Deletes the backups from this position in the list on, the oldest first. If that is only done
  * `for_room`, it stops once the bucket shows that deleting frees nothing. */
 static int delete_from(struct backup_place *place, const struct placed_backups *list, size_t first,
@@ -96,8 +115,16 @@ static int delete_from(struct backup_place *place, const struct placed_backups *
  * Returns how many of the other backups stay beside the one named `own`. A newer one always stays:
  * with --keep 1, two programs that finish together would otherwise delete each other's backup.
  */
-static size_t count_kept(const struct placed_backups *others, const char *own, uint64_t keep)
+static size_t count_kept(const struct backup_rotation *rotation,
+                         const struct placed_backups *others, const char *own, uint64_t keep)
 {
+    const time_t now = time(NULL);
+    uint64_t recent = 1;
+    for (size_t i = 0; i < others->count; i++) {
+        const time_t taken = others->at[i].time;
+        recent += taken <= now && (uint64_t)(now - taken) * 1000 < rotation->span_ms;
+    }
+    keep = larger(keep, recent) + rotation->spare_count;
     struct placed_backup stored;
     const bool has_newer = others->count > 0 && backup_place_read_name(own, &stored) &&
                            compare_age(&others->at[0], &stored) < 0;
@@ -112,8 +139,10 @@ int backup_rotation_trim(const struct backup_rotation *rotation, const char *new
     }
     int deleted = 0;
     if (list.count > keep) {
-        deleted = choose_own(rotation, newest, &list)
-                      ? delete_from(rotation->place, &list, count_kept(&list, newest, keep), false)
+        const bool is_read = choose_own(rotation, newest, &list);
+        const size_t kept = count_kept(rotation, &list, newest, keep);
+        deleted = is_read && leave_bases(rotation, kept, &list)
+                      ? delete_from(rotation->place, &list, kept, false)
                       : -1;
     }
     free(list.at);
@@ -140,7 +169,7 @@ int backup_rotation_make_room(const struct backup_rotation *rotation, uint64_t s
     if (!backup_place_list(place, &list)) {
         return -1;
     }
-    int deleted = choose_own(rotation, "", &list) ? 0 : -1;
+    int deleted = choose_own(rotation, "", &list) && leave_bases(rotation, 1, &list) ? 0 : -1;
     if (deleted == 0 && list.count > 0) {
         const uint64_t wanted = size != 0 ? size : list.at[0].size;
         deleted =

@@ -6,6 +6,9 @@
  * The cluster id does not suffice: servers that restart with empty disks and the same member list
  * form a new cluster with the old id. So the members' incarnations must match too. Each backup is
  * compared with the next newer one of the cluster, so all members may be replaced over time.
+ *
+ * Jobs may share a place. Each then keeps as much as any of them has claimed (notes.h), and only an
+ * archiver deletes the backups that its log has reached.
  */
 #ifndef TOOLS_BACKUP_ROTATION_H
 #define TOOLS_BACKUP_ROTATION_H
@@ -13,10 +16,21 @@
 #include "tools/backup/place.h"
 #include "tools/common/cli.h"
 
+#define BACKUPS_ALL ((uint64_t)INT64_MAX)
+
+/* Which backups stay: the newest `count`, and all that are younger than `span_ms`. */
+struct backup_retention {
+    uint64_t count; /* at least 1, or BACKUPS_ALL */
+    uint64_t span_ms;
+};
+
 struct backup_rotation {
     struct backup_place *place;
     const struct backup_functions *functions;
     struct backup_origin origin;
+    struct cli *cli;      /* to ask whether an archiver uses the place; NULL: the caller is one */
+    uint64_t span_ms;     /* of the retention */
+    uint64_t spare_count; /* So many more backups stay. */
 };
 
 /*

@@ -28,6 +28,7 @@ struct schedule {
     struct cli *cli;
     uint64_t every_ms;
     uint64_t keep;
+    struct backup_claim_state claim;
     struct backup_companion *companion;
     bool is_extra; /* The companion has asked for this round. */
     /* If deleting has not helped, as on a file system with snapshots, each retry would delete more.
@@ -78,6 +79,7 @@ static uint64_t wait_ms_for(struct schedule *schedule, struct backup_place *plac
 /* Takes a backup if it is time. Returns when the next round begins. */
 static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
 {
+    backup_notes_claim(schedule->cli, place, &schedule->claim);
     const uint64_t wait_ms = schedule->is_extra ? 0 : wait_ms_for(schedule, place);
     const uint64_t began_ns = clock_now_ns();
     if (wait_ms > 0 || cli_is_interrupted(schedule->cli)) {
@@ -87,6 +89,7 @@ static uint64_t run_round(struct schedule *schedule, struct backup_place *place)
         .cli = schedule->cli,
         .place = place,
         .keep = schedule->keep,
+        .claim = &schedule->claim,
         .every_ms = schedule->every_ms,
         .may_make_room = began_ns >= schedule->make_room_ns,
         .companion = schedule->companion,
@@ -128,6 +131,7 @@ void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
     struct schedule schedule = {
         .cli = cli, .every_ms = plan->every_ms, .keep = plan->keep, .companion = companion};
     uint64_t next_ns = 0;
+    backup_claim_init(&schedule.claim, plan);
     while (await_round(&schedule, next_ns)) {
         struct backup_place place;
         cli_read_login_again(cli);
@@ -141,7 +145,9 @@ void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
             next_ns = clock_now_ns() + retry_ms(&schedule) * NS_PER_MS;
         }
         if (companion != NULL) {
-            companion->on_round(companion);
+            companion->on_round(companion, schedule.claim.shared);
         }
     }
+    backup_notes_withdraw(cli, &schedule.claim);
+    backup_claim_done(&schedule.claim);
 }

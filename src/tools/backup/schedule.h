@@ -2,9 +2,8 @@
 #ifndef TOOLS_BACKUP_SCHEDULE_H
 #define TOOLS_BACKUP_SCHEDULE_H
 
+#include "tools/backup/rotation.h"
 #include "tools/shell/commands.h"
-
-struct backup_place;
 
 struct backup_plan {
     const char *place; /* as the user has written it */
@@ -18,11 +17,11 @@ struct backup_plan {
 struct backup_companion {
     /* Is asked several times a second whether an extra backup is needed now. */
     bool (*wants_backup)(struct backup_companion *companion);
-    /* A backup was stored. Returns the number to use in place of --keep; 0: all. */
-    uint64_t (*count_to_keep)(struct backup_companion *companion, struct backup_place *place,
-                              const struct backup_facts *stored);
+    /* A backup was stored. Returns whether old ones may be deleted, with the rotation's spares. */
+    bool (*on_stored)(struct backup_companion *companion, struct backup_place *place,
+                      const struct backup_facts *stored, uint64_t *ret_spare_count);
     /* A backup was attempted, or left to another program. */
-    void (*on_round)(struct backup_companion *companion);
+    void (*on_round)(struct backup_companion *companion, struct backup_retention retention);
 };
 
 /* Takes backups until SIGINT or SIGTERM. No failure ends it. `companion` may be NULL. */

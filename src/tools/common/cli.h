@@ -6,10 +6,11 @@
 #include "kvapp/client.h"
 #include "tools/common/password.h"
 
+struct backup_place;
 struct backup_plan;
 struct cli;
 
-enum { BACKUP_START_SIZE = 4096 }; /* covers the header and the membership */
+enum { BACKUP_START_SIZE = 4096 }; /* covers the header, the membership and the time */
 
 /* The cluster that a backup was taken from. */
 struct backup_origin {
@@ -22,7 +23,8 @@ struct backup_origin {
 
 struct backup_facts {
     struct backup_origin origin;
-    uint64_t index; /* of the last log entry in the backup */
+    uint64_t index;   /* of the last log entry in the backup */
+    uint64_t time_ms; /* the cluster time there; 0: that part of the file is damaged */
 };
 
 /* What src/tools/shell needs to know about files of backups. It must not depend on src/storage, so
@@ -35,6 +37,9 @@ struct backup_functions {
     bool (*read)(struct slice bytes, struct backup_facts *ret_facts);
     /* Takes scheduled backups and archives the log. Returns an exit status. */
     int (*archive)(struct cli *cli, const struct backup_plan *plan);
+    /* Finds up to which revision the cluster's log is archived in the place; 0: it is not.
+     * Returns false with place->error. */
+    bool (*find_archived)(struct cli *cli, struct backup_place *place, uint64_t *ret_index);
 };
 
 int cli_client_main(const struct options *options, const struct backup_functions *backups);

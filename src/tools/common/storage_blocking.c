@@ -137,10 +137,34 @@ static int verify_with(struct io *io, const char *path, char *error, size_t erro
     return err;
 }
 
+/* The chunk after the membership begins with the state record (docs/reference/data-directory.md).
+ * Returns its time, or 0. The header and the membership must be valid. */
+static uint64_t read_time_ms(struct slice bytes, const struct snapshot_header *header)
+{
+    enum { AT_TIME = 24, STATE_SIZE_MAX = 256 };
+    struct snapshot_chunk chunk;
+    CHECK(snapshot_chunk_decode(bytes.data + SNAPSHOT_HEADER_SIZE, &chunk) == 0);
+    const struct snapshot_place place = {header->salt, (uint64_t)SNAPSHOT_HEADER_SIZE +
+                                                           SNAPSHOT_CHUNK_HEADER_SIZE +
+                                                           chunk.stored_size};
+    const size_t stored_at = place.offset + SNAPSHOT_CHUNK_HEADER_SIZE;
+    struct buf state = {0};
+    const bool is_valid =
+        stored_at <= bytes.size && snapshot_chunk_decode(bytes.data + place.offset, &chunk) == 0 &&
+        !chunk.end && chunk.stored_size <= bytes.size - stored_at &&
+        chunk.raw_size >= AT_TIME + sizeof(uint64_t) && chunk.raw_size <= STATE_SIZE_MAX &&
+        snapshot_chunk_check(bytes.data + place.offset, chunk.stored_size, place) &&
+        snapshot_chunk_decompress(slice_of(bytes.data + stored_at, chunk.stored_size),
+                                  chunk.raw_size, &state);
+    const uint64_t time_ms = is_valid ? get_u64(state.data + AT_TIME) : 0;
+    buf_done(&state);
+    return time_ms;
+}
+
 bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts)
 {
-    STATIC_CHECK(BACKUP_START_SIZE >= SNAPSHOT_SIZE_MIN + sizeof(struct raft_membership),
-                 "the largest membership fits");
+    STATIC_CHECK(BACKUP_START_SIZE >= SNAPSHOT_SIZE_MIN + sizeof(struct raft_membership) + 256,
+                 "the largest membership and the state record fit");
     struct snapshot_header header;
     struct raft_membership membership;
     struct buf encoded = {0};
@@ -150,8 +174,9 @@ bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts)
     if (!is_valid) {
         return false;
     }
-    *ret_facts =
-        (struct backup_facts){.origin.cluster_id = header.cluster_id, .index = header.index};
+    *ret_facts = (struct backup_facts){.origin.cluster_id = header.cluster_id,
+                                       .index = header.index,
+                                       .time_ms = read_time_ms(bytes, &header)};
     for (size_t i = 0; i < membership.count; i++) {
         const struct raft_member *member = &membership.members[i];
         ret_facts->origin.members[i] = (struct backup_member){member->id, member->incarnation};

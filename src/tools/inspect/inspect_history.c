@@ -80,6 +80,7 @@ void inspect_print_ranges(const struct history *history, bool is_json)
         if (range->chain != 0) {
             output_set(object, "chain", output_json_hash(range->chain));
         }
+        output_set(object, "checked", json_boolean(!history->is_unchecked));
         output_add(ranges, object);
     }
     printf("\"restorable\":");
@@ -406,16 +407,22 @@ int inspect_history(const char *place, const struct options *options)
         return EXIT_USAGE;
     }
     char error[HISTORY_ERROR_SIZE];
-    struct history *history = history_open(place, error, sizeof error);
     const bool lists_writes = inspect_is_search(options) || options_given(options, OPTION_FROM) ||
                               options_given(options, OPTION_TO) ||
                               options_given(options, OPTION_LIMIT) ||
                               options_number(options, OPTION_ENTRIES) != 0;
+    struct history *history = history_open_checked(
+        place, lists_writes ? ARCHIVE_CHECK_IF_SMALL : ARCHIVE_CHECK_RANGES, error, sizeof error);
     int exit_status = EXIT_DONE;
     if (history == NULL) {
         exit_status = tool_error("inspect", EXIT_USAGE, "%s", error);
     } else if (!print_history(&search, history, lists_writes)) {
         exit_status = EXIT_FAILED;
+    } else if (lists_writes && history_has_gap(history, search.from, search.to)) {
+        (void)fflush(stdout);
+        exit_status = tool_error("inspect", EXIT_FAILED,
+                                 "the search omits the writes from a gap to "
+                                 "the next backup; a member's data directory may still have them");
     }
     history_free(history);
     glob_free(search.filter.pattern);

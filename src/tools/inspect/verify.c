@@ -1,7 +1,10 @@
-/* kvapp verify: reads every byte of a data directory or a backup, and reports what is wrong and
- * what a server would do about it. */
+/* kvapp verify: reads every byte of a data directory, a backup or an archive, and reports what is
+ * wrong and what a server would do about it. */
 #include "state/machine/kv.h"
+#include "tools/archive/archive_history.h"
+#include "tools/archive/verify_archive.h"
 #include "tools/backup/backup_file.h"
+#include "tools/backup/place.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
@@ -107,7 +110,8 @@ static int verify_opened(const struct backup_file *file)
     return EXIT_DONE;
 }
 
-static int verify_backup(const char *word)
+/* `unlisted` is NULL, or why it is unknown whether the place has an archived log. */
+static int verify_backup(const char *word, const char *unlisted)
 {
     char error[1024];
     struct backup_file file;
@@ -115,6 +119,11 @@ static int verify_backup(const char *word)
         return tool_error("verify", EXIT_USAGE, "%s", error);
     }
     int exit_status = verify_opened(&file);
+    if (unlisted != NULL && strcmp(file.name, word) != 0 && exit_status == EXIT_DONE) {
+        (void)fflush(stdout);
+        exit_status =
+            tool_error("verify", EXIT_USAGE, "only that backup was checked: %s", unlisted);
+    }
     backup_file_close(&file);
     return fflush(stdout) == 0 ? exit_status
                                : tool_error("verify", EXIT_USAGE, "cannot write the output");
@@ -156,6 +165,26 @@ static bool is_backup_directory(const char *path)
     return false;
 }
 
+/* Whether the word names a directory or an S3 prefix that may have an archived log. */
+static bool may_be_archive(const char *word)
+{
+    struct stat about;
+    if (s3_is_url(word)) {
+        struct placed_backup named;
+        return !backup_place_read_name(strrchr(word, '/') + 1, &named);
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    struct inspection inspection;
+    if (stat(word, &about) != 0 || !S_ISDIR(about.st_mode)) {
+        return false;
+    }
+    if (inspection_open(&inspection, word, error, sizeof error) != 0) {
+        return true;
+    }
+    inspection_done(&inspection);
+    return false;
+}
+
 int verify_main(const struct options *options)
 {
     if (options->argument_count != 1) {
@@ -170,9 +199,20 @@ int verify_main(const struct options *options)
     if (options_given(options, OPTION_SKIP) && options_number(options, OPTION_APPLY) == 0) {
         return tool_error("verify", EXIT_USAGE, "--skip needs --apply");
     }
-    if (!is_data_directory && options_number(options, OPTION_APPLY) != 0) {
-        return tool_error("verify", EXIT_USAGE,
-                          "--apply needs a data directory: a backup has no log entries to apply");
+    char error[HISTORY_ERROR_SIZE];
+    const enum archive_log log = may_be_archive(word)
+                                     ? archive_history_find_log(word, error, sizeof error)
+                                     : ARCHIVE_LOG_NONE;
+    if (log == ARCHIVE_LOG_FOUND) {
+        return verify_archive(word, options);
     }
-    return is_data_directory ? verify_directory(word, options) : verify_backup(word);
+    if (!is_data_directory && options_number(options, OPTION_APPLY) != 0) {
+        return tool_error(
+            "verify", EXIT_USAGE,
+            "--apply needs a data directory or an archive: a backup has no log entries to apply");
+    }
+    if (is_data_directory) {
+        return verify_directory(word, options);
+    }
+    return verify_backup(word, log == ARCHIVE_LOG_UNKNOWN ? error : NULL);
 }

@@ -55,8 +55,13 @@ struct restoring {
 /* Reports an error in the backup. */
 static int refuse_backup(const struct restoring *restoring, char *sentence, size_t size)
 {
+    char ignored[1024];
     backup_file_name_it(&restoring->file, sentence, size);
-    return tool_error("restore", EXIT_FAILED, "%s", sentence);
+    (void)tool_error("restore", EXIT_FAILED, "%s", sentence);
+    if (backup_verify(restoring->file.path, ignored, sizeof ignored) == KV_ERR_DAMAGED) {
+        later_log_suggest_fallback(restoring->file.name);
+    }
+    return EXIT_FAILED;
 }
 
 static void encode_members(struct restoring *restoring)

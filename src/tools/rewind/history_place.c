@@ -2,7 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
-#include "tools/archive/archive_history.h"
+#include "base/number.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
 #include "tools/inspect/inspect.h"
@@ -54,12 +54,13 @@ static void explain_wrong_place(const char *word, char *error, size_t error_size
     free(path);
 }
 
-struct history *history_open(const char *word, char *error, size_t error_size)
+static struct history *open_place(const char *word, enum archive_check check, char *error,
+                                  size_t error_size)
 {
     struct inspection inspection;
     if (inspection_open(&inspection, word, error, error_size) != 0) {
         if (archive_history_is_at(word)) {
-            return archive_history_open(word, error, error_size);
+            return archive_history_open(word, check, error, error_size);
         }
         explain_wrong_place(word, error, error_size);
         return NULL;
@@ -73,6 +74,37 @@ struct history *history_open(const char *word, char *error, size_t error_size)
                          word);
     }
     return history;
+}
+
+/* Cluster time never goes back, so it stays ahead for weeks after the clocks were ahead. */
+static void warn_if_ahead(const struct history *history)
+{
+    const uint64_t end_ms = history->ranges[history->range_count - 1].last.time_ms;
+    const uint64_t lead_ms = minus(end_ms, time_text_now_ms());
+    char text[DURATION_TEXT_SIZE];
+    if (lead_ms > HISTORY_CLOCK_ERROR_MS) {
+        (void)fflush(stdout);
+        (void)fprintf(stderr,
+                      "kvapp: warning: the log in %s ends %s in the future, so cluster time is "
+                      "ahead of this machine's clock. Times in the log, and those that you "
+                      "specify, are cluster time\n",
+                      history->name, number_describe_duration(lead_ms, text));
+    }
+}
+
+struct history *history_open_checked(const char *word, enum archive_check check, char *error,
+                                     size_t error_size)
+{
+    struct history *history = open_place(word, check, error, error_size);
+    if (history != NULL) {
+        warn_if_ahead(history);
+    }
+    return history;
+}
+
+struct history *history_open(const char *word, char *error, size_t error_size)
+{
+    return history_open_checked(word, ARCHIVE_CHECK_LAZILY, error, error_size);
 }
 
 bool history_load_file(struct history *history, const char *path, struct history_state *ret_state)
@@ -109,16 +141,21 @@ void history_describe_ranges(const struct history *history, struct buf *out)
         if (range->chain != 0) {
             buf_print(out, ", chain %016" PRIx64, range->chain);
         }
-        buf_print(out, "\n");
+        buf_print(out, "%s\n", range->ends_at_gap ? ", then a gap" : "");
+    }
+    if (history->is_unchecked && history->range_count > 0) {
+        buf_print(out, "  (if the remaining files are intact; `kvapp verify` reads all of them)\n");
     }
 }
 
-int history_report(const struct history *history, const char *subcommand)
+int history_report(struct history *history, const char *subcommand)
 {
     struct buf ranges = {0};
-    history_describe_ranges(history, &ranges);
     (void)fflush(stdout);
     (void)tool_error(subcommand, EXIT_FAILED, "%s", history->error);
+    (void)archive_history_check(history, ARCHIVE_CHECK_IF_SMALL);
+    history_describe_ranges(history, &ranges);
+    buf_print(&ranges, "%s", history->range_count == 0 ? "  none\n" : "");
     (void)fprintf(stderr, "Restorable:\n%.*s", SLICE_ARGS(buf_slice(&ranges)));
     buf_done(&ranges);
     return EXIT_FAILED;
@@ -161,11 +198,17 @@ bool history_option_target(const struct options *options, const char *subcommand
 {
     const bool has_time = options_given(options, OPTION_TO_TIME);
     const bool has_revision = options_given(options, OPTION_TO_REVISION);
-    if (has_time + has_revision + options_given(options, OPTION_TO_ETCD_REVISION) != 1) {
+    const bool has_end = options_number(options, OPTION_TO_END) != 0;
+    if (has_time + has_revision + has_end + options_given(options, OPTION_TO_ETCD_REVISION) != 1) {
         (void)tool_error(subcommand, EXIT_USAGE,
                          "specify the point in time with one of --to-time, --to-revision and "
-                         "--to-etcd-revision; `kvapp inspect` shows what can be restored");
+                         "--to-etcd-revision%s; `kvapp inspect` shows what can be restored",
+                         strcmp(subcommand, "rewind") == 0 ? ", or use --to-end" : "");
         return false;
+    }
+    if (has_end) {
+        *ret_target = (struct moment_target){.kind = MOMENT_END};
+        return true;
     }
     if (has_time) {
         ret_target->kind = MOMENT_TIME;

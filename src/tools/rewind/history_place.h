@@ -4,16 +4,22 @@
 
 #include "config/options.h"
 #include "history/moment.h"
+#include "tools/archive/archive_history.h"
 
 /* Opens a data directory, or an archive in a directory or a bucket. `word` is borrowed. Returns
  * NULL with a sentence if nothing can be restored from there. history_free frees the result. */
 struct history *history_open(const char *word, char *error, size_t error_size);
 
+/* The same for a command that lists the ranges. history_open checks an archive lazily. */
+struct history *history_open_checked(const char *word, enum archive_check check, char *error,
+                                     size_t error_size);
+
 /* Appends one indented line for each restorable range. */
 void history_describe_ranges(const struct history *history, struct buf *out);
 
-/* Prints history->error and the restorable ranges to standard error. Returns EXIT_FAILED. */
-int history_report(const struct history *history, const char *subcommand);
+/* Prints history->error and the restorable ranges to standard error. Returns EXIT_FAILED. Pointers
+ * to the ranges and bases become invalid. */
+int history_report(struct history *history, const char *subcommand);
 
 /* For history_source.load: loads the backup or snapshot file at `path`. */
 bool history_load_file(struct history *history, const char *path, struct history_state *ret_state);
@@ -24,7 +30,7 @@ bool history_load_file(struct history *history, const char *path, struct history
 bool history_option_time(const struct options *options, enum option_id id, const char *subcommand,
                          FILE *out, uint64_t *ret_ms);
 
-/* Reads --to-time, as above, or --to-revision or --to-etcd-revision. */
+/* Reads --to-time, as above, or --to-revision, --to-etcd-revision or --to-end. */
 bool history_option_target(const struct options *options, const char *subcommand, FILE *out,
                            struct moment_target *ret_target);
 

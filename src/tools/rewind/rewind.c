@@ -165,9 +165,28 @@ static void report(const struct rewinding *rewinding)
     }
 }
 
+/* A restored cluster follows its predecessor. Clusters that share a place overlap instead. */
+static bool has_one_end(const struct history *history)
+{
+    const struct history_range *newest = &history->ranges[history->range_count - 1];
+    for (const struct history_range *range = history->ranges; range < newest; range++) {
+        if (range->cluster_id != newest->cluster_id &&
+            range->last.time_ms > newest->first.time_ms) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool load_moment(struct rewinding *rewinding, struct history *history)
 {
     struct moment *moment = &rewinding->replay.moment;
+    if (rewinding->target.kind == MOMENT_END && moment->chain == 0 && !has_one_end(history)) {
+        return history_fail(history,
+                            "%s: several clusters have archived their log there at the same "
+                            "time; choose one with --chain",
+                            history->name);
+    }
     log_replay_begin(&rewinding->replay);
     const bool is_loaded = moment_load(moment, history, rewinding->target);
     log_replay_end(&rewinding->replay);

@@ -317,7 +317,8 @@ static const struct cli_command own_commands[] = {
         .details =
             "To back up to S3, use s3://BUCKET/PREFIX as the directory. Credentials come from the "
             "variables AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN; from "
-            "AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE; or from the keys or credential_process "
+            "AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE; or from the keys, role or "
+            "credential_process "
             "of AWS_PROFILE in AWS_SHARED_CREDENTIALS_FILE, AWS_CONFIG_FILE or ~/.aws. AWS_S3_SSE "
             "and AWS_S3_SSE_KMS_KEY_ID request server-side encryption. AWS_REGION, "
             "AWS_ENDPOINT_URL, AWS_S3_ADDRESSING_STYLE, AWS_CA_BUNDLE, HTTPS_PROXY and NO_PROXY "

@@ -15,6 +15,7 @@
 #include "tools/common/interrupt.h"
 #include "tools/common/time_text.h"
 #include "tools/recovery/log_replay.h"
+#include "tools/rewind/cluster_log.h"
 #include "tools/rewind/history_place.h"
 #include "tools/undo/log_follower.h"
 #include "tools/undo/report.h"
@@ -141,6 +142,7 @@ static int replay_cluster(struct undo *undo)
 /* Returns an exit status. */
 static int replay(struct undo *undo, struct history *history)
 {
+    cluster_log_attach(history, undo->client);
     log_replay_begin(&undo->replay);
     const bool is_replayed = replay_history(undo, history);
     const int err = is_replayed && !undo->plan.is_foreign ? replay_cluster(undo) : 0;

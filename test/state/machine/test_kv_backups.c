@@ -233,6 +233,56 @@ static void wrong_archive_notes_and_forget_leave_nothing(void **state)
     driver_done(&driver);
 }
 
+static void damage_is_shown_until_it_is_cleared_or_forgotten(void **state)
+{
+    (void)state;
+    struct driver driver = begin();
+    struct item room;
+    assert_int_equal(run(&driver, CLAIMS_NUMBER, "damage s3 hole").kind, VALUE_OK);
+    assert_int_equal(backups_digest(kv_map(driver.kv)), 0);
+    note(&driver, "s3", 1, 0, 0);
+    note(&driver, "disk", 2, 0, 0);
+    assert_int_equal(run(&driver, ARCHIVE_NUMBER, "damage s3 hole").kind, VALUE_ERROR);
+    (void)run(&driver, CLAIMS_NUMBER, "damage s3 hole");
+    (void)run(&driver, CLAIMS_NUMBER, "damage disk rot");
+    (void)run(&driver, CLAIMS_NUMBER, "damage disk ro\033t");
+    (void)run(&driver, CLAIMS_NUMBER, "damage s3 holes");
+    assert_true(slice_is_word(archives_find_damage(kv_map(driver.kv), &room), "ro?t"));
+    (void)run(&driver, CLAIMS_NUMBER, "keep s3 1000 a 3 0");
+    (void)run(&driver, BACKUP_NUMBER, "forget");
+    assert_int_equal(backups_digest(kv_map(driver.kv)), 0);
+    driver_done(&driver);
+}
+
+/* ---- claims ---- */
+
+/* Returns how many backups the job must keep. */
+static int64_t kept(struct driver *driver, const char *line)
+{
+    struct buf arguments = {0};
+    struct reader reply =
+        reader_of(apply(driver, command_of(CLAIMS_NUMBER, line, &arguments)).data);
+    buf_done(&arguments);
+    struct reply_value value;
+    assert_true(reply_value_next(&reply, &value) && reply_value_next(&reply, &value));
+    return value.integer;
+}
+
+static void a_claim_binds_other_jobs_until_it_is_withdrawn_or_expires(void **state)
+{
+    (void)state;
+    struct driver driver = begin();
+    assert_int_equal(kept(&driver, "keep s3 3600000 a 24 0"), 24);
+    assert_int_equal(kept(&driver, "keep s3 3600000 b 9 0"), 24);
+    assert_int_equal(kept(&driver, "keep disk 3600000 b 2 0"), 2);
+    (void)kept(&driver, "keep s3 3600000 a 0 0");
+    assert_int_equal(kept(&driver, "keep s3 0 2 2 0"), 9);
+    driver.time_ms += 3 * HOUR;
+    assert_int_equal(kept(&driver, "keep s3 0 1 1 0"), 1);
+    assert_int_equal(kept(&driver, "keep s3 3600000 c 1 0"), 2);
+    driver_done(&driver);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -247,6 +297,8 @@ int main(void)
         cmocka_unit_test(a_position_only_goes_back_in_a_new_chain),
         cmocka_unit_test(a_new_archive_replaces_the_one_that_is_furthest_out_of_date),
         cmocka_unit_test(wrong_archive_notes_and_forget_leave_nothing),
+        cmocka_unit_test(damage_is_shown_until_it_is_cleared_or_forgotten),
+        cmocka_unit_test(a_claim_binds_other_jobs_until_it_is_withdrawn_or_expires),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -507,7 +507,7 @@ def a_restore_from_place_suggests_the_rewind_that_includes_the_log(env: Environm
     span, = archive.ranges()
     shell = Shell(env, **archive.variables)
     said = shell.run("kvapp restore %s --data-dir newest" % archive.place)
-    expect("%d more revisions, up to %d" % (span.last - span.first, span.last) in said,
+    expect("20 later writes, up to revision %d" % span.last in said,
            "restore says what it leaves out", said)
     by_name = "kvapp restore %s/%s --data-dir named" % (archive.place, archive.names(".backup")[0])
     line = suggested(said, "rewind")

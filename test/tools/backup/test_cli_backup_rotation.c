@@ -75,7 +75,8 @@ static int trim(const char *newest, uint64_t keep)
 {
     struct backup_place place;
     assert_true(backup_place_init(&place, "."));
-    const struct backup_rotation rotation = {&place, &functions, origin};
+    const struct backup_rotation rotation = {
+        .place = &place, .functions = &functions, .origin = origin};
     const int deleted = backup_rotation_trim(&rotation, newest, keep);
     assert_string_equal(place.error, "");
     backup_place_done(&place);

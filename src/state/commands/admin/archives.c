@@ -3,6 +3,8 @@
  *
  *     place, sized │ chain │ every_ms │ position │ first_index │ first_ms │ last_index │ last_ms
  *     │ complete_ms
+ *
+ * A second item has, for each damaged archive, the hash of its place and a sized text.
  */
 #include "state/commands/admin/archives.h"
 
@@ -15,6 +17,11 @@
 static struct slice item_key(void)
 {
     return slice_of_string("archives");
+}
+
+static struct slice damage_key(void)
+{
+    return slice_of_string("damage");
 }
 
 void archive_note_fields(struct codec *codec, struct archive_note *note)
@@ -69,12 +76,66 @@ const struct archive_note *archives_find(const struct archives *archives, struct
 
 void archives_forget(struct map *map)
 {
-    struct item room;
-    const struct item *item = map_find_stored(map, BACKUPS_DATABASE, item_key(), &room);
-    if (item != NULL) {
-        map_select(map, BACKUPS_DATABASE);
-        map_delete(map, item);
+    backups_delete_item(map, item_key());
+    backups_delete_item(map, damage_key());
+}
+
+/* ---- KV.BACKUP DAMAGE ---- */
+
+/* Reads the next damage of a place that still has a note. Returns false at the end. */
+static bool next_damage(struct reader *list, const struct archives *archives, uint64_t *ret_place,
+                        struct slice *ret_text)
+{
+    while (list->left > 0 && !list->failed) {
+        *ret_place = reader_u64(list);
+        *ret_text = reader_sized(list);
+        if (index_of(archives, *ret_place) < archives->count) {
+            return true;
+        }
     }
+    return false;
+}
+
+static struct reader read_damage(const struct map *map, struct item *room)
+{
+    const struct item *item = map_find_stored(map, BACKUPS_DATABASE, damage_key(), room);
+    return reader_of(item == NULL ? slice_of(NULL, 0) : item->value);
+}
+
+struct slice archives_find_damage(const struct map *map, struct item *room)
+{
+    struct archives archives;
+    archives_load(map, &archives);
+    struct reader list = read_damage(map, room);
+    uint64_t place;
+    struct slice text;
+    return next_damage(&list, &archives, &place, &text) ? text : slice_of(NULL, 0);
+}
+
+void archives_execute_damage(struct store *store, struct reader *arguments)
+{
+    const struct slice name = reader_sized(arguments);
+    const uint64_t own = hash_bytes(name.data, name.size);
+    char printable[ARCHIVE_DAMAGE_SIZE];
+    backups_copy_text(printable, sizeof printable, reader_sized(arguments));
+    struct archives archives;
+    archives_load(&store->map, &archives);
+    struct item room;
+    struct reader list = read_damage(&store->map, &room);
+    struct slice text;
+    buf_clear(&store->value);
+    for (uint64_t place; next_damage(&list, &archives, &place, &text);) {
+        if (place != own) {
+            buf_put_u64(&store->value, place);
+            buf_put_sized(&store->value, text);
+        }
+    }
+    if (printable[0] != '\0' && index_of(&archives, own) < archives.count) {
+        buf_put_u64(&store->value, own);
+        buf_put_sized(&store->value, slice_of_string(printable));
+    }
+    backups_store_item(store, damage_key());
+    reply_put_ok(&store->page);
 }
 
 /* ---- KV.BACKUP ARCHIVE ---- */

@@ -11,13 +11,15 @@
 #include "base/bytes.h"
 
 struct codec;
+struct item;
 struct map;
 struct store;
 
 enum {
-    LEVEL_ARCHIVES = 9,       /* the feature level at which servers know the notes */
-    ARCHIVES_MAX = 4,         /* One more replaces the archive that is furthest out of date. */
-    ARCHIVE_PLACE_SIZE = 256, /* with the zero byte; a longer name is truncated for display */
+    LEVEL_ARCHIVES = 9,        /* the feature level at which servers know the notes */
+    ARCHIVES_MAX = 4,          /* One more replaces the archive that is furthest out of date. */
+    ARCHIVE_PLACE_SIZE = 256,  /* with the zero byte; a longer name is truncated for display */
+    ARCHIVE_DAMAGE_SIZE = 400, /* the same for the text of KV.BACKUP DAMAGE */
     /* An archiver logs a note at least this often, or once per interval if that is longer. */
     ARCHIVE_NOTE_MS = 60 * 1000,
 };
@@ -51,6 +53,13 @@ const struct archive_note *archives_find(const struct archives *archives, struct
 
 /* Executes KV.BACKUP ARCHIVE, whose arguments follow in `arguments`. */
 void archives_execute_note(struct store *store, struct reader *arguments);
+
+/* Executes KV.BACKUP DAMAGE: what an archiver has found wrong in its archive. An empty text means
+ * nothing. It is ignored for a place without a note. */
+void archives_execute_damage(struct store *store, struct reader *arguments);
+
+/* Returns the text of a damaged archive, which is borrowed from the map or `room`; empty: none. */
+struct slice archives_find_damage(const struct map *map, struct item *room);
 
 /* Removes all notes, which ends retention. */
 void archives_forget(struct map *map);

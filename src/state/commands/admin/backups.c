@@ -17,6 +17,7 @@
 
 #include "base/amounts.h"
 #include "base/hash.h"
+#include "state/commands/admin/backup_claims.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 
@@ -59,6 +60,25 @@ void backups_copy_text(char *to, size_t size, struct slice text)
         to[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
     }
     to[length] = '\0';
+}
+
+void backups_store_item(struct store *store, struct slice key)
+{
+    if (store->value.size > 0) {
+        map_put_in(&store->map, BACKUPS_DATABASE, key, buf_slice(&store->value));
+    } else {
+        backups_delete_item(&store->map, key);
+    }
+}
+
+void backups_delete_item(struct map *map, struct slice key)
+{
+    struct item room;
+    const struct item *item = map_find_stored(map, BACKUPS_DATABASE, key, &room);
+    if (item != NULL) {
+        map_select(map, BACKUPS_DATABASE);
+        map_delete(map, item);
+    }
 }
 
 static void load(const struct map *map, struct backups *backups)
@@ -240,6 +260,21 @@ static void note_done(struct store *store, struct reader *arguments, struct back
     reply_put_ok(&store->page);
 }
 
+static void claim(struct store *store, struct reader *arguments)
+{
+    struct program program;
+    int64_t count;
+    uint64_t span_ms;
+    if (parse_program(store, arguments, &program) &&
+        parse_integer_from(store, reader_sized(arguments), 0, "ERR value is out of range",
+                           &count) &&
+        parse_time(store, reader_sized(arguments), &span_ms)) {
+        const struct backup_claim own = {program.destination, program.name, program.every_ms,
+                                         (uint64_t)count, span_ms};
+        backup_claims_execute(store, &own);
+    }
+}
+
 static void forget(struct store *store)
 {
     struct item room;
@@ -249,6 +284,7 @@ static void forget(struct store *store)
         map_delete(&store->map, item);
     }
     archives_forget(&store->map);
+    backup_claims_forget(&store->map);
     reply_put_ok(&store->page);
 }
 
@@ -265,6 +301,10 @@ static void execute_backup(struct store *store, struct reader *arguments, struct
         note_done(store, arguments, &backups);
     } else if (slice_is_word(action, "archive") && count == 9 && store->is_newer) {
         archives_execute_note(store, arguments);
+    } else if (slice_is_word(action, "keep") && count == 5 && store->is_newest) {
+        claim(store, arguments);
+    } else if (slice_is_word(action, "damage") && count == 2 && store->is_newest) {
+        archives_execute_damage(store, arguments);
     } else if (slice_is_word(action, "forget") && count == 0) {
         forget(store);
     } else {
@@ -284,22 +324,30 @@ static bool is_archive(struct reader arguments)
     return slice_is_word(reader_sized(&arguments), "archive");
 }
 
+static bool is_keep_or_damage(struct reader arguments)
+{
+    const struct slice action = reader_sized(&arguments);
+    return slice_is_word(action, "keep") || slice_is_word(action, "damage");
+}
+
 static const struct command_row rows[] = {
     {.name = "kv.backup",
      .number = BACKUP_NUMBER,
      .level = LEVEL_BACKUPS,
      .newer = {ARCHIVE_NUMBER, LEVEL_ARCHIVES, is_archive},
+     .newest = {CLAIMS_NUMBER, LEVEL_CLAIMS, is_keep_or_damage},
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",
      .since = "0.4",
      .complexity = "O(1)",
-     .summary = "Coordinates backups: claims the next backup, records a success or the progress of "
-                "a log archive, or clears the records",
+     .summary = "Coordinates backups: claims the next backup, records a success, what a job keeps "
+                "or the state of a log archive, or clears the records",
      .syntax = "{TURN {destination every:integer program} | DONE {destination every:integer "
                "program took:integer by} | ARCHIVE {destination chain:integer every:integer "
                "position:integer first:integer first-ms:integer last:integer last-ms:integer "
-               "complete-ms:integer} | FORGET}",
+               "complete-ms:integer} | KEEP {destination every:integer program count:integer "
+               "span:integer} | DAMAGE {destination text} | FORGET}",
      .execute = execute_backup},
 };
 

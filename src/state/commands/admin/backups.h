@@ -16,7 +16,9 @@ struct map;
 enum {
     BACKUP_NUMBER = 2701,  /* of the row of KV.BACKUP */
     ARCHIVE_NUMBER = 2702, /* its second number, which has the subcommand ARCHIVE */
-    BACKUP_BY_SIZE = 128,  /* with the zero byte */
+    CLAIMS_NUMBER = 2703,  /* its third number, which also has KEEP and DAMAGE */
+    LEVEL_CLAIMS = 10,
+    BACKUP_BY_SIZE = 128, /* with the zero byte */
 };
 
 #define BACKUP_TIME_MS_MAX (10LL * 366 * 24 * 3600 * 1000) /* the longest interval or duration */
@@ -37,9 +39,14 @@ uint64_t backups_digest(const struct map *map);
 /* Copies a text for health, pages and terminals: truncated, and with only printable bytes. */
 void backups_copy_text(char *to, size_t size, struct slice text);
 
+/* Stores store->value as an item of the database. An empty value deletes the item. */
+void backups_store_item(struct store *store, struct slice key);
+void backups_delete_item(struct map *map, struct slice key);
+
 static inline bool backups_is_number(int64_t call_number)
 {
-    return call_number == BACKUP_NUMBER || call_number == ARCHIVE_NUMBER;
+    return call_number == BACKUP_NUMBER || call_number == ARCHIVE_NUMBER ||
+           call_number == CLAIMS_NUMBER;
 }
 
 /* Whether an encoded write is KV.BACKUP. */
