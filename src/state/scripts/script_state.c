@@ -65,6 +65,7 @@ void script_state_execute(struct script_state *state, struct slice commands, boo
     const uint64_t taken = MUTATION(unaccounted_lua) ? 0 : minus(granted, state->write_room);
     const uint64_t missing = least(taken, minus(weight_max, 1));
     store->budget.weight_max -= missing;
+    store->notes->logs_removals = state->level >= LEVEL_LOGGED_REMOVALS;
     kv_fork_limit_replies(state->kv, state->reply_room);
     kv_fork_execute(state->kv, commands, is_for_script, ret_reply);
     store->budget.weight_max = weight_max;

@@ -68,6 +68,30 @@ void fork_note_cut(const struct store *store)
     }
 }
 
+/* Pops are missing: they name no element, and idle workers poll with them. */
+static const char removals[] =
+    "clear delete delete-range expire delex delifeq hdel hexpire hexpireat hgetdel hpexpire "
+    "hpexpireat lrem ltrim smove srem xack xackdel xdel xdelex xgroup|delconsumer xgroup|destroy "
+    "xtrim zrem zremrangebylex zremrangebyrank zremrangebyscore";
+
+bool fork_is_removal(const struct command *command, const struct reply *reply)
+{
+    const bool is_error = command_is_call(command->operation) && reply->data.size > 0 &&
+                          reply->data.data[0] == VALUE_ERROR;
+    if (!command_has(command, ROW_WRITES) || is_error ||
+        (reply->status != 0 && reply->status != KV_ERR_NOT_FOUND)) {
+        return false;
+    }
+    const struct slice name = slice_of_string(command_name(command));
+    const char *rest = removals;
+    for (struct slice word; slice_next_word(&rest, &word);) {
+        if (slice_equal(word, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,
                       size_t reply_size)
 {

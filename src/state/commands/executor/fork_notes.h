@@ -19,8 +19,13 @@ struct fork_span {
     uint64_t work;
 };
 
+/* From this feature level on, a script's removal is logged even if there was nothing to remove, so
+ * that `kvapp undo` does not bring back what the script wanted gone. */
+enum { LEVEL_LOGGED_REMOVALS = 10 };
+
 struct fork_notes {
     struct fork_span span;
+    bool logs_removals; /* The cluster has LEVEL_LOGGED_REMOVALS. */
     bool is_for_script; /* A script calls the present command, so it cannot wait. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */
@@ -59,7 +64,11 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
 void fork_note_replaced(struct store *store, const struct fork_mark *before, struct command call,
                         size_t reply_size);
 
-/* Notes the command, encoded as in a batch, if it has changed something since the mark. */
+/* Whether the command has succeeded, and says which keys or elements must go or expire. */
+bool fork_is_removal(const struct command *command, const struct reply *reply);
+
+/* Notes the command, encoded as in a batch, if it has changed something since the mark, or if it is
+ * a removal. */
 static inline void fork_note(struct store *store, const struct fork_mark *before,
                              const struct command *command, struct slice bytes,
                              const struct reply *reply)
@@ -74,7 +83,8 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
     /* Two databases may differ only in long strings, which a fork does not hash. */
     const bool is_swap = command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER;
     if (map_digest(&store->map) != before->digest ||
-        (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK)) {
+        (is_swap && reply->status == 0 && reply->data.data[0] == VALUE_OK) ||
+        (store->notes->logs_removals && fork_is_removal(command, reply))) {
         fork_note_change(store, before, bytes, reply->data.size);
     }
 }
