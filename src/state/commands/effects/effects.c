@@ -14,6 +14,7 @@
 #include <stdlib.h>
 
 struct effects {
+    struct write_observer *observer; /* If set, the other fields are unused. */
     struct emitter out;
     struct emitter_state transaction; /* at the start of the transaction */
     /* the current write */
@@ -43,6 +44,11 @@ void effects_free(struct effects *effects)
 void effects_set_limit(struct effects *effects, size_t size)
 {
     effects->out.limit = size;
+}
+
+void effects_observe(struct effects *effects, struct write_observer *observer)
+{
+    effects->observer = observer;
 }
 
 struct slice effects_bytes(const struct effects *effects)
@@ -89,6 +95,10 @@ void effects_end_entry(struct store *store)
 
 void effects_begin_transaction(struct store *store)
 {
+    if (store->effects->observer != NULL) {
+        store->effects->observer->begin_transaction(store->effects->observer);
+        return;
+    }
     end_loading(store);
     store->effects->transaction = emitter_mark(&store->effects->out);
 }
@@ -96,6 +106,10 @@ void effects_begin_transaction(struct store *store)
 void effects_roll_back(struct store *store)
 {
     struct effects *effects = store->effects;
+    if (effects->observer != NULL) {
+        effects->observer->roll_back(effects->observer);
+        return;
+    }
     if (effects->is_loading) {
         effects->is_loading = false;
         savepoint_release(&effects->before, &store->map);
@@ -153,14 +167,18 @@ static void end_comparison(struct store *store, const struct replica *replica)
 
 void effects_before_change(struct store *store)
 {
-    end_loading(store);
-    savepoint_begin(&store->effects->before, &store->map);
+    if (store->effects->observer == NULL) {
+        end_loading(store);
+        savepoint_begin(&store->effects->before, &store->map);
+    }
 }
 
 void effects_after_change(struct store *store)
 {
-    const struct replica replica = replica_of(&store->effects->before);
-    end_comparison(store, &replica);
+    if (store->effects->observer == NULL) {
+        const struct replica replica = replica_of(&store->effects->before);
+        end_comparison(store, &replica);
+    }
 }
 
 /* ---- whole databases ---- */
@@ -225,6 +243,10 @@ static uint64_t digest_of_keys(const struct map *map, const struct command *comm
 void effects_before_write(struct store *store, const struct command *command)
 {
     struct effects *effects = store->effects;
+    if (effects->observer != NULL) {
+        effects->observer->before_write(effects->observer, &store->map, command);
+        return;
+    }
     const bool continues = is_load(command) && load_is_continuation(reader_of(command->arguments));
     if (effects->is_loading && continues) {
         return;
@@ -243,7 +265,9 @@ void effects_after_write(struct store *store, const struct command *command,
                          const struct reply *reply)
 {
     struct effects *effects = store->effects;
-    if (effects->emit != NULL) {
+    if (effects->observer != NULL) {
+        effects->observer->after_write(effects->observer, &store->map, command, reply);
+    } else if (effects->emit != NULL) {
         /* A write that lacks memory may have changed keys, but its transaction is rolled back. */
         if (digest_of_keys(&store->map, command) != effects->digest_before &&
             !reply_lacks_memory(reply)) {

@@ -46,6 +46,21 @@ bool effects_are_lost(const struct effects *effects);
  * effects_bytes().size bytes of the returned buffer. */
 struct buf effects_take(struct effects *effects);
 
+/* For a tool that replays the log and needs each write on its own, also within a batch. The
+ * callbacks must not change the map. */
+struct write_observer {
+    void (*before_write)(struct write_observer *observer, const struct map *map,
+                         const struct command *command);
+    void (*after_write)(struct write_observer *observer, const struct map *map,
+                        const struct command *command, const struct reply *reply);
+    /* The second function cancels the writes since the first one. */
+    void (*begin_transaction)(struct write_observer *observer);
+    void (*roll_back)(struct write_observer *observer);
+};
+
+/* Reports the writes of later entries to the observer, instead of translating them. */
+void effects_observe(struct effects *effects, struct write_observer *observer);
+
 /* ---- for the state machine, only if store->effects is set ---- */
 
 void effects_begin_entry(struct effects *effects);
