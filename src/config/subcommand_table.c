@@ -250,20 +250,25 @@ const struct subcommand subcommand_table[] = {
         .usage = " PLACE",
         .summary = "restore deleted or overwritten keys in a running cluster",
         .about =
-            "Restores keys that were deleted or overwritten by mistake: it copies their earlier\n"
-            "values into the running cluster, as new writes. Keys that were written or deleted\n"
-            "after the mistake are left unchanged. Without --yes, it only shows a preview. It is\n"
-            "safe to run it again after an interruption.\n"
+            "Restores what a mistake has deleted or overwritten, as new writes to the running\n"
+            "cluster. Other writes are never reverted. Without --yes, it only shows a preview. It\n"
+            "is safe to run it again after an interruption.\n"
+            "\n"
+            "The mistake is the set of writes that `kvapp inspect` lists for the same search:\n"
+            "\n"
+            "    kvapp undo data --command flush --since '10m ago' --merge\n"
+            "\n"
+            "Or give a restore point and the keys, and undo looks for the mistake after it:\n"
             "\n"
             "    kvapp undo data --to-time '10m ago' --pattern 'user:*'\n"
             "    kvapp undo s3://backups/kvapp --to-etcd-revision 4711 --etcd-prefix /app/\n"
             "\n"
-            "PLACE and the time formats are as for `kvapp rewind`. `kvapp inspect PLACE\n"
-            "--command flush` finds a mistake, and suggests the undo command.\n"
+            "PLACE and the time formats are as for `kvapp rewind`.\n"
             "\n"
-            "Exit status: 0 success; 1 the point in time cannot be restored, PLACE belongs to\n"
-            "another cluster, or keys were refused; 2 usage error, or PLACE cannot be read; 3 the\n"
-            "cluster did not accept the writes or did not reply.\n",
+            "Exit status: 0 success; 1 the point in time cannot be restored, nothing matches,\n"
+            "PLACE belongs to another cluster, or keys were refused; 2 usage error, or PLACE\n"
+            "cannot be read; 3 the keys do not fit, or the cluster did not accept the writes or\n"
+            "did not reply; 4 with --merge, something is still lost.\n",
         .takes_arguments = true,
     },
     {

@@ -313,37 +313,40 @@ OPTION(ENTRIES, "entries", OPTION_FLAG, NULL, OWNER_INSPECT,
     .help = "Show all log entries. Without --entries, --from or --to, only the last five are "
             "shown, or the number set by --limit.")
 
-OPTION(FROM, "from", OPTION_U64, "INDEX", OWNER_INSPECT | OWNER_WATCH,
+OPTION(FROM, "from", OPTION_U64, "INDEX", OWNER_INSPECT | OWNER_UNDO | OWNER_WATCH,
     RANGE(1, INT64_MAX),
-    .help = "Show the entries starting at this index.",
+    .help = "Select the entries starting at this index.",
     .other_owners = OWNER_WATCH,
     .other_help = "Start at this revision instead of with the next change.")
 
-OPTION(TO, "to", OPTION_U64, "INDEX", OWNER_INSPECT,
+OPTION(TO, "to", OPTION_U64, "INDEX", OWNER_INSPECT | OWNER_UNDO,
     RANGE(1, INT64_MAX),
-    .help = "Show the entries up to this index.")
+    .help = "Select the entries up to this index.")
 
-OPTION(KEY, "key", OPTION_TEXT, "KEY", OWNER_INSPECT,
-    .help = "List the writes to this Redis or etcd key, including flushes and range deletes.")
+OPTION(KEY, "key", OPTION_TEXT, "KEY", OWNER_INSPECT | OWNER_UNDO,
+    .help = "List the writes to this Redis or etcd key, including flushes and range deletes.",
+    .other_owners = OWNER_UNDO,
+    .other_help = "Restore only this Redis or etcd key.")
 
 OPTION(PATTERN, "pattern", OPTION_TEXT, "GLOB", OWNER_INSPECT | OWNER_UNDO,
     .help = "List the writes to keys that match this pattern, such as 'user:*'.",
     .other_owners = OWNER_UNDO,
-    .other_help = "Restore the Redis keys that match this pattern, such as 'user:*' or '*'.")
+    .other_help = "Restore the keys that match this pattern, such as 'user:*' or '*'. With a "
+                  "restore point, it selects only Redis keys.")
 
-OPTION(COMMAND, "command", OPTION_TEXT, "NAME", OWNER_INSPECT,
-    .help = "List the writes of this command, such as flushall, del, hset, put or txn, also in "
+OPTION(COMMAND, "command", OPTION_TEXT, "NAME", OWNER_INSPECT | OWNER_UNDO,
+    .help = "Select the writes of this command, such as flushall, del, hset, put or txn, also in "
             "transactions and scripts. Any other word matches part of a name, such as flush.")
 
-OPTION(SINCE, "since", OPTION_TEXT, "TIME", OWNER_INSPECT,
-    .help = "List the writes since this time, such as '10m ago'. `kvapp rewind --help` shows the "
-            "time formats.")
+OPTION(SINCE, "since", OPTION_TEXT, "TIME", OWNER_INSPECT | OWNER_UNDO,
+    .help = "Select the writes since this time, such as '10m ago'. `kvapp rewind --help` shows "
+            "the time formats.")
 
 OPTION(UNTIL, "until", OPTION_TEXT, "TIME", OWNER_INSPECT | OWNER_UNDO,
-    .help = "List the writes up to this time.",
+    .help = "Select the writes up to this time.",
     .other_owners = OWNER_UNDO,
-    .other_help = "Treat all writes from the restore point up to this time as the mistake, such as "
-                  "those of a bad deployment.")
+    .other_help = "The end of the mistake. With a restore point, all writes from there up to this "
+                  "time are the mistake, such as those of a bad deployment.")
 
 OPTION(TO_TIME, "to-time", OPTION_TEXT, "TIME", OWNER_REWIND | OWNER_UNDO,
     .help = "Include the writes up to this time.")
@@ -359,8 +362,11 @@ OPTION(TO_ETCD_REVISION, "to-etcd-revision", OPTION_U64, "N", OWNER_REWIND | OWN
 OPTION(TO_END, "to-end", OPTION_FLAG, NULL, OWNER_REWIND,
     .help = "Include all writes, up to the end of the newest restorable range.")
 
-OPTION(OUTPUT, "output", OPTION_PATH, "FILE", OWNER_REWIND,
-    .help = "The new backup file; - stands for standard output.")
+OPTION(OUTPUT, "output", OPTION_PATH, "FILE", OWNER_REWIND | OWNER_UNDO,
+    .help = "The new backup file; - stands for standard output.",
+    .other_owners = OWNER_UNDO,
+    .other_help = "With --merge, write the old values of the Redis keys that are still lost to "
+                  "this new RDB file.")
 
 OPTION(ETCD_PREFIX, "etcd-prefix", OPTION_TEXT, "PREFIX", OWNER_UNDO,
     .help = "Restore the etcd keys that begin with this prefix; '' stands for all keys.")
@@ -373,6 +379,17 @@ OPTION(MISTAKE, "mistake", OPTION_TEXT, "N[-M]", OWNER_UNDO,
     .help = "The revision of the mistake, or its first and last revision. By default, it is the "
             "first write to a matching key after the restore point; with --to-time, the largest "
             "mass deletion if there is one.")
+
+OPTION(MERGE, "merge", OPTION_FLAG, NULL, OWNER_UNDO,
+    .help = "Also return lost elements to collections that were used after the mistake, list the "
+            "conflicts, and exit with status 4 if anything is still lost.")
+
+OPTION(FUNCTIONS, "functions", OPTION_TEXT, "GLOB", OWNER_UNDO,
+    .help = "Restore the function libraries whose names match this pattern; '*' stands for all.")
+
+OPTION(USERS, "users", OPTION_TEXT, "GLOB", OWNER_UNDO,
+    .help = "Restore the Redis users whose names match this pattern, with their old passwords "
+            "and permissions; '*' stands for all.")
 
 OPTION(SHIFT_TTLS, "shift-ttls", OPTION_FLAG, NULL, OWNER_UNDO,
     .help = "Give keys and hash fields the TTL that they had left at the mistake, and grant "

@@ -44,11 +44,14 @@ class Shell:
             os.symlink(env.binary, os.path.join(programs, "kvapp"))
         self.variables = environment_of(PATH=programs + ":" + os.environ["PATH"], **variables)
 
-    def run(self, line: str, status: int = 0) -> str:
+    def run(self, line: str, status: int | None = 0) -> str:
+        """A status of None stands for 0 or 4: undo has finished, perhaps with conflicts."""
         done = subprocess.run(["sh", "-c", line], cwd=self.folder, env=self.variables, text=True,
                               stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, timeout=200, check=False)
         expect(not REPORTS.search(done.stdout), "no report", done.stdout)
+        if status is None:
+            status = 4 if still_lost(done.stdout) else 0
         expect_equal(done.returncode, status, "the exit status of %s: %s" % (line, done.stdout))
         return done.stdout
 
@@ -86,8 +89,12 @@ class Shell:
 
 def suggested(output: str, subcommand: str = "undo") -> str:
     found = re.findall(r"^    (kvapp %s .*)" % subcommand, output, re.M)
-    expect_equal(len(found), 1, "suggested commands in " + output)
+    expect(found, "a command is suggested", output)
     return str(found[0])
+
+
+def still_lost(output: str) -> list[str]:
+    return re.findall(r'^  "(.*?)"', output.partition("\nStill lost:\n")[2], re.M)
 
 
 def counts(output: str) -> dict[str, int]:

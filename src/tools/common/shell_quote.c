@@ -21,3 +21,12 @@ void shell_quote_print_path(FILE *out, const char *path)
 {
     print_quoted(out, path[0] == '-' ? "./" : "", path);
 }
+
+void shell_quote_print_option(FILE *out, const char *name, const char *value)
+{
+    struct buf word = {0};
+    escape_shell_word(value, &word);
+    (void)fprintf(out, " --%s%c%.*s", name, value[0] == '-' ? '=' : ' ',
+                  SLICE_ARGS(buf_slice(&word)));
+    buf_done(&word);
+}

@@ -10,4 +10,7 @@ void shell_quote_print(FILE *out, const char *word);
 /* The same for a path that is an argument: one that begins with a dash gets "./" in front. */
 void shell_quote_print_path(FILE *out, const char *path);
 
+/* Prints a space and an option with its value, which may begin with a dash. */
+void shell_quote_print_option(FILE *out, const char *name, const char *value);
+
 #endif

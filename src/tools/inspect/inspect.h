@@ -8,6 +8,7 @@
  *     inspect.c             prints the inspection as text; inspect_json.c: as JSON
  *     inspect_entries.c     reads the log again for the entries to show
  *     inspect_history.c     restorable ranges and searches, also for archives
+ *     suggestion.c          the undo and rewind commands that follow a search
  *     verify.c              prints the findings
  *
  * A finding is a place that is not as a server wrote it. Its verdict tells what a server that

@@ -9,10 +9,10 @@
 
 #include "base/amounts.h"
 #include "base/glob.h"
-#include "state/commands/internal_call.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/inspect/logged_writes.h"
+#include "tools/inspect/suggestion.h"
 #include "tools/rewind/history_place.h"
 #include "tools/shell/output.h"
 #include "tools/transfer/progress.h"
@@ -28,23 +28,12 @@ struct search {
     uint64_t chain;
     uint64_t limit;
     bool is_json;
-    bool is_window;       /* The user has given both ends, so all matches are the mistake. */
-    struct slice pattern; /* as the user has typed it */
     struct progress progress;
 
     const struct history_range *range; /* that is being read */
     uint64_t count;
     struct buf line;
-    /* The likely mistake: the last match that deletes keys, or else the last match. */
-    struct {
-        const struct history_range *range;
-        uint64_t index; /* the first entry; 0: there is none */
-        uint64_t last;
-        bool deletes;
-        bool is_etcd;
-        bool has_keys;  /* Otherwise it has changed only functions, users or settings. */
-        uint64_t other; /* the first write to the same keys after `index` that does not match */
-    } suspect;
+    struct suggestion suggestion;
 };
 
 /* ---- ranges ---- */
@@ -119,39 +108,6 @@ static void print_write(struct search *search, const struct logged_write *write)
                                                    : "");
 }
 
-static void note_suspect(struct search *search, const struct logged_write *write)
-{
-    const bool deletes = logged_write_deletes(write);
-    if (search->is_window && search->suspect.range == search->range) {
-        search->suspect.last = write->entry->index;
-    } else if (search->is_window || deletes || !search->suspect.deletes) {
-        search->suspect.range = search->range;
-        search->suspect.index = write->entry->index;
-        search->suspect.last = write->entry->index;
-        search->suspect.deletes = deletes;
-        search->suspect.has_keys = false;
-        search->suspect.other = 0;
-    } else {
-        return;
-    }
-    if (!search->suspect.has_keys) {
-        search->suspect.has_keys = logged_write_has_keys(write);
-        search->suspect.is_etcd = command_is_internal(write->command);
-    }
-}
-
-/* Undo selects writes by revision and key, so it cannot leave out those of other commands. */
-static void note_other(struct search *search, const struct logged_write *write)
-{
-    struct write_filter keys = search->filter;
-    keys.command = NULL;
-    if (search->is_window && search->suspect.other == 0 && search->suspect.range == search->range &&
-        write->entry->index > search->suspect.last && logged_write_has_keys(write) &&
-        logged_write_matches(write, &keys)) {
-        search->suspect.other = write->entry->index;
-    }
-}
-
 static bool on_write(struct logged_writes *writes, const struct logged_write *write)
 {
     struct search *search = CONTAINER_OF(writes, struct search, writes);
@@ -160,13 +116,12 @@ static bool on_write(struct logged_writes *writes, const struct logged_write *wr
         return true;
     }
     if (!logged_write_matches(write, &search->filter)) {
-        note_other(search, write);
         return true;
     }
     /* The archiver logs its progress all the time. */
     if (!slice_has_prefix(slice_of_string(logged_write_name(write)),
                           slice_of_string("kv.backup"))) {
-        note_suspect(search, write);
+        suggestion_add(&search->suggestion, search->range, write);
     } else if (search->filter.command == NULL) {
         return true;
     }
@@ -239,81 +194,8 @@ static bool search_ranges(struct search *search, struct history *history)
     return is_complete;
 }
 
-/* Prints the beginning of a command for the moment before the suspect. */
-static void print_command(const struct search *search, const struct history *history,
-                          const char *subcommand)
-{
-    printf("    kvapp %s", subcommand);
-    shell_quote_print_path(stdout, history->name);
-    if (history->range_count > 1 && search->suspect.range->chain != 0) {
-        printf(" --chain %016" PRIx64, search->suspect.range->chain);
-    }
-    printf(" --to-revision %" PRIu64, search->suspect.index - 1);
-}
-
-/* Prints the option of undo that selects the keys of the search. */
-static void print_selection(const struct search *search)
-{
-    const struct slice key = search->filter.key;
-    const bool is_etcd = search->suspect.is_etcd;
-    const struct slice text = key.data != NULL                 ? key
-                              : is_etcd                        ? search->filter.prefix
-                              : search->filter.pattern != NULL ? search->pattern
-                                                               : slice_of_string("*");
-    const char *option = is_etcd ? "--etcd-prefix" : "--pattern";
-    struct buf word = {0};
-    if (text.size > 0 && text.data[0] == '-') {
-        buf_print(&word, "%s=", option);
-    } else {
-        printf(" %s", option);
-    }
-    for (size_t i = 0; i < text.size; i++) {
-        if (key.data != NULL && !is_etcd && strchr("*?[\\", text.data[i]) != NULL) {
-            buf_put_u8(&word, '\\');
-        }
-        buf_put_u8(&word, text.data[i]);
-    }
-    buf_put_u8(&word, 0);
-    shell_quote_print(stdout, (const char *)word.data);
-    buf_done(&word);
-}
-
-/* The command always names the mistake, or undo would take the next write to a key for it. */
-static void suggest_undo(const struct search *search, const struct history *history)
-{
-    const uint64_t index = search->suspect.index;
-    const uint64_t last = search->suspect.last;
-    if (!search->suspect.has_keys) {
-        printf("\nRevision %" PRIu64 " cannot be undone: undo restores only keys, not functions, "
-               "users or settings.\n",
-               index);
-        return;
-    }
-    if (search->suspect.other != 0 && search->suspect.other <= last) {
-        printf("\nAn undo of this range would also revert other writes, such as revision %" PRIu64
-               ".\nNarrow the search with --key, --pattern or a shorter range.\n",
-               search->suspect.other);
-        return;
-    }
-    if (last > index) {
-        printf("\nTo preview an undo of the whole range, revisions %" PRIu64 " to %" PRIu64 ":\n\n",
-               index, last);
-    } else {
-        printf("\nTo preview an undo of revision %" PRIu64 ", the last %s above:\n\n", index,
-               search->suspect.deletes ? "deletion" : "write");
-    }
-    print_command(search, history, "undo");
-    printf(" --mistake %" PRIu64, index);
-    if (last > index) {
-        printf("-%" PRIu64, last);
-    }
-    print_selection(search);
-    printf("\n");
-}
-
 static void suggest_commands(const struct search *search, const struct history *history)
 {
-    const uint64_t index = search->suspect.index;
     if (search->count == 0) {
         printf("  none; scripts and transactions are logged as the commands that they run\n");
         if (history->ranges[history->range_count - 1].chain != 0) {
@@ -321,13 +203,7 @@ static void suggest_commands(const struct search *search, const struct history *
         }
         return;
     }
-    if (index <= 1) {
-        return;
-    }
-    suggest_undo(search, history);
-    printf("\nTo write a backup of the moment before it:\n\n");
-    print_command(search, history, "rewind");
-    printf(" --output before-%" PRIu64 ".backup\n", index);
+    suggestion_print(&search->suggestion, history);
 }
 
 /* ---- the command ---- */
@@ -362,10 +238,7 @@ static bool read_options(struct search *search, const struct options *options)
         (void)tool_error("inspect", EXIT_USAGE, "--since must not be later than --until");
         return false;
     }
-    search->is_window =
-        (options_given(options, OPTION_SINCE) || options_given(options, OPTION_FROM)) &&
-        (options_given(options, OPTION_UNTIL) || options_given(options, OPTION_TO));
-    search->pattern = options->values[OPTION_PATTERN].text;
+    search->suggestion.options = options;
     search->filter.command = options_string(options, OPTION_COMMAND);
     search->filter.key = options->values[OPTION_KEY].text;
     if (options_given(options, OPTION_PATTERN)) {

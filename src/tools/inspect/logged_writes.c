@@ -337,14 +337,19 @@ static bool keys_match(const struct write_filter *filter, const struct command *
     return false;
 }
 
+bool write_filter_takes_etcd(const struct write_filter *filter, bool is_put, bool is_in_txn)
+{
+    const char *wanted = filter->command;
+    return wanted == NULL || (is_in_txn && names_have(etcd_txn_names, slice_of_string(wanted))) ||
+           name_matches(wanted, is_put ? "etcd.put" : "etcd.del",
+                        is_put ? etcd_put_names : etcd_delete_names);
+}
+
 static bool etcd_operation_matches(const struct write_filter *filter, enum etcd_kind kind,
                                    struct slice request, bool is_in_txn)
 {
-    const char *wanted = filter->command;
     const bool is_put = kind == ETCD_PUT;
-    if (wanted != NULL && !(is_in_txn && names_have(etcd_txn_names, slice_of_string(wanted))) &&
-        !name_matches(wanted, is_put ? "etcd.put" : "etcd.del",
-                      is_put ? etcd_put_names : etcd_delete_names)) {
+    if (!write_filter_takes_etcd(filter, is_put, is_in_txn)) {
         return false;
     }
     if (is_put) {
@@ -393,20 +398,29 @@ bool logged_write_matches(const struct logged_write *write, const struct write_f
 bool logged_write_deletes(const struct logged_write *write)
 {
     return write->command->operation == OPERATION_CLEAR ||
+           names_have("acl|deluser function|delete function|flush",
+                      slice_of_string(logged_write_name(write))) ||
            (write->command->operation != OPERATION_JOIN &&
             logged_write_matches(write, &(struct write_filter){.command = "del"}));
 }
 
-bool logged_write_has_keys(const struct logged_write *write)
+enum write_target logged_write_target(const struct logged_write *write)
 {
     const struct command *command = write->command;
     struct slice bytes;
     if (command_is_internal(command)) {
-        return command->number == ETCD_CALL_LEASE_REVOKE ||
-               etcd_request_of(command, &bytes) != ETCD_INTERNAL;
+        const bool has_keys = command->number == ETCD_CALL_LEASE_REVOKE ||
+                              etcd_request_of(command, &bytes) != ETCD_INTERNAL;
+        return has_keys ? WRITES_KEYS : WRITES_OTHER;
     }
     struct command_keys keys;
     command_keys_begin(&keys, command);
-    return !command_is_call(command->operation) || command->number == SWAPDB_NUMBER ||
-           command_keys_next(&keys, &bytes);
+    if (!command_is_call(command->operation) || command->number == SWAPDB_NUMBER ||
+        command_keys_next(&keys, &bytes)) {
+        return WRITES_KEYS;
+    }
+    const struct slice name = slice_of_string(command_name(command));
+    return slice_has_prefix(name, slice_of_string("function|")) ? WRITES_FUNCTIONS
+           : slice_has_prefix(name, slice_of_string("acl|"))    ? WRITES_USERS
+                                                                : WRITES_OTHER;
 }

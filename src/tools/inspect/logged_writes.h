@@ -41,11 +41,13 @@ const char *logged_write_name(const struct logged_write *write);
 /* Appends the name and the arguments, shortened, and without passwords. */
 void logged_write_describe(const struct logged_write *write, struct buf *out);
 
-/* Whether it is a FLUSHALL, a FLUSHDB, or a delete of keys. */
+/* Whether it is a FLUSHALL, a FLUSHDB, or a delete of keys, functions or users. */
 bool logged_write_deletes(const struct logged_write *write);
 
-/* Whether it can change keys, unlike a write to functions, users or settings. */
-bool logged_write_has_keys(const struct logged_write *write);
+/* What a write can change. Undo cannot restore the others, such as settings. */
+enum write_target { WRITES_KEYS, WRITES_FUNCTIONS, WRITES_USERS, WRITES_OTHER };
+
+enum write_target logged_write_target(const struct logged_write *write);
 
 /* A write must match all that is set. */
 struct write_filter {
@@ -56,5 +58,8 @@ struct write_filter {
 };
 
 bool logged_write_matches(const struct logged_write *write, const struct write_filter *filter);
+
+/* Whether the filter's command selects the puts, or else the deletes, of an etcd request. */
+bool write_filter_takes_etcd(const struct write_filter *filter, bool is_put, bool is_in_txn);
 
 #endif

@@ -7,11 +7,16 @@
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
+#include "base/memory.h"
 #include "base/protobuf.h"
 #include "state/etcd/versions.h"
+#include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
 #include "tools/connection/etcd_fields.h"
 #include "tools/connection/grpc_link.h"
+#include "tools/undo/etcd_operations.h"
+
+#include <stdlib.h>
 
 enum {
     TXN_KEYS_MAX = 120, /* By default, a Txn may have 128 operations. */
@@ -22,30 +27,29 @@ enum {
     RESULT_NOT_EQUAL = 3,
 };
 
-/* The slices point into the state of the moment. */
-struct etcd_put {
-    struct slice key;
-    struct etcd_version version;
-    uint64_t revision;
+struct etcd_write {
+    struct buf key;
+    struct buf value;
+    int64_t lease;
+    uint64_t revision; /* that the key must have; 0: it must be missing */
+    bool deletes;
 };
 
 struct etcd_writer {
-    struct plan *plan; /* NULL: delete the keys instead */
+    struct key_writer *base;
     struct kvapp_client *client;
     struct grpc_link *link;
     uint32_t timeout_ms;
-    struct etcd_put puts[TXN_KEYS_MAX];
+    struct etcd_write writes[TXN_KEYS_MAX];
     size_t count;
     size_t size;
     int64_t granted; /* the last lease */
     struct buf request;
     bool has_retried; /* The last call was sent more than once. */
     uint64_t give_up_ns;
-    char refusal[256];
 };
 
-/* A Txn that is abandoned immediately could be applied after the follower's last look at the log.
- */
+/* A Txn that is abandoned immediately could be applied after the last look at the log. */
 static bool gives_up(void *context)
 {
     struct etcd_writer *writer = context;
@@ -64,6 +68,8 @@ static bool error_has(const struct etcd_writer *writer, const char *text)
 static int call(struct etcd_writer *writer, const char *method, struct slice *ret_response)
 {
     const uint64_t until_ns = clock_now_ns() + writer->timeout_ms * 1000000ULL;
+    writer->give_up_ns = 0;
+    kvapp_client_interrupt_when(writer->client, gives_up, writer);
     for (writer->has_retried = false;; writer->has_retried = true) {
         const int status =
             grpc_link_call(writer->link, method, true, buf_slice(&writer->request), ret_response);
@@ -99,21 +105,20 @@ static void encode_mark(struct slice key, struct buf *out)
     protobuf_end(out, compare);
 }
 
-static void encode_write(struct etcd_writer *writer, const struct etcd_put *put)
+static void encode_write(struct etcd_writer *writer, const struct etcd_write *write)
 {
     struct buf *out = &writer->request;
-    const bool deletes = writer->plan == NULL;
     const size_t outer = protobuf_begin(out, TXN_SUCCESS);
     const size_t txn = protobuf_begin(out, OP_TXN);
-    if (deletes || !writer->plan->replaces) {
-        etcd_put_revision_compare(out, put->key, put->revision);
+    if (!writer->base->plan->replaces) {
+        etcd_put_revision_compare(out, buf_slice(&write->key), write->revision);
     }
     const size_t success = protobuf_begin(out, TXN_SUCCESS);
-    const size_t request = protobuf_begin(out, deletes ? OP_DELETE : OP_PUT);
-    protobuf_put_bytes(out, KEY, put->key);
-    if (!deletes) {
-        protobuf_put_bytes(out, PUT_VALUE, put->version.value);
-        protobuf_put_number(out, PUT_LEASE, (uint64_t)put->version.lease);
+    const size_t request = protobuf_begin(out, write->deletes ? OP_DELETE : OP_PUT);
+    protobuf_put_bytes(out, KEY, buf_slice(&write->key));
+    if (!write->deletes) {
+        protobuf_put_bytes(out, PUT_VALUE, buf_slice(&write->value));
+        protobuf_put_number(out, PUT_LEASE, (uint64_t)write->lease);
     }
     protobuf_end(out, request);
     protobuf_end(out, success);
@@ -121,139 +126,133 @@ static void encode_write(struct etcd_writer *writer, const struct etcd_put *put)
     protobuf_end(out, outer);
 }
 
+static void note_result(const struct etcd_writer *writer, const struct etcd_write *write,
+                        enum send_result result)
+{
+    plan_note_send(writer->base->plan,
+                   (struct key_name){ETCD_KEYS_DATABASE, buf_slice(&write->key)}, result);
+}
+
 /* After a retry, a failed condition may be due to the first attempt. */
-static int count_rejected(struct etcd_writer *writer, const struct etcd_put *put, bool has_retried)
+static int note_rejected(struct etcd_writer *writer, const struct etcd_write *write,
+                         bool has_retried)
 {
     struct slice response = {0};
     buf_clear(&writer->request);
-    protobuf_put_bytes(&writer->request, KEY, put->key);
+    protobuf_put_bytes(&writer->request, KEY, buf_slice(&write->key));
     const int status = has_retried ? call(writer, "KV/Range", &response) : 0;
     const struct slice found = protobuf_bytes(response, RANGE_KVS);
-    if (found.size > 0 && slice_equal(protobuf_bytes(found, KV_VALUE), put->version.value)) {
-        writer->plan->restored++;
-    } else {
-        tally_add(&writer->plan->tally, OUTCOME_RACED, 0, put->key);
+    const bool has_value =
+        found.size > 0 && slice_equal(protobuf_bytes(found, KV_VALUE), buf_slice(&write->value));
+    if (!has_value) {
+        note_result(writer, write, SEND_RACED);
     }
     return status;
 }
 
-static int send_txn(struct etcd_writer *writer, const struct etcd_put *puts, size_t count)
+static int send_txn(struct etcd_writer *writer, const struct etcd_write *writes, size_t count)
 {
-    struct slice response;
+    struct slice response = {0};
     buf_clear(&writer->request);
-    if (writer->plan != NULL && writer->plan->later->mistake_end != 0) {
-        encode_mark(puts[0].key, &writer->request);
-    }
+    encode_mark(buf_slice(&writes[0].key), &writer->request);
     for (size_t i = 0; i < count; i++) {
-        encode_write(writer, &puts[i]);
+        encode_write(writer, &writes[i]);
     }
     int status = call(writer, "KV/Txn", &response);
-    if (writer->plan == NULL) {
-        return status;
-    }
     const bool has_retried = writer->has_retried;
-    bool is_put[TXN_KEYS_MAX] = {false};
+    bool is_written[TXN_KEYS_MAX] = {false};
     struct reader fields = reader_of(response);
     size_t at = 0;
-    for (struct protobuf_field field; at < count && protobuf_next(&fields, &field);) {
+    for (struct protobuf_field field;
+         status == 0 && at < count && protobuf_next(&fields, &field);) {
         if (field.number == TXN_RESPONSES) {
-            is_put[at++] = protobuf_number(protobuf_bytes(field.bytes, OP_TXN), TXN_SUCCEEDED) != 0;
+            is_written[at++] =
+                protobuf_number(protobuf_bytes(field.bytes, OP_TXN), TXN_SUCCEEDED) != 0;
         }
     }
     for (size_t i = 0; i < count && status == 0; i++) {
-        writer->plan->restored += is_put[i];
-        status = is_put[i] ? 0 : count_rejected(writer, &puts[i], has_retried);
+        note_result(writer, &writes[i], SEND_ACCEPTED);
+        status = is_written[i] ? 0 : note_rejected(writer, &writes[i], has_retried);
     }
     return status;
 }
 
-static int flush(struct etcd_writer *writer)
+static bool check(struct etcd_writer *writer, int status)
 {
+    kvapp_client_interrupt_when(writer->client, NULL, NULL);
+    return status == 0 || key_writer_fail(writer->base, status);
+}
+
+bool etcd_writer_flush(struct etcd_writer *writer)
+{
+    int status = 0;
     size_t step = writer->count;
-    for (size_t at = 0; at < writer->count;) {
-        if (writer->plan != NULL && interrupt_pending()) {
-            return KV_ERR_STOPPED;
-        }
+    for (size_t at = 0; at < writer->count && status == 0;) {
         const size_t count = least(step, writer->count - at);
-        const int status = send_txn(writer, &writer->puts[at], count);
+        status = send_txn(writer, &writer->writes[at], count);
         if (status == KV_ERR_INVALID && count > 1) {
             step = count / 2;
-            continue;
-        }
-        if (status != 0 && (status != KV_ERR_INVALID || writer->plan == NULL)) {
-            return status;
-        }
-        if (status == KV_ERR_INVALID && error_has(writer, "lease not found")) {
-            tally_add(&writer->plan->tally, OUTCOME_EXPIRED, 0, writer->puts[at].key);
+        } else if (status == KV_ERR_INVALID && error_has(writer, "lease not found")) {
+            note_result(writer, &writer->writes[at++], SEND_EXPIRED);
         } else if (status == KV_ERR_INVALID) {
-            tally_add(&writer->plan->tally, OUTCOME_REFUSED, 0, writer->puts[at].key);
-            text_copy(writer->refusal, sizeof writer->refusal,
+            text_copy(writer->base->refusal, sizeof writer->base->refusal,
                       slice_of_string(kvapp_client_error(writer->client)));
+            note_result(writer, &writer->writes[at++], SEND_REFUSED);
+        } else {
+            at += count;
         }
-        at += count;
+        status = status == KV_ERR_INVALID ? 0 : status;
+    }
+    for (size_t i = 0; i < writer->count; i++) {
+        buf_done(&writer->writes[i].key);
+        buf_done(&writer->writes[i].value);
     }
     writer->count = 0;
     writer->size = 0;
-    return 0;
+    return check(writer, status);
 }
 
-static int add_key(struct etcd_writer *writer, const struct planned_key *key)
+bool etcd_writer_add(struct etcd_writer *writer, const struct planned_key *key)
 {
-    const struct etcd_put put = {key->item->key, etcd_version_of(key->item), key->revision};
-    const size_t size = 2 * put.key.size + put.version.value.size;
-    int status = 0;
-    if (writer->count == TXN_KEYS_MAX || writer->size + size > TXN_SIZE_MAX) {
-        status = flush(writer);
+    struct etcd_version version = {0};
+    if (key->intended != NULL) {
+        version = etcd_version_of(key->intended);
     }
-    if (status == 0 && key->lease_ttl != 0 && put.version.lease != writer->granted) {
-        status = grant(writer, put.version.lease, key->lease_ttl);
+    const size_t size = 2 * key->key.name.size + version.value.size;
+    if ((writer->count == TXN_KEYS_MAX || writer->size + size > TXN_SIZE_MAX) &&
+        !etcd_writer_flush(writer)) {
+        return false;
     }
-    if (status == 0) {
-        writer->puts[writer->count++] = put;
-        writer->size += size;
+    if (key->lease_ttl != 0 && version.lease != writer->granted &&
+        !check(writer, grant(writer, version.lease, key->lease_ttl))) {
+        return false;
     }
-    return status;
+    struct etcd_write *write = &writer->writes[writer->count++];
+    *write = (struct etcd_write){.lease = version.lease,
+                                 .revision = key->present == NULL ? 0 : key->present->facts.modify,
+                                 .deletes = key->intended == NULL};
+    buf_append_slice(&write->key, key->key.name);
+    buf_append_slice(&write->value, version.value);
+    writer->size += size;
+    return true;
 }
 
-bool write_etcd_keys(struct plan *plan, struct kvapp_client *client, uint32_t timeout_ms,
-                     char *error, size_t error_size)
+struct etcd_writer *etcd_writer_new(struct key_writer *base)
 {
-    struct etcd_writer writer = {
-        .plan = plan, .client = client, .link = grpc_link_new(client), .timeout_ms = timeout_ms};
-    struct key_walk walk = {0};
-    int status = 0;
-    kvapp_client_interrupt_when(client, gives_up, &writer);
-    for (struct planned_key key; status == 0 && plan_next(plan, &walk, &key);) {
-        status = add_key(&writer, &key);
-    }
-    status = interrupt_pending() ? KV_ERR_STOPPED : status != 0 ? status : flush(&writer);
-    if (status == 0 || interrupt_pending()) {
-        text_copy(error, error_size, slice_of_string(status == 0 ? writer.refusal : "interrupted"));
-    } else {
-        (void)snprintf(error, error_size, "%s: %s", kvapp_err_sentence(status),
-                       kvapp_client_error(client));
-    }
-    buf_done(&writer.request);
-    grpc_link_free(writer.link);
-    kvapp_client_free(client);
-    return status == 0;
+    struct etcd_writer *writer = memory_new(1, sizeof *writer);
+    writer->base = base;
+    writer->client = base->client;
+    writer->link = grpc_link_new(base->client);
+    writer->timeout_ms = base->timeout_ms;
+    return writer;
 }
 
-int delete_etcd_keys(struct slice keys, struct kvapp_client *client, uint32_t timeout_ms)
+void etcd_writer_free(struct etcd_writer *writer)
 {
-    struct etcd_writer writer = {
-        .client = client, .link = grpc_link_new(client), .timeout_ms = timeout_ms};
-    struct reader rest = reader_of(keys);
-    int status = 0;
-    for (struct revived_key key; status == 0 && revived_key_next(&rest, &key);) {
-        writer.puts[writer.count++] = (struct etcd_put){.key = key.name, .revision = key.revision};
-        if (rest.left == 0 || writer.count == TXN_KEYS_MAX) {
-            status = flush(&writer);
-        }
-    }
-    buf_done(&writer.request);
-    grpc_link_free(writer.link);
-    return status;
+    CHECK(writer->count == 0);
+    buf_done(&writer->request);
+    grpc_link_free(writer->link);
+    free(writer);
 }
 
 int read_etcd_cluster_id(struct kvapp_client *client, uint64_t *ret_id)

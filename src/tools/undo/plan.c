@@ -1,147 +1,151 @@
 #include "tools/undo/plan.h"
 
 #include "base/amounts.h"
-#include "base/escape.h"
-#include "state/commands/dump/dump.h"
 #include "state/etcd/keyspace.h"
 #include "state/etcd/versions.h"
-#include "tools/common/interrupt.h"
 
-#include <inttypes.h>
+enum { ATTEMPTS_MAX = 10 };
 
-enum { SAMPLE_SIZE_MAX = 60, KEYS_PER_CHECK = 4096 };
-
-void tally_add(struct tally *tally, enum outcome outcome, unsigned database, struct slice key)
+/* Returns whether the key's lease lets it be restored, and fills in what that takes. */
+static bool has_lease(const struct plan *plan, struct planned_key *key)
 {
-    struct buf *text = &tally->samples[outcome];
-    if (tally->counts[outcome]++ >= SAMPLES_MAX) {
-        return;
-    }
-    buf_print(text, "%s\"", text->size > 0 ? ", " : "");
-    escape_text(slice_of(key.data, least(key.size, SAMPLE_SIZE_MAX)), text);
-    buf_print(text, "\"%s", key.size > SAMPLE_SIZE_MAX ? "..." : "");
-    if (database != 0 && database < DATABASES) {
-        buf_print(text, " (database %u)", database);
-    }
-}
-
-void tally_done(struct tally *tally)
-{
-    for (size_t i = 0; i < OUTCOMES; i++) {
-        buf_done(&tally->samples[i]);
-    }
-}
-
-/* A restored key has new revisions and may be stored differently, so this compares dumps. */
-static bool has_same_value(const struct item *past, const struct item *present, bool with_ttls)
-{
-    if (past->type == TYPE_STRING && present->type == TYPE_STRING) {
-        return slice_equal(past->value, present->value);
-    }
-    const struct item *items[] = {past, present};
-    struct buf dumps[2] = {{0}};
-    for (size_t i = 0; i < 2; i++) {
-        const enum rdb_type own = dump_type(items[i], 0);
-        const enum rdb_type type = own == RDB_HASH_EXPIRING && !with_ttls ? RDB_HASH : own;
-        buf_put_u8(&dumps[i], (uint8_t)type);
-        dump_value(items[i], 0, type, &dumps[i]);
-    }
-    const bool is_same = slice_equal(buf_slice(&dumps[0]), buf_slice(&dumps[1]));
-    buf_done(&dumps[0]);
-    buf_done(&dumps[1]);
-    return is_same;
-}
-
-static bool is_same(const struct plan *plan, const struct item *past, const struct item *present)
-{
-    const uint64_t past_ms = past->facts.expires_ms;
-    const uint64_t present_ms = present->facts.expires_ms;
-    const bool has_same_ttl =
-        past_ms == present_ms || (plan->shifts_ttls && past_ms != 0 && present_ms > past_ms);
-    return has_same_ttl && has_same_value(past, present, !plan->shifts_ttls);
-}
-
-/* Returns whether the key's TTL or lease lets it be restored, and fills in what that takes. */
-static bool is_alive(const struct plan *plan, struct planned_key *key)
-{
-    if (key->database != ETCD_KEYS_DATABASE) {
-        const uint64_t expires_ms = key->item->facts.expires_ms;
-        key->shift_ms = plan->shifts_ttls ? minus(plan->now_ms, plan->mistake_ms) : 0;
-        return expires_ms == 0 || expires_ms + key->shift_ms > plan->now_ms;
-    }
-    const int64_t id = etcd_version_of(key->item).lease;
+    const int64_t id = etcd_version_of(key->intended).lease;
     struct etcd_lease lease;
-    if (id == 0 || (!plan->is_foreign && etcd_lease_find(kv_map(plan->later->kv), id, &lease) &&
-                    !etcd_lease_is_ending(&lease))) {
+    if (id == 0 || (etcd_lease_find(plan->present, id, &lease) && !etcd_lease_is_ending(&lease))) {
         return true;
     }
-    if (plan->shifts_ttls && etcd_lease_find(kv_map(plan->later->past), id, &lease)) {
-        key->lease_ttl = lease.ttl;
-    }
+    key->lease_ttl = plan->tracker->shift_to_ms != 0 ? key->note.lease_ttl : 0;
     return key->lease_ttl != 0;
 }
 
-static enum outcome decide(const struct plan *plan, const struct key_walk *walk,
-                           struct planned_key *key)
+/* Returns OUTCOMES if the key may be written, as far as earlier attempts tell. */
+static enum outcome outcome_of_attempts(const struct plan *plan, const struct key_note *note)
 {
-    if (plan->is_foreign) {
-        return is_alive(plan, key) ? OUTCOME_MISSING : OUTCOME_EXPIRED;
+    switch ((enum send_result)note->result) {
+    case SEND_EXPIRED:
+        return OUTCOME_EXPIRED;
+    case SEND_REFUSED:
+        return OUTCOME_REFUSED;
+    case SEND_NONE:
+        return OUTCOMES;
+    default:
+        if (!plan->is_current || plan->replaces) {
+            return note->result == SEND_ACCEPTED ? OUTCOME_RESTORED : OUTCOME_RACED;
+        }
+        return note->attempts >= ATTEMPTS_MAX ? OUTCOME_RACED : OUTCOMES;
     }
-    const struct map *map = kv_map(plan->later->kv);
-    const uint64_t last = later_writes_last(plan->later, walk, plan->first);
-    struct item room;
-    const struct item *present = map_find_stored(map, key->database, key->item->key, &room);
-    if (present != NULL && present->facts.expires_ms != 0 &&
-        present->facts.expires_ms <= map->time_ms) {
-        present = NULL;
+}
+
+static enum outcome decide_write(const struct plan *plan, struct planned_key *key)
+{
+    const struct key_note *note = &key->note;
+    const enum outcome earlier = outcome_of_attempts(plan, note);
+    if (key->present != NULL && (plan->is_current || !plan->replaces) &&
+        tracker_is_restored(plan->tracker, key->intended, key->present, plan->present->time_ms)) {
+        return note->result == SEND_ACCEPTED ? OUTCOME_RESTORED : OUTCOME_SAME;
     }
-    if (!plan->replaces && (last == 0 || last < plan->first)) {
-        return OUTCOME_UNAFFECTED;
+    if (note->is_used && !note->has_own && !plan->merges) {
+        key->needs_merge = true;
+        return key->present != NULL ? OUTCOME_WRITTEN : OUTCOME_DELETED;
     }
-    if (present != NULL && (plan->is_current || !plan->replaces) &&
-        is_same(plan, key->item, present)) {
-        return OUTCOME_SAME;
+    if (earlier != OUTCOMES) {
+        return earlier;
     }
-    if (!plan->replaces && last > plan->last) {
-        return present != NULL ? OUTCOME_WRITTEN : OUTCOME_DELETED;
+    if (key->key.database == ETCD_KEYS_DATABASE && !has_lease(plan, key)) {
+        return note->is_revoked && plan->merges ? OUTCOME_REVOKED : OUTCOME_EXPIRED;
     }
-    key->revision = present == NULL ? 0 : present->facts.modify;
-    return !is_alive(plan, key) ? OUTCOME_EXPIRED
-           : present == NULL    ? OUTCOME_MISSING
+    return key->present == NULL ? OUTCOME_MISSING
+           : note->is_used      ? OUTCOME_MERGED
                                 : OUTCOME_OVERWRITTEN;
 }
 
-static bool check_in(struct plan *plan)
+/* Undo deletes no key but one that it has created itself. */
+static enum outcome decide_without_value(const struct plan *plan, const struct planned_key *key)
 {
-    if (progress_is_due(&plan->progress)) {
-        uint64_t count = minus(plan->restored, plan->revived);
-        for (size_t i = 0; i < OUTCOMES; i++) {
-            count += plan->tally.counts[i];
-        }
-        (void)fprintf(stderr, "%" PRIu64 " keys", count);
+    if (key->present == NULL) {
+        return key->note.had_value ? OUTCOME_DELETED : OUTCOMES;
     }
-    return !interrupt_pending();
+    if (!key->note.has_own || key->note.state == KEY_CONFLICT) {
+        return key->note.had_value ? OUTCOME_WRITTEN : OUTCOME_CREATED;
+    }
+    const enum outcome earlier = outcome_of_attempts(plan, &key->note);
+    return earlier == OUTCOMES           ? OUTCOME_REVIVED
+           : earlier == OUTCOME_RESTORED ? OUTCOME_DELETED
+                                         : earlier;
 }
 
-bool plan_next(struct plan *plan, struct key_walk *walk, struct planned_key *ret_key)
+static enum outcome decide_conflict(const struct plan *plan, struct planned_key *key)
 {
-    walk->selection = plan->later->selection;
-    walk->map = kv_map(plan->later->past);
-    for (const struct item *item; (item = key_walk_next(walk)) != NULL;) {
-        if ((walk->rank % KEYS_PER_CHECK == 0 && !check_in(plan)) ||
-            (plan->before_key != NULL && !plan->before_key(plan))) {
+    const struct affected_keys *keys = &plan->tracker->keys;
+    key->intended = key_value_find(&keys->old->map, key->key, 0, &key->rooms[0]);
+    if (key->intended == NULL) {
+        return decide_without_value(plan, key);
+    }
+    key->needs_merge = !plan->merges;
+    return plan->merges           ? OUTCOME_CONFLICT
+           : key->present != NULL ? OUTCOME_WRITTEN
+                                  : OUTCOME_DELETED;
+}
+
+/* Returns OUTCOMES for a key that existed only during the mistake. */
+static enum outcome decide(const struct plan *plan, struct planned_key *key)
+{
+    const struct map *intended = &plan->tracker->keys.intended->map;
+    const struct key_note *note = &key->note;
+    if (note->state == KEY_RESTORED) {
+        return note->has_own && note->attempts > 0 ? OUTCOME_RESTORED : OUTCOME_SAME;
+    }
+    if (note->state == KEY_EXPIRED) {
+        return OUTCOME_EXPIRED;
+    }
+    const uint64_t time_ms = plan->present->time_ms;
+    key->present = key_value_find(plan->present, key->key, time_ms, &key->rooms[1]);
+    if (note->state == KEY_REPLACED) {
+        return key->present != NULL ? OUTCOME_WRITTEN : decide_without_value(plan, key);
+    }
+    if (note->is_reused) {
+        return decide_conflict(plan, key);
+    }
+    key->intended =
+        key_value_find(intended, key->key, larger(time_ms, plan->now_ms), &key->rooms[0]);
+    if (key->intended == NULL) {
+        const bool has_expired = key_value_find(intended, key->key, 0, &key->rooms[0]) != NULL;
+        return has_expired ? OUTCOME_EXPIRED : decide_without_value(plan, key);
+    }
+    return note->state == KEY_CONFLICT ? decide_conflict(plan, key) : decide_write(plan, key);
+}
+
+bool plan_next(const struct plan *plan, struct key_cursor *cursor, struct planned_key *ret_key)
+{
+    do {
+        *ret_key = (struct planned_key){0};
+        if (!key_cursor_next(cursor, &plan->tracker->keys, &ret_key->key, &ret_key->note)) {
             return false;
         }
-        if (map_is_expired(walk->map, item)) {
-            continue;
-        }
-        struct planned_key key = {.database = walk->database, .item = item};
-        key.outcome = decide(plan, walk, &key);
-        if (key.outcome == OUTCOME_MISSING || key.outcome == OUTCOME_OVERWRITTEN) {
-            *ret_key = key;
-            return true;
-        }
-        tally_add(&plan->tally, key.outcome, key.database, item->key);
+        ret_key->outcome = decide(plan, ret_key);
+    } while (ret_key->outcome == OUTCOMES);
+    return true;
+}
+
+uint64_t planned_key_growth(const struct planned_key *key)
+{
+    if (key->intended == NULL) {
+        return 0;
     }
-    return false;
+    const uint64_t weight = item_weight(key->intended);
+    if (key->key.database == ETCD_KEYS_DATABASE) {
+        /* The history keeps the old version, and notes the change. */
+        return weight + item_weight(&(struct item){.key = key->key.name});
+    }
+    return minus(weight, key->present == NULL ? 0 : item_weight(key->present));
+}
+
+void plan_note_send(const struct plan *plan, struct key_name key, enum send_result result)
+{
+    struct key_note note;
+    if (affected_keys_get(&plan->tracker->keys, key, &note)) {
+        note.attempts = (uint8_t)(note.attempts + (result == SEND_ACCEPTED));
+        note.result = (uint8_t)result;
+        affected_keys_put(&plan->tracker->keys, key, &note);
+    }
 }

@@ -1,64 +1,70 @@
-/* Decides what happens to each selected key of the moment, and counts the outcomes. */
+/* Decides what happens to each affected key. The plan is a function of the tracker and the
+ * cluster's state, so the preview, each round of writes and the result all come from here. */
 #ifndef TOOLS_UNDO_PLAN_H
 #define TOOLS_UNDO_PLAN_H
 
-#include "tools/transfer/progress.h"
-#include "tools/undo/later_writes.h"
+#include "tools/undo/tracker.h"
 
 enum outcome {
-    OUTCOME_MISSING,     /* is restored, and does not exist now */
-    OUTCOME_OVERWRITTEN, /* is restored over another value */
-    OUTCOME_SAME,        /* has the moment's value again, as after an earlier undo */
-    OUTCOME_UNAFFECTED,
+    OUTCOME_RESTORED, /* by this process */
+    /* Undo writes these: */
+    OUTCOME_MISSING,
+    OUTCOME_OVERWRITTEN,
+    OUTCOME_MERGED,
+    OUTCOME_REVIVED, /* Undo has restored it just after it was deleted, and deletes it again. */
+    /* It leaves these alone: */
+    OUTCOME_SAME,
     OUTCOME_WRITTEN, /* after the mistake */
     OUTCOME_DELETED, /* after the mistake */
-    OUTCOME_EXPIRED, /* Its TTL or lease has ended. */
-    OUTCOME_RACED,   /* The server has rejected the write, because the key had changed. */
+    OUTCOME_CREATED, /* by the mistake */
+    OUTCOME_EXPIRED,
+    /* These are still lost: */
+    OUTCOME_CONFLICT,
+    OUTCOME_REVOKED, /* The mistake has revoked its lease. */
+    OUTCOME_RACED,   /* The server has rejected each write, because the key had changed. */
     OUTCOME_REFUSED,
     OUTCOMES,
 };
 
-enum { SAMPLES_MAX = 3 };
+static inline bool outcome_is_write(enum outcome outcome)
+{
+    return outcome >= OUTCOME_MISSING && outcome <= OUTCOME_REVIVED;
+}
 
-struct tally {
-    uint64_t counts[OUTCOMES];
-    struct buf samples[OUTCOMES]; /* the first keys, as text */
-};
+static inline bool outcome_is_lost(enum outcome outcome)
+{
+    return outcome >= OUTCOME_CONFLICT;
+}
 
 struct plan {
-    struct later_writes *later;
-    uint64_t first; /* The mistake has the entries from `first` to `last`; 0: there is none. */
-    uint64_t last;
-    uint64_t mistake_ms; /* when it began; without one, the time of the moment */
+    struct tracker *tracker;
+    const struct map *present; /* the cluster's state, as far as the replay has come */
     uint64_t now_ms;
-    uint64_t chain; /* that a revision needs to be unambiguous; 0: none */
-    bool replaces;
-    bool shifts_ttls;
-    bool is_foreign; /* The history is not this cluster's, so its revisions mean nothing. */
-    bool is_current; /* The replay has reached the cluster's present state. */
-    struct progress progress;
-    struct tally tally;
-    uint64_t restored; /* keys that a writer has restored; they are not in the tally */
-    uint64_t revived;  /* those of them that had been deleted meanwhile; they are in the tally */
-    bool (*before_key)(struct plan *plan); /* may advance `later`; false ends the plan; or NULL */
+    bool merges;
+    bool replaces;   /* Writes have no condition. */
+    bool is_current; /* The replay follows the cluster, so it shows what became of a write. */
 };
 
-/* A key to restore. */
+/* Valid until the next step of the cursor or the replay. */
 struct planned_key {
-    unsigned database;
-    const struct item *item; /* of the moment */
-    enum outcome outcome;    /* OUTCOME_MISSING or OUTCOME_OVERWRITTEN */
-    uint64_t revision;       /* that the key must have unless plan->replaces; 0: be missing */
-    uint64_t shift_ms;       /* is added to its expiry times */
-    int64_t lease_ttl;       /* if not 0, its lease must be granted again for so many seconds */
+    struct key_name key;
+    struct key_note note;
+    enum outcome outcome;
+    bool needs_merge;            /* The outcome would be another one with --merge. */
+    const struct item *intended; /* or NULL; of a conflict, its old value */
+    const struct item *present;  /* or NULL */
+    int64_t lease_ttl;           /* if not 0, its lease must be granted again for so many seconds */
+    struct item rooms[2];
 };
 
-/* Returns the next key to restore, which the caller counts, and counts the keys that it skips.
- * Returns false at the end, or when it is stopped. `walk` starts zeroed. */
-bool plan_next(struct plan *plan, struct key_walk *walk, struct planned_key *ret_key);
+/* Returns false after the last key. */
+bool plan_next(const struct plan *plan, struct key_cursor *cursor, struct planned_key *ret_key);
 
-/* Counts a key. */
-void tally_add(struct tally *tally, enum outcome outcome, unsigned database, struct slice key);
-void tally_done(struct tally *tally);
+/* Estimates the memory that the key's write adds to a server. */
+uint64_t planned_key_growth(const struct planned_key *key);
+
+/* Records what became of a write. SEND_ACCEPTED begins another attempt, and the others correct it.
+ */
+void plan_note_send(const struct plan *plan, struct key_name key, enum send_result result);
 
 #endif

@@ -1,11 +1,19 @@
-/* Dumps each key as export does, and hands the dump to import. */
+/*
+ * A key is dumped as export does it, and handed to import, with the condition that its revision is
+ * still the planned one. If the application was faster, the next attempt is a patch (patch.h).
+ */
 #include "tools/undo/writers.h"
 
-#include "base/amounts.h"
 #include "base/fixed_text.h"
+#include "base/memory.h"
+#include "state/commands/call.h"
 #include "state/commands/dump/dump.h"
+#include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
 #include "tools/transfer/import_keys.h"
+#include "tools/undo/patch.h"
+
+#include <stdlib.h>
 
 enum {
     DELETES_SIZE_MAX = 64 * 1024, /* of one batch */
@@ -14,118 +22,234 @@ enum {
 };
 
 struct redis_writer {
+    struct key_writer *base;
     struct import_keys keys;
-    struct plan *plan;
-    struct buf dump;
+    struct buf bytes;
+    struct buf deletes; /* conditional ones, which are not sent yet */
 };
-
-static void on_left_out(struct import_keys *keys, enum import_result result,
-                        const struct rdb_key *key, const char *detail)
-{
-    struct redis_writer *writer = CONTAINER_OF(keys, struct redis_writer, keys);
-    const enum outcome outcome = result == IMPORT_EXISTS    ? OUTCOME_RACED
-                                 : result == IMPORT_EXPIRED ? OUTCOME_EXPIRED
-                                                            : OUTCOME_REFUSED;
-    (void)detail;
-    if (result != IMPORT_FAILED) {
-        tally_add(&writer->plan->tally, outcome, key->database, key->name);
-    }
-}
 
 /* The client opens a new session if the cluster has lost the old one. */
 static void note_session(struct import_keys *keys)
 {
     struct redis_writer *writer = CONTAINER_OF(keys, struct redis_writer, keys);
-    later_writes_own_session(writer->plan->later, keys->client->session.id);
+    tracker_own_session(writer->base->plan->tracker, keys->client->session.id);
 }
 
-static bool write_key(struct redis_writer *writer, const struct planned_key *planned)
+/* ---- whole values ---- */
+
+static void on_left_out(struct import_keys *keys, enum import_result result,
+                        const struct rdb_key *key, const char *detail)
 {
-    const struct item *item = planned->item;
-    const uint64_t time_ms = kv_time_ms(writer->plan->later->past);
-    const enum rdb_type type = dump_type(item, time_ms);
-    buf_clear(&writer->dump);
-    dump_value(item, time_ms, type, &writer->dump);
-    if (type == RDB_HASH_EXPIRING) {
-        /* The dump begins with the earliest expiry, to which the others are relative. */
-        put_u64(writer->dump.data, get_u64(writer->dump.data) + planned->shift_ms);
+    struct key_writer *base = CONTAINER_OF(keys, struct redis_writer, keys)->base;
+    const enum send_result sent = result == IMPORT_EXISTS || result == IMPORT_FAILED ? SEND_RACED
+                                  : result == IMPORT_EXPIRED                         ? SEND_EXPIRED
+                                                                                     : SEND_REFUSED;
+    if (sent == SEND_REFUSED) {
+        text_copy(base->refusal, sizeof base->refusal, slice_of_string(detail));
     }
-    struct rdb_input input = {0};
-    rdb_input_begin(&input, buf_slice(&writer->dump), NULL);
-    input.packed_max = UINT64_MAX;
-    const uint64_t expires_ms = item->facts.expires_ms;
-    const struct rdb_key key = {
-        .database = planned->database,
-        .name = item->key,
-        .expires_ms = expires_ms == 0 ? 0 : least(expires_ms + planned->shift_ms, INT64_MAX),
-        .type = (uint8_t)type,
-        .kind = rdb_kind_of(&input, (uint8_t)type),
-    };
-    writer->keys.expected_revision = writer->keys.replaces ? 0 : planned->revision;
-    return import_key(&writer->keys, &input, &key) ||
-           import_fail(&writer->keys, "a value cannot be copied: %s", input.error);
+    plan_note_send(base->plan, (struct key_name){key->database, key->name}, sent);
 }
 
-/* A write that is abandoned could be applied after the follower's last look at the log. */
-static void await_last_replies(struct import_keys *keys)
+static bool check_import(struct redis_writer *writer)
 {
+    struct key_writer *base = writer->base;
+    note_session(&writer->keys);
+    if (writer->keys.has_failed && base->error[0] == '\0') {
+        text_copy(base->error, sizeof base->error, slice_of_string(writer->keys.error));
+    }
+    return !writer->keys.has_failed;
+}
+
+static bool write_value(struct redis_writer *writer, const struct planned_key *planned)
+{
+    const struct plan *plan = writer->base->plan;
+    const struct item *item = planned->intended;
+    const enum rdb_type type = dump_type(item, plan->now_ms);
+    buf_clear(&writer->bytes);
+    dump_value(item, plan->now_ms, type, &writer->bytes);
+    struct rdb_input input = {0};
+    rdb_input_begin(&input, buf_slice(&writer->bytes), NULL);
+    input.packed_max = UINT64_MAX;
+    const struct rdb_key key = {.database = planned->key.database,
+                                .name = planned->key.name,
+                                .expires_ms = item->facts.expires_ms,
+                                .type = (uint8_t)type,
+                                .kind = rdb_kind_of(&input, (uint8_t)type)};
+    struct import_keys *keys = &writer->keys;
+    keys->now_ms = plan->now_ms;
+    keys->expected_revision =
+        plan->replaces || planned->present == NULL ? 0 : planned->present->facts.modify;
+    kvapp_client_interrupt_when(keys->client, import_gives_up, keys);
+    if (!import_key(keys, &input, &key)) {
+        (void)import_fail(keys, "a value cannot be copied: %s", input.error);
+    }
+    return check_import(writer);
+}
+
+/* The log tells which of them have succeeded. */
+static bool send_deletes(struct redis_writer *writer)
+{
+    const struct command batch = command_batch(buf_slice(&writer->deletes), true);
+    struct kvapp_reply reply;
+    const int status =
+        writer->deletes.size == 0 ? 0 : client_call(writer->base->client, &batch, NULL, &reply);
+    note_session(&writer->keys);
+    buf_clear(&writer->deletes);
+    return status == 0 || key_writer_fail(writer->base, status);
+}
+
+/* A write that is abandoned could be applied after the last look at the log. */
+bool redis_writer_flush(struct redis_writer *writer)
+{
+    struct import_keys *keys = &writer->keys;
+    if (keys->in_flight > 0) {
+        (void)import_finish(keys);
+    }
     const uint64_t until_ns = clock_now_ns() + LAST_REPLIES_MS * 1000000ULL;
     kvapp_client_interrupt_when(keys->client, NULL, NULL);
     while (keys->in_flight > 0 && clock_now_ns() < until_ns) {
         (void)kvapp_client_run(keys->client, WAIT_MS);
     }
+    const bool is_imported = check_import(writer);
+    return send_deletes(writer) && is_imported;
 }
 
-bool write_redis_keys(struct plan *plan, struct kvapp_client *client, uint32_t timeout_ms,
-                      char *error, size_t error_size)
+/* ---- single commands ---- */
+
+static bool refuse(struct key_writer *base, struct key_name key, struct slice reason)
 {
-    struct redis_writer writer = {.keys = {.client = client,
-                                           .replaces = plan->replaces,
-                                           .timeout_ms = timeout_ms,
-                                           .now_ms = plan->now_ms,
-                                           .left_out = on_left_out,
-                                           .waiting = note_session},
-                                  .plan = plan};
-    struct import_keys *keys = &writer.keys;
-    struct key_walk walk = {0};
-    kvapp_client_interrupt_when(client, import_gives_up, keys);
-    for (struct planned_key key; plan_next(plan, &walk, &key) && write_key(&writer, &key);) {
-        plan->restored = keys->counts[IMPORT_DONE];
-        note_session(keys);
-    }
-    if (interrupt_pending()) {
-        (void)import_fail(keys, "interrupted");
-    }
-    const bool is_finished = import_finish(keys);
-    await_last_replies(keys);
-    note_session(keys);
-    plan->restored = keys->counts[IMPORT_DONE];
-    text_copy(error, error_size, slice_of_string(is_finished ? keys->refusal : keys->error));
-    kvapp_client_free(client); /* Requests in flight refer to `keys`. */
-    import_keys_done(keys);
-    buf_done(&writer.dump);
-    return is_finished;
+    text_copy(base->refusal, sizeof base->refusal, reason);
+    plan_note_send(base->plan, key, SEND_REFUSED);
+    return true;
 }
 
-int delete_redis_keys(struct slice keys, struct kvapp_client *client)
+static bool send_command(struct redis_writer *writer, struct key_name key,
+                         const struct command *command)
 {
-    struct buf commands = {0};
-    struct reader rest = reader_of(keys);
-    int status = 0;
-    for (struct revived_key key; status == 0 && revived_key_next(&rest, &key);) {
-        const struct command remove = {.operation = OPERATION_DELETE,
-                                       .database = (uint8_t)key.database,
-                                       .key = key.name,
-                                       .has_expected = true,
-                                       .expected_revision = key.revision};
-        command_encode_into_batch(&remove, &commands);
-        if (rest.left == 0 || commands.size >= DELETES_SIZE_MAX) {
-            const struct command batch = command_batch(buf_slice(&commands), true);
-            struct kvapp_reply reply;
-            status = client_call(client, &batch, NULL, &reply);
-            buf_clear(&commands);
+    struct key_writer *base = writer->base;
+    struct kvapp_reply reply = {0};
+    struct reply_value value;
+    const int status = client_call(base->client, command, NULL, &reply);
+    note_session(&writer->keys);
+    struct reader result = reader_of(slice_of(reply.data, reply.size));
+    if (status == 0 && command->operation == OPERATION_CALL && reply_value_next(&result, &value) &&
+        value.kind == VALUE_ERROR) {
+        return refuse(base, key, value.bytes);
+    }
+    if (status != 0) {
+        plan_note_send(base->plan, key, SEND_RACED);
+    }
+    return status == 0 || status == KV_ERR_CONDITION || key_writer_fail(base, status);
+}
+
+struct patch_sender {
+    struct redis_writer *writer;
+    struct key_name key;
+};
+
+static bool send_batch(void *context, const struct command *batch)
+{
+    const struct patch_sender *sender = context;
+    return send_command(sender->writer, sender->key, batch);
+}
+
+/* Splits stored rules into the arguments of ACL SETUSER. A selector is one argument. */
+static void put_rules(struct slice rules, struct buf *out)
+{
+    for (size_t begin = 0, end = 0; begin < rules.size; begin = end + 1) {
+        const bool is_selector = rules.data[begin] == '(';
+        end = begin;
+        while (end < rules.size &&
+               (rules.data[end] != ' ' || (is_selector && rules.data[end - 1] != ')'))) {
+            end++;
         }
+        buf_put_sized(out, slice_of(rules.data + begin, end - begin));
     }
-    buf_done(&commands);
-    return status;
+}
+
+/* The log has a library as its name and its record (state/commands/functions.h). */
+static bool write_user_or_library(struct redis_writer *writer, const struct planned_key *key)
+{
+    static const char *const rows[2][2] = {{"function|load", "function|delete"},
+                                           {"acl|setuser", "acl|deluser"}};
+    const bool is_user = key->key.database == USERS_DATABASE;
+    const char *row = rows[is_user][key->intended == NULL];
+    struct buf *out = &writer->bytes;
+    buf_clear(out);
+    buf_put_sized(out, slice_of_string(strchr(row, '|') + 1));
+    if (is_user || key->intended == NULL) {
+        buf_put_sized(out, key->key.name);
+    }
+    if (key->present != NULL && key->intended != NULL) {
+        buf_put_sized(out, slice_of_string(is_user ? "reset" : "replace"));
+    }
+    if (is_user && key->intended != NULL) {
+        put_rules(key->intended->value, out);
+    } else if (key->intended != NULL) {
+        const size_t size = sizeof(uint32_t) + key->key.name.size + key->intended->value.size;
+        buf_put_u32(out, (uint32_t)size);
+        buf_put_sized(out, key->key.name);
+        buf_append_slice(out, key->intended->value);
+    }
+    const struct command call =
+        command_call(command_row_named(slice_of_string(row)), 0, buf_slice(out));
+    return send_command(writer, key->key, &call);
+}
+
+/* Attempts alternate, since a patch leaves out large elements. Import refuses to work after an
+ * error or Ctrl-C. */
+static bool wants_patch(const struct redis_writer *writer, const struct planned_key *key)
+{
+    const bool can_import = !writer->keys.has_failed && !interrupt_pending();
+    return (key->note.attempts % 2 == 1 || (key->note.has_own && !can_import)) &&
+           patch_is_possible(key->intended, key->present);
+}
+
+bool redis_writer_add(struct redis_writer *writer, const struct planned_key *key)
+{
+    const struct plan *plan = writer->base->plan;
+    plan_note_send(plan, key->key, SEND_ACCEPTED);
+    if (key->key.database >= DATABASES) {
+        return write_user_or_library(writer, key);
+    }
+    if (key->intended == NULL) {
+        const struct command remove = {.operation = OPERATION_DELETE,
+                                       .database = (uint8_t)key->key.database,
+                                       .key = key->key.name,
+                                       .has_expected = true,
+                                       .expected_revision = key->present->facts.modify};
+        command_encode_into_batch(&remove, &writer->deletes);
+        return writer->deletes.size < DELETES_SIZE_MAX || send_deletes(writer);
+    }
+    if (!wants_patch(writer, key)) {
+        return write_value(writer, key);
+    }
+    struct patch_sender sender = {writer, key->key};
+    return patch_send(&(struct patch){.key = key->key,
+                                      .note = &key->note,
+                                      .intended = key->intended,
+                                      .present = key->present,
+                                      .time_ms = plan->present->time_ms,
+                                      .send = send_batch,
+                                      .context = &sender});
+}
+
+struct redis_writer *redis_writer_new(struct key_writer *base)
+{
+    struct redis_writer *writer = memory_new(1, sizeof *writer);
+    writer->base = base;
+    writer->keys = (struct import_keys){.client = base->client,
+                                        .replaces = base->plan->replaces,
+                                        .timeout_ms = base->timeout_ms,
+                                        .left_out = on_left_out,
+                                        .waiting = note_session};
+    return writer;
+}
+
+void redis_writer_free(struct redis_writer *writer)
+{
+    import_keys_done(&writer->keys);
+    buf_done(&writer->bytes);
+    buf_done(&writer->deletes);
+    free(writer);
 }

@@ -1,174 +1,408 @@
 #include "tools/undo/report.h"
 
 #include "base/amounts.h"
+#include "base/escape.h"
+#include "state/commands/store.h"
+#include "state/etcd/versions.h"
+#include "state/rdb/format.h"
+#include "state/values/element_value.h"
+#include "state/values/sorted_set.h"
+#include "state/values/stream.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
+#include "tools/transfer/export_file.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
+
+enum { SAMPLES_MAX = 3, SAMPLE_SIZE_MAX = 60, VALUE_SHOWN_MAX = 200 };
 
 static const char *const outcome_texts[OUTCOMES] = {
     [OUTCOME_MISSING] = "to restore, missing now",
     [OUTCOME_OVERWRITTEN] = "to restore, replacing the current value",
+    [OUTCOME_MERGED] = "to restore, merged with later writes",
+    [OUTCOME_REVIVED] = "to delete again, deleted while undo wrote them",
     [OUTCOME_SAME] = "skipped, already have the old value",
-    [OUTCOME_UNAFFECTED] = "skipped, not changed by the mistake",
     [OUTCOME_WRITTEN] = "kept, written after the mistake",
     [OUTCOME_DELETED] = "left deleted, deleted after the mistake",
+    [OUTCOME_CREATED] = "kept, created by the mistake",
     [OUTCOME_EXPIRED] = "skipped, TTL or lease has expired",
+    [OUTCOME_CONFLICT] = "in conflict with a later write",
+    [OUTCOME_REVOKED] = "skipped, the mistake has revoked the lease",
     [OUTCOME_RACED] = "kept, the cluster has a newer value",
     [OUTCOME_REFUSED] = "refused by the cluster",
 };
 
-static void print_mistake(const struct plan *plan, const struct notable_write *mistake)
+/* ---- keys and values ---- */
+
+static void put_quoted(struct slice bytes, size_t size_max, struct buf *out)
 {
-    if (plan->first == 0) {
-        printf("Mistake: none found; no matching key was written after the moment\n");
-    } else if (plan->first < plan->last) {
-        printf("Mistake: all writes in revisions %" PRIu64 " to %" PRIu64 "\n", plan->first,
-               plan->last);
-    } else if (mistake->index == plan->first) {
-        printf("Mistake: revision %" PRIu64 ", %s: %s\n", mistake->index,
-               time_text_local(mistake->time_ms).text, mistake->text);
-    } else {
-        printf("Mistake: revision %" PRIu64 ", which changed no matching key\n", plan->first);
+    buf_put_u8(out, '"');
+    escape_text(slice_of(bytes.data, least(bytes.size, size_max)), out);
+    buf_print(out, "\"%s", bytes.size > size_max ? "..." : "");
+}
+
+static void put_key(struct key_name key, size_t size_max, struct buf *out)
+{
+    put_quoted(key.name, size_max, out);
+    if (key.database == USERS_DATABASE || key.database == LIBRARIES_DATABASE) {
+        buf_print(out, " (%s)", key.database == USERS_DATABASE ? "user" : "function library");
+    } else if (key.database != 0 && key.database < DATABASES) {
+        buf_print(out, " (database %u)", key.database);
     }
 }
 
-void report_plan(const struct plan *plan, const struct notable_write *mistake, const char *obstacle)
+static void put_string(struct string_value string, struct buf *out)
 {
-    const struct kv *past = plan->later->past;
-    const struct kv *kv = plan->later->kv;
-    printf("Moment:  revision %" PRIu64 ", %s\n", kv_applied_index(past),
-           time_text_local(kv_time_ms(past)).text);
-    if (plan->replaces) {
-        printf("--replace overwrites all matching keys, including those written since.\n");
-    } else if (plan->is_foreign) {
-        printf("With --other-cluster, later writes are unknown. Keys that exist are kept.\n");
-    } else {
-        print_mistake(plan, mistake);
-        printf("Checked: later writes up to revision %" PRIu64 ", %s\n", kv_applied_index(kv),
-               plan->is_current ? "the cluster's latest" : time_text_local(kv_time_ms(kv)).text);
-    }
-    if (!plan->is_current && !plan->is_foreign && !plan->replaces) {
-        printf("Warning: the cluster's newer log cannot be read (%s).\n"
-               "Newer values are still kept, but keys deleted after that revision are restored.\n",
-               obstacle);
-    }
-    (void)fflush(stdout);
+    uint8_t bytes[VALUE_SHOWN_MAX + 1];
+    const size_t size = least(string.size, sizeof bytes);
+    string_value_read(&string, 0, size, bytes);
+    put_quoted(slice_of(bytes, size), VALUE_SHOWN_MAX, out);
 }
 
-static void print_counts(const struct tally *tally)
+static void put_elements(const struct collection *collection, struct buf *out)
+{
+    const size_t end = out->size + VALUE_SHOWN_MAX;
+    struct elements_place place;
+    elements_seek(&collection->elements, 0, &place);
+    for (struct element element; elements_next(&collection->elements, &place, &element);) {
+        buf_put_u8(out, ' ');
+        if (out->size > end) {
+            buf_print(out, "...");
+            return;
+        }
+        if (collection->type == TYPE_SORTED_SET) {
+            put_quoted(sorted_set_decode(&element).member, VALUE_SHOWN_MAX, out);
+            buf_print(out, "=%.17g", sorted_set_decode(&element).score);
+        } else if (collection->type == TYPE_HASH) {
+            put_quoted(element.key, VALUE_SHOWN_MAX, out);
+            buf_put_u8(out, '=');
+            put_string(element_value_string(field_value(&element)), out);
+        } else {
+            put_string(element_value_string(list_element_value(&element)), out);
+        }
+    }
+}
+
+/* The rules of a user have password hashes, so they are not shown. */
+static void put_old_value(const struct planned_key *key, struct buf *out)
+{
+    const struct item *item = key->intended;
+    if (item == NULL || key->key.database == USERS_DATABASE ||
+        key->key.database == LIBRARIES_DATABASE) {
+        return;
+    }
+    buf_print(out, "; old value: ");
+    if (key->key.database == ETCD_KEYS_DATABASE) {
+        put_quoted(etcd_version_of(item).value, VALUE_SHOWN_MAX, out);
+    } else if (item_is_string(item)) {
+        put_string(string_value_of(item), out);
+    } else {
+        const struct collection collection = collection_of_item(item, 0);
+        const bool is_stream = collection.type == TYPE_STREAM;
+        buf_print(out, "%s of %" PRIu64 "%s", value_type_name(collection.type),
+                  is_stream ? stream_of(&collection).length : elements_count(&collection.elements),
+                  is_stream ? "" : ":");
+        if (!is_stream) {
+            put_elements(&collection, out);
+        }
+    }
+}
+
+/* ---- outcomes ---- */
+
+struct tally tally_of(const struct plan *plan)
+{
+    struct tally tally = {0};
+    struct key_cursor cursor = {0};
+    for (struct planned_key key; plan_next(plan, &cursor, &key);) {
+        struct buf *text = &tally.samples[key.outcome];
+        if (tally.counts[key.outcome]++ < SAMPLES_MAX) {
+            buf_print(text, "%s", text->size > 0 ? ", " : "");
+            put_key(key.key, SAMPLE_SIZE_MAX, text);
+        }
+        tally.writes += outcome_is_write(key.outcome);
+        tally.growth += outcome_is_write(key.outcome) ? planned_key_growth(&key) : 0;
+        tally.lost += outcome_is_lost(key.outcome);
+        tally.needing_merge += key.needs_merge;
+    }
+    key_cursor_done(&cursor);
+    return tally;
+}
+
+void tally_done(struct tally *tally)
 {
     for (size_t i = 0; i < OUTCOMES; i++) {
+        buf_done(&tally->samples[i]);
+    }
+}
+
+static void print_lost(const struct plan *plan, const struct tally *tally)
+{
+    struct key_cursor cursor = {0};
+    struct buf line = {0};
+    printf("\nStill lost:\n");
+    for (struct planned_key key; plan_next(plan, &cursor, &key);) {
+        if (!outcome_is_lost(key.outcome)) {
+            continue;
+        }
+        buf_clear(&line);
+        put_key(key.key, SIZE_MAX, &line);
+        if (key.outcome == OUTCOME_CONFLICT) {
+            buf_print(&line, ": conflict at revision %" PRIu64 " (%s)", key.note.conflict_index,
+                      key.note.conflict);
+        } else {
+            buf_print(&line, ": %s", outcome_texts[key.outcome]);
+        }
+        put_old_value(&key, &line);
+        printf("  %.*s\n", SLICE_ARGS(buf_slice(&line)));
+    }
+    key_cursor_done(&cursor);
+    buf_done(&line);
+    if (tally->counts[OUTCOME_CONFLICT] > 0) {
+        printf("Undo does not change a key with a conflict. Set it to the right value yourself.\n"
+               "--output FILE saves the whole old values as an RDB file.\n");
+    }
+}
+
+static void print_counts(const struct plan *plan, const struct tally *tally)
+{
+    for (size_t i = OUTCOME_RESTORED + 1; i < OUTCOMES; i++) {
         if (tally->counts[i] > 0) {
             printf("%10" PRIu64 "  %s: %.*s%s\n", tally->counts[i], outcome_texts[i],
                    SLICE_ARGS(buf_slice(&tally->samples[i])),
                    tally->counts[i] > SAMPLES_MAX ? ", ..." : "");
         }
     }
-}
-
-static void print_ttls(const struct plan *plan)
-{
-    const bool is_etcd = key_selection_is_etcd(plan->later->selection);
-    if (plan->shifts_ttls) {
-        printf(is_etcd ? "Expired leases are granted again, with their old ids and TTLs.\n"
-                       : "Keys and hash fields get the TTL that they had left at the mistake.\n");
-    } else if (plan->tally.counts[OUTCOME_EXPIRED] > 0) {
-        printf(is_etcd
-                   ? "To grant the expired leases again and restore their keys, add --shift-ttls.\n"
-                   : "To give keys the TTL that they had left at the mistake, add "
-                     "--shift-ttls.\n");
-    } else {
-        printf(is_etcd ? "Keys keep their leases, and get new revisions.\n"
-                       : "Keys and hash fields keep their original expiry times.\n");
+    if (plan->merges && tally->lost > 0) {
+        print_lost(plan, tally);
+    }
+    if (tally->needing_merge > 0) {
+        printf("\nKeys that were used after the mistake still lack their old content. Add --merge "
+               "to\nreturn the lost elements, and to list the conflicts.\n");
     }
 }
 
-static void print_advice(const struct plan *plan)
+static bool never_stops(void *context, const struct export_counts *counts)
 {
-    const uint64_t *counts = plan->tally.counts;
-    if (counts[OUTCOME_WRITTEN] + counts[OUTCOME_DELETED] > 0) {
-        printf("If those later writes are part of the mistake, specify its end with --until TIME "
-               "or\n--mistake FIRST-LAST. --replace overwrites all matching keys.\n");
-    }
-    if (plan->later->earliest != 0 && plan->later->earliest < plan->first) {
-        printf("Matching keys were also written between the moment and the mistake. For their\n"
-               "latest values, use --to-revision %" PRIu64 ".\n",
-               plan->first - 1);
-    }
-    printf("Keys that did not exist at the moment are kept, even if the mistake created them.\n");
-    print_ttls(plan);
+    (void)context;
+    (void)counts;
+    return true;
 }
 
-void report_preview(const struct plan *plan, const struct options *options)
+bool report_write_lost(const struct plan *plan, const char *path)
 {
-    const uint64_t *counts = plan->tally.counts;
-    printf("\n");
-    print_counts(&plan->tally);
-    printf("\n");
-    print_advice(plan);
-    if (counts[OUTCOME_MISSING] + counts[OUTCOME_OVERWRITTEN] == 0) {
-        printf("\nThere is nothing to restore.\n");
+    const int file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (file < 0) {
+        return false;
+    }
+    struct kv *lost = kv_new(&kv_options_default);
+    struct key_cursor cursor = {0};
+    for (struct planned_key key; plan_next(plan, &cursor, &key);) {
+        if (outcome_is_lost(key.outcome) && key.intended != NULL && key.key.database < DATABASES) {
+            key_value_store(&kv_store(lost)->map, key.key, key.intended,
+                            key.intended->facts.expires_ms);
+        }
+    }
+    key_cursor_done(&cursor);
+    struct export_counts counts;
+    const bool is_written =
+        export_write(lost, RDB_VERSION_USUAL, file, never_stops, NULL, &counts) && fsync(file) == 0;
+    const int err = errno;
+    (void)close(file);
+    kv_free(lost);
+    errno = err;
+    return is_written;
+}
+
+/* ---- the mistake ---- */
+
+void report_blind_spots(const struct undo_replay *replay)
+{
+    if (undo_request_copies(replay->request)) {
         return;
     }
-    printf("\nThis was a preview. To restore the keys:\n\n");
-    report_command(plan, options, stdout);
+    if (replay->skipped_first != 0) {
+        printf("Warning: the log no longer has all of the revisions %" PRIu64 " to %" PRIu64 ".\n"
+               "Newer values are still kept, but what was removed only then may be restored.\n",
+               replay->skipped_first, replay->skipped_last);
+    }
+    if (!replay->is_current) {
+        printf("Warning: the cluster's log after revision %" PRIu64 " cannot be read (%s).\n"
+               "Newer values are still kept, but keys deleted after that revision are restored.\n",
+               kv_applied_index(undo_replay_state(replay)), replay->obstacle);
+    }
 }
 
-void report_result(const struct plan *plan)
+void report_mistake(const struct undo_replay *replay)
 {
-    printf("\n%10" PRIu64 "  restored\n", minus(plan->restored, plan->revived));
-    print_counts(&plan->tally);
-    (void)fflush(stdout);
+    const struct found_writes *found = &replay->tracker->found;
+    const struct kv *kv = undo_replay_state(replay);
+    if (!replay->request->mistake.is_search) {
+        printf("Moment:  revision %" PRIu64 ", %s\n", replay->moment_point.index,
+               time_text_local(replay->moment_point.time_ms).text);
+    }
+    if (undo_request_copies(replay->request)) {
+        printf(replay->request->replaces
+                   ? "--replace overwrites all matching keys, including those written since.\n"
+                   : "With --other-cluster, later writes are unknown. Keys that exist are kept.\n");
+        return;
+    }
+    if (found->count == 0) {
+        printf("Mistake: none found\n");
+    } else if (found->count == 1) {
+        printf("Mistake: revision %" PRIu64 ", %s: %s\n", found->last,
+               time_text_local(found->time_ms).text, found->text);
+    } else {
+        printf("Mistake: %" PRIu64 " writes in revisions %" PRIu64 " to %" PRIu64
+               ", first at %s: %s\n",
+               found->count, found->first, found->last, time_text_local(found->time_ms).text,
+               found->text);
+    }
+    printf("Checked: later writes up to revision %" PRIu64 ", %s\n", kv_applied_index(kv),
+           replay->is_current ? "the cluster's latest" : time_text_local(kv_time_ms(kv)).text);
 }
+
+/* Counts the selected keys of the restore point that only other writes have changed since. */
+static uint64_t count_other_changes(const struct undo_replay *replay)
+{
+    const struct mistake *mistake = &replay->request->mistake;
+    const struct map *present = kv_map(undo_replay_state(replay));
+    struct changed_keys keys = {
+        .before = kv_map(replay->moment), .after = present, .databases = mistake->databases};
+    uint64_t count = 0;
+    for (struct key_name key; changed_keys_next(&keys, &key);) {
+        struct item room;
+        struct key_note note;
+        count += mistake_has_key(mistake, present, key) &&
+                 key_value_find(keys.before, key, present->time_ms, &room) != NULL &&
+                 !affected_keys_get(&replay->tracker->keys, key, &note);
+    }
+    return count;
+}
+
+static void print_advice(const struct undo_replay *replay, const struct tally *tally)
+{
+    const struct undo_request *request = replay->request;
+    const uint64_t *counts = tally->counts;
+    const uint64_t first = replay->tracker->found.first;
+    const uint64_t others = request->mistake.is_search ? 0 : count_other_changes(replay);
+    if (others > 0) {
+        printf("Other writes have changed or deleted %" PRIu64 " more of the matching keys.\n",
+               others);
+    }
+    if (!request->mistake.is_search &&
+        others + counts[OUTCOME_WRITTEN] + counts[OUTCOME_DELETED] > 0) {
+        printf("If those writes are part of the mistake, specify its end with --until TIME "
+               "or\n--mistake FIRST-LAST. --replace overwrites all matching keys.\n");
+    }
+    if (replay->tracker->moment != NULL && first > replay->moment_point.index + 1) {
+        printf("Keys get their values of the moment. To keep the writes between the moment and "
+               "the\nmistake, use --to-revision %" PRIu64 ".\n",
+               first - 1);
+    }
+    if (request->shifts_ttls) {
+        printf("Keys and hash fields get the TTL that they had left at the mistake, and etcd "
+               "leases\nthat have ended are granted again.\n");
+    } else if (counts[OUTCOME_EXPIRED] + counts[OUTCOME_REVOKED] > 0) {
+        printf("To give keys the TTL that they had left at the mistake, and to grant etcd leases\n"
+               "again, add --shift-ttls.\n");
+    }
+}
+
+static void print_room(uint64_t growth, uint64_t room)
+{
+    const double mib = 1024 * 1024;
+    if (room == UINT64_MAX) {
+        printf("The keys need about %.1f MiB. Whether they fit is unknown, because INFO failed.\n",
+               (double)growth / mib);
+    } else if (growth <= room) {
+        printf("The keys need about %.1f MiB, and fit.\n", (double)growth / mib);
+    } else {
+        printf("Warning: the keys do not fit into memory. They need about %.1f MiB, and undo stops "
+               "after\n%.1f MiB, to leave room for the application. Raise the limit, or select "
+               "fewer keys.\n",
+               (double)growth / mib, (double)room / mib);
+    }
+}
+
+void report_preview(const struct undo_replay *replay, const struct plan *plan,
+                    const struct tally *tally, uint64_t room)
+{
+    printf("\n");
+    print_counts(plan, tally);
+    printf("\n");
+    print_advice(replay, tally);
+    if (tally->writes == 0) {
+        printf("There is nothing %sto restore.\n", tally->lost > 0 ? "else " : "");
+        return;
+    }
+    print_room(tally->growth, room);
+    printf("\nThis was a preview. To restore the keys:\n\n");
+    report_command(replay, stdout);
+}
+
+void report_result(const struct plan *plan, const struct tally *tally)
+{
+    printf("\n%10" PRIu64 "  restored\n", tally->counts[OUTCOME_RESTORED]);
+    print_counts(plan, tally);
+}
+
+/* ---- the next command ---- */
 
 static bool is_pinned(enum option_id id)
 {
     return id == OPTION_TO_TIME || id == OPTION_TO_REVISION || id == OPTION_TO_ETCD_REVISION ||
-           id == OPTION_UNTIL || id == OPTION_MISTAKE || id == OPTION_YES;
+           id == OPTION_SINCE || id == OPTION_UNTIL || id == OPTION_FROM || id == OPTION_TO ||
+           id == OPTION_MISTAKE || id == OPTION_OUTPUT || id == OPTION_YES;
 }
 
 /* No option has a secret as its value. Variables and files apply to the next run, too. */
 static void print_option(const struct option *option, const struct option_value *value, FILE *out)
 {
-    if (option->type == OPTION_FLAG && value->number != 0) {
-        (void)fprintf(out, " --%s", option->name);
+    if (option->type == OPTION_FLAG) {
+        (void)fprintf(out, "%s%s", value->number != 0 ? " --" : "",
+                      value->number != 0 ? option->name : "");
+    } else if (option->alone != NULL) {
+        (void)fprintf(out, " --%s=%s", option->name, (const char *)value->text.data);
+    } else if (option->type != OPTION_SHORT_FORM) {
+        shell_quote_print_option(out, option->name, (const char *)value->text.data);
     }
-    if (option->type == OPTION_FLAG || option->type == OPTION_SHORT_FORM) {
-        return;
-    }
-    const char *text = (const char *)value->text.data;
-    if (option->alone == NULL && text[0] != '-') {
-        (void)fprintf(out, " --%s", option->name);
-        shell_quote_print(out, text);
-        return;
-    }
-    struct buf word = {0};
-    buf_print(&word, "--%s=%s", option->name, text);
-    buf_put_u8(&word, 0);
-    shell_quote_print(out, (const char *)word.data);
-    buf_done(&word);
 }
 
-void report_command(const struct plan *plan, const struct options *options, FILE *out)
+static void print_revisions(const struct undo_replay *replay, FILE *out)
 {
+    const struct found_writes *found = &replay->tracker->found;
+    if (replay->request->mistake.is_search) {
+        (void)fprintf(out, " --from %" PRIu64 " --to %" PRIu64, found->first, found->last);
+        return;
+    }
+    const bool has_mistake = found->count > 0 && !undo_request_copies(replay->request);
+    const bool keeps_moment = !has_mistake || replay->tracker->moment != NULL;
+    (void)fprintf(out, " --to-revision %" PRIu64,
+                  keeps_moment ? replay->moment_point.index : found->first - 1);
+    if (has_mistake) {
+        (void)fprintf(out, " --mistake %" PRIu64, found->first);
+    }
+    if (has_mistake && found->first < found->last) {
+        (void)fprintf(out, "-%" PRIu64, found->last);
+    }
+}
+
+void report_command(const struct undo_replay *replay, FILE *out)
+{
+    const struct options *options = replay->request->options;
     (void)fputs("    kvapp undo", out);
-    shell_quote_print_path(out, (const char *)options->arguments[0].data);
+    shell_quote_print_path(out, replay->request->place);
     for (enum option_id id = 0; id < OPTION_COUNT; id++) {
         if (options_typed(options, id) && !is_pinned(id)) {
             print_option(&option_table[id], &options->values[id], out);
         }
     }
-    if (plan->chain != 0 && !options_typed(options, OPTION_CHAIN)) {
-        (void)fprintf(out, " --chain %016" PRIx64, plan->chain);
+    if (replay->chain != 0 && !options_typed(options, OPTION_CHAIN)) {
+        (void)fprintf(out, " --chain %016" PRIx64, replay->chain);
     }
-    const uint64_t moment = kv_applied_index(plan->later->past);
-    (void)fprintf(out, " --to-revision %" PRIu64, moment);
-    if (plan->first != 0 && !plan->replaces) {
-        (void)fprintf(out, " --mistake %" PRIu64, plan->first);
-        if (plan->first < plan->last) {
-            (void)fprintf(out, "-%" PRIu64, plan->last);
-        }
-    }
+    print_revisions(replay, out);
     (void)fputs(" --yes\n", out);
 }

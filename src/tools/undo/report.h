@@ -1,22 +1,40 @@
-/* What undo prints: the plan, its outcomes, and the commands to run next. */
+/* What undo prints: the mistake, the outcomes of the plan, and the command to run next. */
 #ifndef TOOLS_UNDO_REPORT_H
 #define TOOLS_UNDO_REPORT_H
 
-#include "config/options.h"
 #include "tools/undo/plan.h"
+#include "tools/undo/undo_replay.h"
 
-/* Prints the moment, the mistake, and how far the later writes are known. `obstacle` says why the
- * replay is not current. */
-void report_plan(const struct plan *plan, const struct notable_write *mistake,
-                 const char *obstacle);
+struct tally {
+    uint64_t counts[OUTCOMES];
+    struct buf samples[OUTCOMES]; /* the first keys, as text */
+    uint64_t writes;              /* keys that undo still has to write */
+    uint64_t growth;              /* the memory that they take */
+    uint64_t lost;                /* keys that it cannot restore */
+    uint64_t needing_merge;
+};
 
-/* Prints the counts of a preview, with advice and the command that does the work. */
-void report_preview(const struct plan *plan, const struct options *options);
+struct tally tally_of(const struct plan *plan);
+void tally_done(struct tally *tally);
+
+/* Prints the moment, the mistake, and how far the later writes are known. */
+void report_mistake(const struct undo_replay *replay);
+
+/* Prints the warnings about later writes that undo has not seen. */
+void report_blind_spots(const struct undo_replay *replay);
+
+/* Prints the counts of a preview with advice. `room` is that of repair_room. */
+void report_preview(const struct undo_replay *replay, const struct plan *plan,
+                    const struct tally *tally, uint64_t room);
 
 /* Prints the counts after the keys were written. */
-void report_result(const struct plan *plan);
+void report_result(const struct plan *plan, const struct tally *tally);
+
+/* Writes the old values of the Redis keys that are still lost to a new RDB file. Returns false with
+ * errno set. */
+bool report_write_lost(const struct plan *plan, const char *path);
 
 /* Prints the user's command with --yes, and with revisions in place of times. */
-void report_command(const struct plan *plan, const struct options *options, FILE *out);
+void report_command(const struct undo_replay *replay, FILE *out);
 
 #endif

@@ -1,154 +1,51 @@
-/*
- * Replays the history to the moment, and then on to the present. A history ends some seconds ago,
- * so the last entries come from the cluster itself. Its digest then also proves that the history is
- * this cluster's.
- */
+/* Replays the history, and then prints the plan or carries it out. README.md has the design. */
 #include "tools/undo/undo.h"
 
 #include "base/amounts.h"
-#include "base/fixed_text.h"
-#include "base/glob.h"
-#include "base/number.h"
-#include "client/log.h"
 #include "tools/common/cli.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/interrupt.h"
 #include "tools/common/time_text.h"
-#include "tools/recovery/log_replay.h"
 #include "tools/rewind/cluster_log.h"
 #include "tools/rewind/history_place.h"
-#include "tools/undo/log_follower.h"
+#include "tools/undo/kept_history.h"
+#include "tools/undo/repair.h"
 #include "tools/undo/report.h"
-#include "tools/undo/writers.h"
 
+#include <errno.h>
 #include <inttypes.h>
 
 enum {
     TIMEOUT_MS = 60 * 1000, /* of each request, unless the user gives one */
-    STATUS_WAIT_MS = 2000,
+    EXIT_STILL_LOST = 4,
 };
 
 struct undo {
-    const struct options *options;
-    struct key_selection selection;
-    struct moment_target target;
-    uint64_t until_ms;    /* 0: not given */
-    uint64_t until_index; /* the last entry that is not later */
+    struct undo_request request;
     struct cli_connection connection;
     struct kvapp_client *client;
-    struct log_replay replay;
-    bool (*apply)(struct moment *moment, const struct entry *entry, struct slice command);
-    struct log_fetch fetch;
-    struct later_writes later;
+    struct kept_history kept;
+    struct undo_start start;
+    struct tracker tracker;
+    struct undo_replay replay;
     struct plan plan;
-    struct log_follower follower;
-    char error[2 * HISTORY_ERROR_SIZE];
+    struct map nothing; /* has no keys */
+    char error[HISTORY_ERROR_SIZE];
 };
 
-/* ---- from the moment to the present ---- */
-
-static bool apply_later(struct moment *moment, const struct entry *entry, struct slice command)
+/* The time that the tracker takes does not count against an entry's watchdog. */
+static void on_progress(struct tracker *tracker)
 {
-    struct undo *undo = CONTAINER_OF(moment, struct undo, replay.moment);
-    if (!undo->apply(moment, entry, command)) {
-        return false;
-    }
-    later_writes_add(&undo->later, entry, command.size == 0);
-    undo->until_index = entry->time_ms <= undo->until_ms ? entry->index : undo->until_index;
-    return true;
+    CONTAINER_OF(tracker, struct undo, tracker)->replay.log.entry_ms = 0;
 }
 
-/* A fetch does not say which entries are void, so it ends if any are. */
-static bool on_entries(struct log_fetch *fetch, struct slice entries, const struct log_cursor *last)
-{
-    struct undo *undo = CONTAINER_OF(fetch, struct undo, fetch);
-    (void)last;
-    while (entries.size > 0 && fetch->voided_index == 0) {
-        struct entry entry;
-        size_t size;
-        CHECK(entry_decode(entries, &entry, &size) == 0);
-        CHECK(apply_later(&undo->replay.moment, &entry, entry_command(entry.kind, entry.payload)));
-        entries = slice_of(entries.data + size, entries.size - size);
-    }
-    return fetch->voided_index == 0;
-}
-
-static bool replay_history(struct undo *undo, struct history *history)
-{
-    struct moment *moment = &undo->replay.moment;
-    if (!moment_load(moment, history, undo->target)) {
-        return false;
-    }
-    later_writes_init(&undo->later, moment->state.kv, &undo->selection, undo->plan.first);
-    undo->plan.chain = history->range_count > 1 ? moment->range->chain : 0;
-    undo->apply = moment->apply;
-    moment->apply = apply_later;
-    return undo->plan.is_foreign ||
-           moment_advance(moment, (struct moment_target){.kind = MOMENT_END});
-}
-
-/* For a cluster that does not serve its log, at least not to this user. */
-static int read_cluster_id(struct undo *undo, uint64_t *ret_id)
-{
-    if (key_selection_is_etcd(&undo->selection)) {
-        return read_etcd_cluster_id(undo->client, ret_id);
-    }
-    struct kvapp_member members[MEMBERS_MAX];
-    size_t count = 0;
-    const int err = kvapp_status(undo->client, STATUS_WAIT_MS, members, &count);
-    for (size_t i = 0; i < count && err == 0; i++) {
-        if (members[i].reachable) {
-            *ret_id = members[i].cluster_id;
-            return 0;
-        }
-    }
-    return err != 0 ? err : KV_ERR_CONNECTION;
-}
-
-/* Applies the cluster's entries after the history. Returns 0, also with an obstacle in
- * undo->error; KV_ERR_MISMATCH for another cluster; or another error with its sentence there. */
-static int replay_cluster(struct undo *undo)
-{
-    const struct moment *moment = &undo->replay.moment;
-    struct log_fetch *fetch = &undo->fetch;
-    const uint64_t cluster_id = moment->range->cluster_id;
-    fetch->on_entries = on_entries;
-    fetch->after = (struct log_cursor){.cluster_id = cluster_id,
-                                       .index = kv_applied_index(moment->state.kv),
-                                       .term = moment->state.term};
-    const int err = client_log_fetch(undo->client, fetch);
-    const char *detail = kvapp_client_error(undo->client);
-    text_copy(undo->error, sizeof undo->error,
-              slice_of_string(fetch->voided_index != 0 ? "it has voided entries"
-                              : detail[0] != '\0'      ? detail
-                                                       : kvapp_err_sentence(err)));
-    if (err == 0) {
-        undo->plan.is_current = true;
-        return kv_digest(moment->state.kv) == fetch->mark.digest ? 0 : KV_ERR_MISMATCH;
-    }
-    if (err == KV_ERR_MISMATCH || err == KV_ERR_TIMEOUT || err == KV_ERR_CONNECTION) {
-        return err;
-    }
-    uint64_t id = fetch->mark.cluster_id;
-    const int id_err = id != 0 ? 0 : read_cluster_id(undo, &id);
-    if (id_err != 0) {
-        (void)snprintf(undo->error, sizeof undo->error, "%s: %s", kvapp_err_sentence(id_err),
-                       kvapp_client_error(undo->client));
-        return id_err;
-    }
-    return id == cluster_id ? 0 : KV_ERR_MISMATCH;
-}
-
-/* Returns an exit status. */
+/* This function and the following ones return an exit status. */
 static int replay(struct undo *undo, struct history *history)
 {
     cluster_log_attach(history, undo->client);
-    log_replay_begin(&undo->replay);
-    const bool is_replayed = replay_history(undo, history);
-    const int err = is_replayed && !undo->plan.is_foreign ? replay_cluster(undo) : 0;
-    log_replay_end(&undo->replay);
+    const int err = undo_replay_run(&undo->replay, history, &undo->start, undo->client);
     (void)fflush(stdout);
-    if (!is_replayed) {
+    if (err == KV_ERR_NOT_FOUND) {
         return history_report(history, "undo");
     }
     if (err == KV_ERR_MISMATCH) {
@@ -158,251 +55,228 @@ static int replay(struct undo *undo, struct history *history)
             "since; check --cluster, or add --other-cluster to copy the keys anyway",
             history->name, undo->connection.options.cluster);
     }
-    const bool is_default = !options_given(undo->options, OPTION_CLUSTER);
+    const bool is_default = !options_given(undo->request.options, OPTION_CLUSTER);
     return err == 0 ? EXIT_DONE
-                    : tool_error("undo", EXIT_NO_ANSWER, "%s%s", undo->error,
+                    : tool_error("undo", EXIT_NO_ANSWER, "%s%s", undo->replay.obstacle,
                                  is_default ? "; specify the servers with --cluster" : "");
 }
 
-/* ---- the plan ---- */
+/* ---- slips ---- */
 
-/* A revision is usually the one just before the mistake. A time is a guess, so ordinary writes may
- * follow it, and a mass deletion is the better candidate. */
-static const struct notable_write *choose_mistake(struct undo *undo)
+static bool has_keys(const struct undo *undo, const struct mistake *mistake)
 {
-    const struct later_writes *later = &undo->later;
-    struct plan *plan = &undo->plan;
-    const bool is_guess = undo->target.kind == MOMENT_TIME && plan->first == 0 &&
-                          undo->until_ms == 0 && later->largest.deleted > 1;
-    const struct notable_write *mistake = is_guess ? &later->largest : &later->first;
-    if (plan->first == 0 && (undo->until_ms == 0 || undo->until_index >= mistake->index)) {
-        plan->first = mistake->index;
-        plan->last = undo->until_ms != 0 && mistake->index != 0 ? undo->until_index : plan->first;
+    const struct map *map = kv_map(undo->replay.moment);
+    struct changed_keys keys = {
+        .before = map, .after = &undo->nothing, .databases = mistake->databases};
+    for (struct key_name key; changed_keys_next(&keys, &key);) {
+        struct item room;
+        if (mistake_has_key(mistake, map, key) &&
+            key_value_find(map, key, map->time_ms, &room) != NULL) {
+            return true;
+        }
     }
-    plan->mistake_ms = mistake->index != 0 ? mistake->time_ms : kv_time_ms(later->past);
-    return mistake;
-}
-
-static bool follow(struct plan *plan)
-{
-    return log_follower_poll(&CONTAINER_OF(plan, struct undo, plan)->follower);
-}
-
-static int write_keys(struct undo *undo)
-{
-    struct plan *plan = &undo->plan;
-    struct kvapp_client *client;
-    interrupt_hold_all();
-    if (kvapp_client_new(&undo->connection.options, &client) != 0) {
-        return tool_error("undo", EXIT_NO_ANSWER, "%s", undo->connection.reason);
-    }
-    const bool follows = plan->is_current && !plan->replaces && plan->first != 0;
-    if (follows) {
-        undo->replay.progress.is_wanted = false;
-        undo->follower = (struct log_follower){.plan = plan,
-                                               .fetch = &undo->fetch,
-                                               .options = &undo->connection.options,
-                                               .client = undo->client};
-        log_follower_begin(&undo->follower);
-        plan->before_key = follow;
-    }
-    const bool is_finished =
-        (key_selection_is_etcd(&undo->selection) ? write_etcd_keys : write_redis_keys)(
-            plan, client, undo->connection.options.timeout_ms, undo->error, sizeof undo->error);
-    const bool has_followed = !follows || log_follower_finish(&undo->follower);
-    progress_end(&plan->progress);
-    report_result(plan);
-    if (!has_followed) {
-        (void)tool_error("undo", EXIT_NO_ANSWER,
-                         "cannot follow the cluster's log (%s), so keys that the application "
-                         "deleted in the last few seconds may have been restored",
-                         undo->follower.error);
-    }
-    if (!is_finished) {
-        (void)tool_error("undo", EXIT_NO_ANSWER, "%s", undo->error);
-    }
-    if (!is_finished || !has_followed) {
-        (void)fputs("Some keys may not be restored yet. It is safe to continue with:\n\n", stderr);
-        report_command(plan, undo->options, stderr);
-        return EXIT_NO_ANSWER;
-    }
-    return plan->tally.counts[OUTCOME_REFUSED] == 0
-               ? EXIT_DONE
-               : tool_error("undo", EXIT_FAILED, "some keys were refused: %s", undo->error);
-}
-
-static bool has_keys(const struct key_selection *selection, const struct map *map)
-{
-    struct key_walk walk = {.selection = selection, .map = map};
-    const struct item *item = key_walk_next(&walk);
-    while (item != NULL && map_is_expired(map, item)) {
-        item = key_walk_next(&walk);
-    }
-    return item != NULL;
+    return false;
 }
 
 static int fail_without_keys(const struct undo *undo)
 {
-    const struct kv *past = undo->later.past;
-    const bool is_etcd = key_selection_is_etcd(&undo->selection);
-    struct key_selection etcd = undo->selection;
-    etcd.first_database = ETCD_KEYS_DATABASE;
-    etcd.end_database = ETCD_KEYS_DATABASE + 1;
-    return tool_error("undo", EXIT_FAILED, "no %s key matches '%s' at revision %" PRIu64 "; %s",
-                      is_etcd ? "etcd" : "Redis",
-                      options_string(undo->options, is_etcd ? OPTION_ETCD_PREFIX : OPTION_PATTERN),
-                      kv_applied_index(past),
-                      has_keys(&etcd, kv_map(past))
-                          ? "etcd keys do, so use --etcd-prefix instead of --pattern"
-                          : "undo only restores keys that existed at that moment");
+    const struct options *options = undo->request.options;
+    const uint64_t revision = undo->replay.moment_point.index;
+    const bool is_etcd = options_given(options, OPTION_ETCD_PREFIX);
+    if (!is_etcd && !options_given(options, OPTION_PATTERN)) {
+        return tool_error("undo", EXIT_FAILED, "nothing matches at revision %" PRIu64, revision);
+    }
+    struct mistake etcd = undo->request.mistake;
+    etcd.databases = 1U << ETCD_KEYS_DATABASE;
+    return tool_error(
+        "undo", EXIT_FAILED, "no %s key matches '%s' at revision %" PRIu64 "%s",
+        is_etcd ? "etcd" : "Redis",
+        options_string(options, is_etcd ? OPTION_ETCD_PREFIX : OPTION_PATTERN), revision,
+        has_keys(undo, &etcd) ? "; etcd keys do, so use --etcd-prefix instead of --pattern" : "");
+}
+
+static int check_restore_point(const struct undo *undo)
+{
+    const struct mistake *mistake = &undo->request.mistake;
+    const struct history_point moment = undo->replay.moment_point;
+    const uint64_t end = kv_applied_index(undo_replay_state(&undo->replay));
+    if (options_given(undo->request.options, OPTION_MISTAKE) &&
+        (mistake->first <= moment.index || mistake->last > end)) {
+        return tool_error("undo", EXIT_USAGE,
+                          "--mistake must be after the moment, revision %" PRIu64
+                          ", and end by the last known revision, %" PRIu64,
+                          moment.index, end);
+    }
+    if (mistake->until_ms < moment.time_ms) {
+        return tool_error("undo", EXIT_USAGE, "--until must be after the moment, %s",
+                          time_text_local(moment.time_ms).text);
+    }
+    return elements_count(&undo->tracker.keys.notes) > 0 || has_keys(undo, mistake)
+               ? EXIT_DONE
+               : fail_without_keys(undo);
+}
+
+static int check_search(const struct undo *undo, struct history *history)
+{
+    if (undo->tracker.found.count == 0) {
+        (void)history_fail(history, "%s: no write matches the search", history->name);
+        return history_report(history, "undo");
+    }
+    if (!undo->start.is_covered && undo->start.target.kind != MOMENT_END) {
+        printf("Warning: the history does not reach back to --from, so only the later writes are "
+               "undone.\n");
+    }
+    return EXIT_DONE;
+}
+
+/* ---- the plan ---- */
+
+/* For --replace and --other-cluster, all selected keys of the moment count as deleted. */
+static void track_all_keys(struct undo *undo)
+{
+    struct tracker *tracker = &undo->tracker;
+    const struct history_point moment = undo->replay.moment_point;
+    tracker->shift_to_ms = undo->request.shifts_ttls ? time_text_now_ms() : 0;
+    tracker_restart(tracker, kv_map(undo->replay.moment), &undo->nothing, moment.index,
+                    larger(tracker->found.time_ms, moment.time_ms));
+}
+
+static int finish(struct undo *undo, const struct tally *tally)
+{
+    const char *output = options_string(undo->request.options, OPTION_OUTPUT);
+    (void)fflush(stdout);
+    if (output != NULL && !report_write_lost(&undo->plan, output)) {
+        return tool_error("undo", EXIT_FAILED, "%s: %s", output, strerror(errno));
+    }
+    return undo->request.merges && tally->lost > 0 ? EXIT_STILL_LOST : EXIT_DONE;
+}
+
+/* Returns false if it had to stop early. */
+static bool write_keys(struct undo *undo, struct key_writer *ret_writer)
+{
+    const struct undo_replay *replay = &undo->replay;
+    const bool was_current = replay->is_current;
+    const uint64_t skipped_last = replay->skipped_last;
+    if (!kept_history_make(&undo->kept, undo->request.place, undo->tracker.found.first, undo->error,
+                           sizeof undo->error)) {
+        printf("Warning: the history cannot be copied to %s.\n"
+               "If undo is interrupted, the server may have compacted it before the next run.\n",
+               undo->error);
+    }
+    (void)fflush(stdout);
+    interrupt_hold_all();
+    /* The writes from now on are not part of the mistake, even if the search has no end. */
+    undo->request.mistake.last = undo->tracker.found.last;
+    const bool is_finished =
+        repair_run(&undo->plan, &undo->replay, &undo->connection.options, ret_writer);
+    if (was_current != replay->is_current || skipped_last != replay->skipped_last) {
+        report_blind_spots(replay);
+    }
+    return is_finished;
+}
+
+static int restore(struct undo *undo, struct tally *tally)
+{
+    struct key_writer writer = {0};
+    const bool is_finished = tally->writes == 0 || write_keys(undo, &writer);
+    tally_done(tally);
+    *tally = tally_of(&undo->plan);
+    report_result(&undo->plan, tally);
+    int exit_status = finish(undo, tally);
+    if (!is_finished) {
+        exit_status = tool_error("undo", EXIT_NO_ANSWER, "%s", writer.error);
+        (void)fputs("Some keys may not be restored yet. It is safe to continue with:\n\n", stderr);
+        report_command(&undo->replay, stderr);
+    } else if (tally->counts[OUTCOME_REFUSED] > 0) {
+        exit_status = tool_error("undo", EXIT_FAILED, "some keys were refused: %s", writer.refusal);
+    }
+    if (exit_status == EXIT_DONE) {
+        kept_history_remove(&undo->kept);
+    } else if (undo->kept.path[0] != '\0') {
+        (void)fprintf(stderr,
+                      "\n%s keeps the history for the next run. Delete it if there is none.\n",
+                      undo->kept.path);
+    }
+    return exit_status;
 }
 
 static int carry_out(struct undo *undo)
 {
-    struct plan *plan = &undo->plan;
-    const uint64_t moment = kv_applied_index(undo->later.past);
-    const uint64_t end = kv_applied_index(undo->later.kv);
-    if (plan->first != 0 && (plan->first <= moment || plan->last > end)) {
-        return tool_error("undo", EXIT_USAGE,
-                          "--mistake must be after the moment, revision %" PRIu64
-                          ", and end by the last known revision, %" PRIu64,
-                          moment, end);
+    const struct undo_request *request = &undo->request;
+    if (undo_request_copies(request)) {
+        track_all_keys(undo);
     }
-    if (undo->until_ms != 0 && undo->until_ms < kv_time_ms(undo->later.past)) {
-        return tool_error("undo", EXIT_USAGE, "--until must be after the moment, %s",
-                          time_text_local(kv_time_ms(undo->later.past)).text);
+    undo->plan = (struct plan){
+        .tracker = &undo->tracker,
+        .present = request->is_foreign ? &undo->nothing : kv_map(undo_replay_state(&undo->replay)),
+        .now_ms = time_text_now_ms(),
+        .merges = request->merges,
+        .replaces = request->replaces,
+        .is_current = undo->replay.is_current};
+    report_mistake(&undo->replay);
+    report_blind_spots(&undo->replay);
+    (void)fflush(stdout);
+    struct tally tally = tally_of(&undo->plan);
+    int exit_status;
+    if (options_number(request->options, OPTION_YES) != 0) {
+        exit_status = restore(undo, &tally);
+    } else {
+        report_preview(&undo->replay, &undo->plan, &tally,
+                       tally.writes > 0 ? repair_room(undo->client) : 0);
+        exit_status = finish(undo, &tally);
     }
-    if (!has_keys(&undo->selection, kv_map(undo->later.past))) {
-        return fail_without_keys(undo);
-    }
-    plan->later = &undo->later;
-    plan->now_ms = time_text_now_ms();
-    plan->progress = progress_of(false);
-    report_plan(plan, choose_mistake(undo), undo->error);
-    if (options_number(undo->options, OPTION_YES) != 0) {
-        return write_keys(undo);
-    }
-    struct key_walk walk = {0};
-    for (struct planned_key key; plan_next(plan, &walk, &key);) {
-        tally_add(&plan->tally, key.outcome, key.database, key.item->key);
-    }
-    progress_end(&plan->progress);
-    report_preview(plan, undo->options);
-    return EXIT_DONE;
+    tally_done(&tally);
+    return exit_status;
 }
 
-static int run(struct undo *undo, const char *place)
+static int run(struct undo *undo, struct history *history)
 {
-    if (!cli_connection_init(&undo->connection, undo->options)) {
+    if (kvapp_client_new(&undo->connection.options, &undo->client) != 0) {
+        return tool_error("undo", EXIT_NO_ANSWER, "%s", undo->connection.reason);
+    }
+    tracker_init(&undo->tracker, &undo->request.mistake);
+    undo->tracker.on_progress = on_progress;
+    undo->replay.request = &undo->request;
+    undo->replay.tracker = &undo->tracker;
+    int exit_status = replay(undo, history);
+    if (exit_status == EXIT_DONE) {
+        exit_status = undo->request.mistake.is_search ? check_search(undo, history)
+                                                      : check_restore_point(undo);
+    }
+    exit_status = exit_status == EXIT_DONE ? carry_out(undo) : exit_status;
+    kvapp_client_free(undo->client);
+    undo_replay_done(&undo->replay);
+    tracker_done(&undo->tracker);
+    return exit_status;
+}
+
+static int open_and_run(struct undo *undo)
+{
+    const struct options *options = undo->request.options;
+    if (!cli_connection_init(&undo->connection, options)) {
         return tool_error("undo", EXIT_USAGE, "%s", undo->connection.reason);
     }
-    if (!options_given(undo->options, OPTION_TIMEOUT)) {
+    if (!options_given(options, OPTION_TIMEOUT)) {
         undo->connection.options.timeout_ms = TIMEOUT_MS;
     }
-    struct history *history = history_open(place, undo->error, sizeof undo->error);
+    struct history *history = kept_history_open(&undo->kept, &undo->request, &undo->start,
+                                                undo->error, sizeof undo->error);
     if (history == NULL) {
         return tool_error("undo", EXIT_USAGE, "%s", undo->error);
     }
-    int exit_status = kvapp_client_new(&undo->connection.options, &undo->client) == 0
-                          ? replay(undo, history)
-                          : tool_error("undo", EXIT_NO_ANSWER, "%s", undo->connection.reason);
-    exit_status = exit_status == EXIT_DONE ? carry_out(undo) : exit_status;
-    kvapp_client_free(undo->client);
-    tally_done(&undo->plan.tally);
-    later_writes_done(&undo->later);
-    moment_done(&undo->replay.moment);
+    const int exit_status = run(undo, history);
     history_free(history);
     return exit_status;
 }
 
-/* ---- options ---- */
-
-static bool parse_mistake(struct slice text, struct plan *plan)
-{
-    const uint8_t *dash = memchr(text.data, '-', text.size);
-    const struct slice first =
-        dash == NULL ? text : slice_of(text.data, (size_t)(dash - text.data));
-    const struct slice last = dash == NULL ? text : slice_of(dash + 1, text.size - first.size - 1);
-    return number_parse_digits(first, &plan->first) && number_parse_digits(last, &plan->last) &&
-           plan->first > 0 && plan->first <= plan->last;
-}
-
-/* Returns what is wrong with the options, or NULL. */
-static const char *read_options(struct undo *undo)
-{
-    const struct options *options = undo->options;
-    struct plan *plan = &undo->plan;
-    const bool is_etcd = options_given(options, OPTION_ETCD_PREFIX);
-    const int limits =
-        options_given(options, OPTION_MISTAKE) + options_given(options, OPTION_UNTIL);
-    plan->replaces = options_number(options, OPTION_REPLACE_KEYS) != 0;
-    plan->shifts_ttls = options_number(options, OPTION_SHIFT_TTLS) != 0;
-    plan->is_foreign = options_number(options, OPTION_OTHER_CLUSTER) != 0;
-    if (options->argument_count > 1 && options_given(options, OPTION_PATTERN)) {
-        return "specify one data directory or archive, and quote the pattern so that the shell "
-               "does not expand it: --pattern '*'";
-    }
-    if (options->argument_count != 1) {
-        return "specify one data directory or archive, a point in time and the keys: kvapp undo "
-               "PLACE --to-time '10m ago' --pattern 'user:*'";
-    }
-    if (is_etcd == options_given(options, OPTION_PATTERN)) {
-        return "choose Redis keys with --pattern, such as 'user:*' or '*', or etcd keys with "
-               "--etcd-prefix, such as /app/ or ''";
-    }
-    if (is_etcd && options_given(options, OPTION_DATABASE)) {
-        return "--database is only for Redis keys";
-    }
-    if (limits > (plan->replaces || plan->is_foreign ? 0 : 1)) {
-        return "--mistake and --until cannot be combined with each other, or with --replace or "
-               "--other-cluster";
-    }
-    if (options_given(options, OPTION_MISTAKE) &&
-        !parse_mistake(options->values[OPTION_MISTAKE].text, plan)) {
-        return "--mistake takes a revision or a range, such as 4712 or 4712-4800";
-    }
-    return NULL;
-}
-
-static struct key_selection selection_of(const struct options *options)
-{
-    if (options_given(options, OPTION_ETCD_PREFIX)) {
-        return (struct key_selection){.first_database = ETCD_KEYS_DATABASE,
-                                      .end_database = ETCD_KEYS_DATABASE + 1,
-                                      .prefix = options->values[OPTION_ETCD_PREFIX].text};
-    }
-    const struct slice pattern = options->values[OPTION_PATTERN].text;
-    const unsigned database = (unsigned)options_number(options, OPTION_DATABASE);
-    return (struct key_selection){
-        .first_database = database,
-        .end_database = options_given(options, OPTION_DATABASE) ? database + 1 : DATABASES,
-        .prefix = glob_prefix(pattern),
-        .pattern = glob_new(pattern)};
-}
-
 int undo_main(const struct options *options)
 {
-    struct undo undo = {.options = options};
-    const char *problem = read_options(&undo);
-    if (problem != NULL) {
-        return tool_error("undo", EXIT_USAGE, "%s", problem);
-    }
-    const char *place = (const char *)options->arguments[0].data;
-    CHECK(log_replay_init(&undo.replay, place, options, undo.error, sizeof undo.error));
-    if (!history_option_chain(options, "undo", &undo.replay.moment.chain) ||
-        !history_option_target(options, "undo", stdout, &undo.target) ||
-        (options_given(options, OPTION_UNTIL) &&
-         !history_option_time(options, OPTION_UNTIL, "undo", stdout, &undo.until_ms))) {
+    struct undo undo = {0};
+    if (!undo_request_init(&undo.request, options)) {
         return EXIT_USAGE;
     }
-    if (options_given(options, OPTION_UNTIL) && undo.target.kind == MOMENT_TIME &&
-        undo.until_ms <= undo.target.value) {
-        (void)fflush(stdout);
-        return tool_error("undo", EXIT_USAGE, "--until must be after --to-time");
-    }
-    undo.selection = selection_of(options);
-    const int exit_status = run(&undo, place);
-    glob_free(undo.selection.pattern);
+    const int exit_status = open_and_run(&undo);
+    undo_request_done(&undo.request);
     interrupt_release();
     return exit_status;
 }

@@ -1,7 +1,6 @@
 /*
- * Write the keys of a plan into the cluster, count their outcomes, and free the client. Both
- * survive a failover. They return false with a sentence if they have not reached the last key.
- * Otherwise `error` has the reason for the last OUTCOME_REFUSED.
+ * Write planned keys into the cluster, and record each result with plan_note_send. Both writers
+ * survive a failover, and may send a key later, at the latest when they are flushed.
  */
 #ifndef TOOLS_UNDO_WRITERS_H
 #define TOOLS_UNDO_WRITERS_H
@@ -9,15 +8,47 @@
 #include "kvapp/client.h"
 #include "tools/undo/plan.h"
 
-bool write_redis_keys(struct plan *plan, struct kvapp_client *client, uint32_t timeout_ms,
-                      char *error, size_t error_size);
-bool write_etcd_keys(struct plan *plan, struct kvapp_client *client, uint32_t timeout_ms,
-                     char *error, size_t error_size);
+#include <stdio.h>
 
-/* Delete each of the keys (revived_key_next) if it still has its revision. They return 0 or an
- * error of `client`. */
-int delete_redis_keys(struct slice keys, struct kvapp_client *client);
-int delete_etcd_keys(struct slice keys, struct kvapp_client *client, uint32_t timeout_ms);
+/* What both writers share. A function that returns false has set `error`. */
+struct key_writer {
+    const struct plan *plan;
+    struct kvapp_client *client;
+    uint32_t timeout_ms;
+    char error[1024];  /* the first reason to stop; empty: there is none */
+    char refusal[256]; /* the reason for the last SEND_REFUSED */
+};
+
+/* Notes an error of the client, and returns false. */
+static inline bool key_writer_fail(struct key_writer *writer, int status)
+{
+    const char *detail = kvapp_client_error(writer->client);
+    if (writer->error[0] == '\0') {
+        (void)snprintf(writer->error, sizeof writer->error, "%s%s%.900s",
+                       kvapp_err_sentence(status), detail[0] == '\0' ? "" : ": ", detail);
+    }
+    return false;
+}
+
+/* ---- Redis keys, functions and users ---- */
+
+struct redis_writer;
+
+struct redis_writer *redis_writer_new(struct key_writer *base);
+bool redis_writer_add(struct redis_writer *writer, const struct planned_key *key);
+bool redis_writer_flush(struct redis_writer *writer);
+/* Free the client first: requests in flight refer to the writer. */
+void redis_writer_free(struct redis_writer *writer);
+
+/* ---- etcd keys ---- */
+
+struct etcd_writer;
+
+struct etcd_writer *etcd_writer_new(struct key_writer *base);
+bool etcd_writer_add(struct etcd_writer *writer, const struct planned_key *key);
+bool etcd_writer_flush(struct etcd_writer *writer);
+/* Flush it first, and free the client afterwards. */
+void etcd_writer_free(struct etcd_writer *writer);
 
 /* Asks the cluster for its id as an etcd client. Returns 0 or an error of `client`. */
 int read_etcd_cluster_id(struct kvapp_client *client, uint64_t *ret_id);

@@ -5,3 +5,10 @@ test(
     protocol: 'tap',
     suite: 'cases',
 )
+foreach name : ['undo_merge', 'undo_plan']
+    test(
+        name,
+        executable('test_' + name, 'test_' + name + '.c', dependencies: [tools, sim, cmocka]),
+        protocol: 'tap', env: tap, timeout: 120,
+    )
+endforeach

@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import sys
+import threading
 import time
 import urllib.request
 from typing import Any
@@ -17,13 +18,15 @@ import resp
 from archives import Archive
 from certificates import Authority
 from cluster import HOST, Cluster, Environment, check_all_there
-from tap import case, expect, expect_equal, run, wait_until
-from undoing import Shell, ask, check_flushall, counts, fill_users, suggested
+from tap import case, expect, expect_equal, release_of, run, wait_until
+from undoing import Shell, ask, check_flushall, counts, fill_users, still_lost, suggested
 
 MISSING = "to restore, missing now"
 OVERWRITTEN = "to restore, replacing the current value"
 SAME = "skipped, already have the old value"
-UNAFFECTED = "skipped, not changed by the mistake"
+MERGED = "to restore, merged with later writes"
+CREATED = "kept, created by the mistake"
+CONFLICT = "in conflict with a later write"
 WRITTEN = "kept, written after the mistake"
 DELETED = "left deleted, deleted after the mistake"
 EXPIRED = "skipped, TTL or lease has expired"
@@ -33,10 +36,11 @@ RACED = "kept, the cluster has a newer value"
 class Site:
     """A cluster, and a shell in which `data` is its first server's directory."""
 
-    def __init__(self, env: Environment, *arguments: str, size: int = 1) -> None:
+    def __init__(self, env: Environment, *arguments: str, size: int = 1, binary: str = "") -> None:
         self.port = env.ports.take()
         gateway = ["--etcd-port", str(self.port)] if size == 1 else []
-        self.cluster: Cluster = env.cluster(size=size, arguments=[*gateway, *arguments])
+        self.cluster: Cluster = env.cluster(size=size, arguments=[*gateway, *arguments],
+                                            binary=binary or env.binary)
         self.shell = Shell(env, KVAPP_CLUSTER=self.cluster.text)
         os.symlink(self.cluster.servers[0].data, os.path.join(env.folder, "data"))
 
@@ -91,6 +95,7 @@ def the_commands_of_the_manual_page_work(env: Environment) -> None:
         return shell.run(line)
 
     fill_users(site.cluster, 20)
+    site.ask("LPUSH", "queue", "old")
     site.etcd("kv/put", key=b"/app/mode", value=b"good")
     shell.run(mkdir)
     with shell.start(archive) as archiver:
@@ -102,15 +107,17 @@ def the_commands_of_the_manual_page_work(env: Environment) -> None:
             site.etcd("kv/put", key=b"/app/mode", value=b"bad")
             end_s = time.time() + 0.01
             site.ask("FLUSHALL")
-            ask(site.cluster, ("SET", "user:7", "new"), ("DEL", "user:9"))
+            ask(site.cluster, ("SET", "user:7", "new"), ("DEL", "user:9"),
+                ("LPUSH", "queue", "new"))
             wait_until(lambda: time.sleep(0.5) or "FLUSHALL" in shell.run(find), 60, "the archive")
         finally:
             archiver.terminate()
     found = shell.run(find)
     previewed = paste(found, preview)
-    expect_equal(counts(previewed), {MISSING: 18, WRITTEN: 1, DELETED: 1}, "the preview")
+    expect_equal(counts(previewed), {MISSING: 18, MERGED: 1, WRITTEN: 1, DELETED: 1}, "the preview")
     expect(all(text in page for text in counts(previewed)), "the page shows these lines")
-    expect_equal(counts(paste(previewed, undo))["restored"], 18, "the restored keys")
+    expect_equal(counts(paste(previewed, undo))["restored"], 19, "the restored keys")
+    expect_equal(site.ask("LRANGE", "queue", 0, -1), [b"new", b"old"], "the queue")
     expect_equal(site.ask("MGET", "user:1", "user:7", "user:9"), [b"old 1", b"new", None], "values")
 
     shell.undo(deployment.replace("10m ago", "@%.3f" % start_s).replace("5m ago", "@%.3f" % end_s))
@@ -122,7 +129,7 @@ def the_commands_of_the_manual_page_work(env: Environment) -> None:
     Shell(env, KVAPP_CLUSTER=new.text).run(re.sub(r"before-\d+\.backup", backup, restore))
     shell.run("rm -rf %s && mv new1 %s" % ((new.servers[0].data,) * 2))
     new.start()
-    expect_equal(ask(new, ("DBSIZE",), ("GET", "user:7")), [20, b"old 7"], "the rewound cluster")
+    expect_equal(ask(new, ("DBSIZE",), ("GET", "user:7")), [21, b"old 7"], "the rewound cluster")
 
 
 @case(timeout=120)
@@ -153,7 +160,7 @@ def every_type_size_and_database_comes_back(env: Environment) -> None:
     ask(site.cluster, ("MULTI",), ("MSET", *[word for key in keys for word in (key, "bad")]),
         ("SELECT", 5), ("SET", "string", "bad"), ("EXEC",))
     expect_equal(site.shell.undo("kvapp undo data --to-revision %d --pattern '*'" % moment),
-                 ({OVERWRITTEN: 11, UNAFFECTED: 1}, {"restored": 11, UNAFFECTED: 1}), "overwritten")
+                 ({OVERWRITTEN: 11}, {"restored": 11}), "overwritten")
     site.ask("DEL", "mark")
     expect(content() == before, "the keys are as before they were overwritten")
 
@@ -192,7 +199,7 @@ def deletes_during_the_undo_hold(env: Environment) -> None:
             ("DEL", "user:1"), ("SET", "user:2", "new", "PX", 1), ("DEL", "user:3"),
             ("SET", "user:3", "old 3"), ("SELECT", 5), ("UNLINK", "five"))
         wait_until(lambda: site.ask("EXISTS", "user:2") == 0, 30, "the key expires")
-        expect_equal(counts(undo.finish()), {"restored": 2, DELETED: 6, RACED: 1}, "the outcomes")
+        expect_equal(counts(undo.finish()), {"restored": 2, DELETED: 6, WRITTEN: 1}, "the outcomes")
     expect_equal(sorted(site.ask("KEYS", "*")), [b"user:3", b"user:4", b"user:5"], "the keys")
     expect_equal(ask(site.cluster, ("SELECT", 5), ("DBSIZE",))[1], 0, "the keys of database 5")
 
@@ -232,7 +239,7 @@ def etcd_deletes_during_the_undo_hold(env: Environment) -> None:
         site.etcd("lease/grant", ID=7, TTL=5000)
         site.etcd("kv/put", key=b"g", value=b"new", lease=7)
         site.etcd("lease/revoke", ID=7)
-        expect_equal(counts(undo.finish()), {"restored": 1, DELETED: 6, RACED: 1}, "the outcomes")
+        expect_equal(counts(undo.finish()), {"restored": 1, DELETED: 6, WRITTEN: 1}, "the outcomes")
     expect_equal(site.etcd_keys(), {b"b": (b"old", 0), b"h": (b"old", 0)}, "the keys")
 
 
@@ -253,26 +260,36 @@ def inspect_suggests_the_range_and_the_keys_of_the_search(env: Environment) -> N
     found = site.shell.run(since + " --key cfg:1")
     expect("DEL cfg:1  (one of several" in found, "the request had more keys", found)
     preview = site.shell.run(suggested(site.shell.run(since + " --until now --pattern 'cfg:*'")))
-    expect("even if the mistake created them" in preview, "created keys are mentioned", preview)
+    expect_equal(counts(preview)[CREATED], 1, "the created keys in " + preview)
     site.shell.run(suggested(preview))
     site.shell.undo(suggested(site.shell.run(since + " --key='-[a]*'")))
     expect_equal(site.ask("MGET", *keys), [b"old"] * 4 + [None], "the values")
 
 
 @case(timeout=60)
-def no_undo_is_suggested_for_functions_users_and_settings(env: Environment) -> None:
+def functions_and_users_come_back_only_on_request(env: Environment) -> None:
     site = Site(env)
-    library = "#!lua name=tax\nredis.register_function('vat', function() return 19 end)"
-    for mistake in (("FUNCTION", "DELETE", "tax"), ("FUNCTION", "FLUSH"), ("ACL", "DELUSER", "ada"),
-                    ("KV.CONFIGURE", "maxmemory-samples", 7)):
-        ask(site.cluster, ("FUNCTION", "LOAD", "REPLACE", library), ("ACL", "SETUSER", "ada"))
-        start = site.revision()
-        ask(site.cluster, mistake, ("INCR", "stock"))
-        window = " --from %d --to %d" % (start, site.wait_for_history())
-        search = "kvapp inspect data --command " + mistake[0]
-        for found in (site.shell.run(search), site.shell.run(search + window)):
-            expect("kvapp undo" not in found and "restores only keys" in found, mistake[0], found)
-            expect(suggested(found, "rewind"), "a rewind is suggested")
+    library = "#!lua name=%s\nredis.register_function('%s', function() return 19 end)"
+    ask(site.cluster, ("SET", "stock", 5), ("FUNCTION", "LOAD", library % ("tax", "vat")),
+        ("FUNCTION", "LOAD", library % ("retired", "old")), ("ACL", "SETUSER", "bob"),
+        ("ACL", "SETUSER", "ada", "on", ">s3cret", "~a*", "+get", "(~b* +set)"))
+    ada = site.ask("ACL", "GETUSER", "ada")
+    start = site.revision()
+    ask(site.cluster, ("FUNCTION", "FLUSH"), ("ACL", "DELUSER", "ada", "bob"), ("FLUSHALL",))
+    window = " --from %d --to %d" % (start, site.wait_for_history())
+    ask(site.cluster, ("ACL", "DELUSER", "bob"), ("KV.CONFIGURE", "maxmemory-samples", 7))
+    resp.ask(site.cluster.servers[0].client_address, "FUNCTION", "DELETE", "retired")
+    site.shell.undo(suggested(site.shell.run("kvapp inspect data --since '1h ago'" + window)))
+    expect_equal(ask(site.cluster, ("GET", "stock"), ("FUNCTION", "LIST"), ("ACL", "USERS")),
+                 [b"5", [], [b"default"]], "only the key is back")
+    for command in ("function", "deluser"):
+        line = suggested(site.shell.run("kvapp inspect data --command " + command + window))
+        expect_equal(site.shell.undo(line)[1], {"restored": 1, DELETED: 1}, command)
+        expect_equal(counts(site.shell.run(line)), {SAME: 1, DELETED: 1}, "a second run")
+    replies = ask(site.cluster, ("FCALL", "vat", 0), ("ACL", "GETUSER", "ada"), ("ACL", "USERS"))
+    expect_equal(replies, [19, ada, [b"ada", b"default"]], "the function and the user")
+    found = site.shell.run("kvapp inspect data --command kv.configure")
+    expect("kvapp undo" not in found and suggested(found, "rewind"), "only a rewind", found)
 
 
 @case(timeout=60)
@@ -286,16 +303,109 @@ def the_undo_of_a_write_without_effect_leaves_the_next_write_alone(env: Environm
 
 
 @case(timeout=60)
-def a_range_is_suggested_only_if_it_has_no_other_writes(env: Environment) -> None:
+def the_writes_between_those_of_the_mistake_stay(env: Environment) -> None:
     site = Site(env)
-    site.ask("MSET", "job:1", "old", "job:2", "old", "stock", 5)
+    site.ask("MSET", "job:1", "old", "job:2", "old", "job:3", "old", "stock", 5)
     start = site.revision()
-    ask(site.cluster, ("DEL", "job:1"), ("DECR", "stock"), ("DEL", "job:2"), ("SET", "job:3", 1))
+    series = """redis.call('DEL', 'job:3') redis.call('DECR', 'stock')
+                for _, key in ipairs(KEYS) do redis.call('SET', key, string.rep('s', 700000)) end"""
+    ask(site.cluster, ("DEL", "job:1"), ("DECR", "stock"), ("MULTI",), ("DECR", "stock"),
+        ("DEL", "job:2"), ("EXEC",), ("EVAL", series, 2, "a", "b"))
     search = "kvapp inspect data --command del --from %d --to %d" % (start, site.wait_for_history())
-    found = site.shell.run(search)
-    expect("kvapp undo" not in found and "revert other writes" in found, "no undo", found)
-    site.shell.undo(suggested(site.shell.run(search + " --pattern 'job:*'")))
-    expect_equal(site.ask("MGET", "job:1", "job:2", "stock"), [b"old", b"old", b"4"], "the values")
+    site.shell.undo(suggested(site.shell.run(search)))
+    expect_equal(site.ask("MGET", "job:1", "job:2", "job:3", "stock"), [b"old"] * 3 + [b"2"],
+                 "the values")
+
+
+@case(timeout=60)
+def a_series_of_flushes_is_undone_as_a_whole(env: Environment) -> None:
+    site = Site(env)
+    ask(site.cluster, ("SET", "real", 1), ("FLUSHALL",), ("SET", "fixture", 1), ("FLUSHALL",),
+        ("FLUSHALL",))
+    site.wait_for_history()
+    for search in ("--command flush", "--since '1h ago'"):
+        preview = site.shell.run(suggested(site.shell.run("kvapp inspect data " + search)))
+        expect_equal(counts(preview), {MISSING: 2}, search)
+
+
+@case(timeout=60)
+def conflicts_are_listed_with_their_old_values(env: Environment) -> None:
+    site = Site(env)
+    counters = ["count:%d" % number for number in range(5)]
+    ask(site.cluster, *[("SET", key, 4711) for key in counters], ("SADD", "set", "old"),
+        ("FLUSHALL",), *[("INCR", key) for key in counters], ("SADD", "set", "new"))
+    site.wait_for_history()
+    line = "kvapp undo data --command flushall --yes"
+    output = site.shell.run(line)
+    expect_equal(counts(output), {"restored": 0, WRITTEN: 6}, "the outcomes without --merge")
+    expect("--merge" in output, "undo offers --merge", output)
+    output = site.shell.run(line + " --merge --output lost.rdb", 4)
+    expect_equal((counts(output), still_lost(output), output.count('old value: "4711"')),
+                 ({"restored": 1, CONFLICT: 5}, counters, 5), output)
+    expect_equal(site.ask("MGET", *counters), [b"1"] * 5, "the counters")
+    site.shell.run("kvapp import lost.rdb --replace")
+    expect_equal(site.ask("MGET", *counters), [b"4711"] * 5, "the imported counters")
+    expect_equal(counts(site.shell.run(line + " --merge")), {"restored": 0, SAME: 6}, "afterwards")
+
+
+@case(timeout=60)
+def a_removal_by_a_script_holds_although_it_found_nothing(env: Environment) -> None:
+    site = Site(env)
+    revoke = "redis.call('SREM', 'admins', 'bob') return redis.call('DEL', 'token')"
+    ask(site.cluster, ("SADD", "admins", "ada", "bob"), ("SET", "token", 1), ("FLUSHALL",),
+        ("EVAL", revoke, 0))
+    site.shell.run("kvapp undo data --command flushall --merge --yes")
+    expect_equal(ask(site.cluster, ("SMEMBERS", "admins"), ("GET", "token")), [[b"ada"], None],
+                 "the keys")
+
+
+@case(timeout=120)
+def a_busy_queue_gets_each_lost_job_once(env: Environment) -> None:
+    site = Site(env)
+    lost = [b"lost %d" % number for number in range(10000)]
+    ask(site.cluster, ("LPUSH", "queue", *lost), ("FLUSHALL",), ("LPUSH", "queue", "new 0"))
+    added, taken, stopping = [b"new 0"], [], threading.Event()
+
+    def work() -> None:
+        with resp.Connection(site.cluster.servers[0].client_address, timeout=60) as connection:
+            while not stopping.is_set():
+                added.append(b"new %d" % len(added))
+                connection.ask("LPUSH", "queue", added[-1])
+                taken.append(connection.ask("RPOP", "queue"))
+
+    line = "kvapp undo data --command flushall --merge --yes"
+    worker = threading.Thread(target=work)
+    worker.start()
+    try:
+        with site.shell.held(line) as undo:
+            count = len(taken)
+            wait_until(lambda: len(taken) > count + 1, 30, "the queue changes after the plan")
+            expect_equal(counts(undo.finish()), {"restored": 1}, "the outcomes")
+        expect_equal(counts(site.shell.run(line)), {"restored": 0, SAME: 1}, "a second run")
+    finally:
+        stopping.set()
+        worker.join()
+    jobs = taken + site.ask("LRANGE", "queue", 0, -1)
+    expect(sorted(jobs) == sorted(lost + added), "each job is there once", len(jobs))
+
+
+@case(timeout=60)
+def a_restore_point_includes_the_keys_from_just_before_the_mistake(env: Environment) -> None:
+    site = Site(env)
+    site.ask("SET", "balance", 100)
+    time.sleep(0.01)
+    since = "kvapp undo data --pattern '*' --to-time @%.3f" % time.time()
+    time.sleep(0.01)
+    moment = site.revision()
+    ask(site.cluster, ("INCRBY", "balance", 50), ("SET", "order", "paid"), ("FLUSHALL",))
+    preview = site.shell.run(since)
+    mistake = re.findall(r"--mistake \d+", suggested(preview))[0]
+    site.shell.run("kvapp undo data --pattern '*' --to-revision %d %s --yes" % (moment, mistake))
+    expect_equal(site.ask("MGET", "balance", "order"), [b"100", b"paid"], "with both revisions")
+    ask(site.cluster, ("INCRBY", "balance", 50), ("FLUSHALL",))
+    site.shell.undo("kvapp undo data --pattern '*' --to-revision %d --merge --mistake %d"
+                    % (moment, site.cluster.servers[0].status().applied))
+    expect_equal(site.ask("GET", "balance"), b"150", "with --merge")
 
 
 @case(timeout=60)
@@ -312,6 +422,9 @@ def common_slips_are_explained(env: Environment) -> None:
         (undo + "--pattern 'usr:*' --yes", 1, "no Redis key matches 'usr:*'"),
         (undo + "--pattern '/app/*'", 1, "use --etcd-prefix"),
         (undo + "--etcd-prefix /b", 1, "no etcd key matches '/b'"),
+        ("kvapp undo data --pattern '*' --yes", 2, "specify the mistake"),
+        ("kvapp undo data --command flush", 1, "no write matches"),
+        (undo + "--pattern '*' --command del", 2, "needs no point in time"),
         (undo + "--pattern *", 2, "quote the pattern"),
         ("kvapp inspect data --pattern *", 2, "quote the pattern"),
         ("kvapp undo empty --pattern a" + moment, 2, "not an archive or a data directory"),
@@ -347,8 +460,8 @@ def a_time_finds_the_flush_or_spans_a_bad_deployment(env: Environment) -> None:
 
     start = now()
     ask(site.cluster, ("DEL", "user:0"), ("SWAPDB", 0, 1), ("FLUSHDB",))
-    expect_equal(counts(site.shell.run(line + start)), {UNAFFECTED: 1, DELETED: 3}, "two flushes")
-    expect_equal(site.shell.undo(line + start + " --until now")[1], {"restored": 4}, "all of it")
+    expect_equal(counts(site.shell.run(line + start)), {DELETED: 3, CREATED: 3}, "two flushes")
+    expect_equal(site.shell.undo(line + start + " --until now")[1]["restored"], 4, "all of it")
 
 
 @case(timeout=60)
@@ -359,6 +472,7 @@ def expired_keys_are_skipped_unless_their_ttls_are_shifted(env: Environment) -> 
         ("MULTI",), ("DEL", "short", "hash"), ("PEXPIRE", "forever", 1), ("EXEC",))
     time.sleep(3)
     line = suggested(site.shell.run("kvapp inspect data --command del"))
+    line = line.replace("--command del", "")  # The whole transaction is the mistake.
     preview = site.shell.run(line)
     expect_equal(counts(preview), {MISSING: 2, EXPIRED: 1}, "the preview")
     expect("--shift-ttls" in preview, "the preview offers the shift", preview)
@@ -410,7 +524,7 @@ def an_etcd_user_restores_keys_and_keeps_newer_ones(env: Environment) -> None:
     site.etcd("auth/enable")
     shell = Shell(env, KVAPP_CLUSTER=site.cluster.text, KVAPP_PASSWORD="s3cret")
     line = suggested(shell.run("kvapp inspect data --command del")) + " --user root"
-    expect_equal(shell.undo(line)[1], {"restored": 1, RACED: 1}, "the outcomes")
+    expect_equal(counts(shell.run(line + " --yes", 4)), {"restored": 1, RACED: 1}, "the outcomes")
     get = "kvapp client --user root --keyspace etcd get "
     expect_equal([shell.run(get + key) for key in "ab"], ["old\n", "new\n"], "the values")
 
@@ -494,18 +608,29 @@ def another_cluster_and_wrong_options_are_refused(env: Environment) -> None:
 
 
 @case(timeout=120)
-def a_run_continues_after_full_memory(env: Environment) -> None:
-    site = Site(env)
+def a_run_leaves_memory_free_and_continues_after_compaction(env: Environment) -> None:
+    site = Site(env, binary=release_of(env))  # The sanitizer's memory would count as used.
     for number in range(40):
-        site.ask("SET", number, b"x" * 500000)
+        site.ask("SET", number, b"x" * 1000000)
     site.ask("FLUSHALL")
-    line = suggested(site.shell.run("kvapp inspect data --command flush")) + " --yes"
-    site.ask("CONFIG", "SET", "maxmemory", "12mb")
-    stopped = site.shell.run(line, 3)
-    expect("memory" in stopped and site.ask("DBSIZE") < 40, "memory is full", stopped)
+    line = suggested(site.shell.run("kvapp inspect data --command flush"))
+    expect("and fit" in site.shell.run(line), "the keys fit")
+    site.ask("CONFIG", "SET", "maxmemory", "40mb")
+    wait_until(lambda: "do not fit" in site.shell.run(line), 30, "the preview warns")
+    stopped = site.shell.run(line + " --yes", 3)
+    expect("memory" in stopped and 0 < site.ask("DBSIZE") < 40, "undo stops", stopped)
+    site.ask("SET", "order", b"x" * 100000)
     site.ask("CONFIG", "SET", "maxmemory", "1gb")
+
+    def is_compacted() -> bool:
+        site.ask("SET", "order", os.urandom(1000000))
+        site.shell.run("kvapp client backup - > /dev/null")
+        return "FLUSHALL" not in site.shell.run("kvapp inspect data --command flush")
+
+    wait_until(is_compacted, 60, "the server drops the mistake from its log")
     site.shell.run(suggested(stopped))
-    expect_equal(site.ask("DBSIZE"), 40, "the keys")
+    expect_equal(site.ask("DBSIZE"), 41, "the keys")
+    expect("undo-" not in site.shell.run("ls data/"), "the copy of the history is gone")
 
 
 @case(timeout=180)

@@ -1,0 +1,35 @@
+/*
+ * Suggests the undo and rewind commands for the writes that a search has listed. The undo command
+ * repeats the search, with revisions in place of times, so it selects no write that was not listed.
+ */
+#ifndef TOOLS_INSPECT_SUGGESTION_H
+#define TOOLS_INSPECT_SUGGESTION_H
+
+#include "config/options.h"
+#include "history/history.h"
+#include "tools/inspect/logged_writes.h"
+
+struct suspect_writes {
+    uint64_t first; /* 0: there are none */
+    uint64_t last;
+    unsigned targets; /* a bit for each enum write_target */
+};
+
+/* The caller zeroes it, and sets `options`. */
+struct suggestion {
+    const struct options *options; /* of the search */
+    uint64_t chain;                /* the last one with a match; the fields below are about it */
+    struct suspect_writes all;
+    bool has_deletions;
+    bool has_others;
+    /* The last deletion, or else the last write, and its predecessors with the same name. */
+    struct suspect_writes latest;
+    const char *latest_name;
+};
+
+void suggestion_add(struct suggestion *suggestion, const struct history_range *range,
+                    const struct logged_write *write);
+
+void suggestion_print(const struct suggestion *suggestion, const struct history *history);
+
+#endif

@@ -1,0 +1,95 @@
+/*
+ * The keys that the mistake has changed, in order. Each has a note. An open key also has its
+ * *intended value*, which it would have without the mistake; none means that it would not exist.
+ */
+#ifndef TOOLS_UNDO_AFFECTED_KEYS_H
+#define TOOLS_UNDO_AFFECTED_KEYS_H
+
+#include "state/machine/kv.h"
+#include "state/values/savepoint.h"
+#include "tools/undo/key_value.h"
+
+enum key_state {
+    KEY_OPEN,     /* It differs from its intended value. */
+    KEY_CONFLICT, /* Also open, but a later write has made the intended value unknown. */
+    /* In the other states, the key is *settled*: it has its intended value. */
+    KEY_RESTORED,
+    KEY_REPLACED, /* or deleted, by a later write */
+    KEY_EXPIRED,  /* The old value expired before a later write. */
+};
+
+/* What became of this process's last write to a key, as far as its reply tells. */
+enum send_result { SEND_NONE, SEND_ACCEPTED, SEND_RACED, SEND_EXPIRED, SEND_REFUSED };
+
+struct key_note {
+    uint64_t first; /* the first and the last entry of the mistake that changed the key */
+    uint64_t last;
+    uint64_t conflict_index;
+    const char *conflict; /* what happened in that entry; static */
+    int64_t lease_ttl;    /* of an etcd key's lease */
+    int32_t left_pushes;  /* later pushes to the left end of a list, minus those to the right */
+    uint8_t state;        /* enum key_state */
+    uint8_t result;       /* enum send_result */
+    uint8_t attempts;     /* writes of this process */
+    bool had_value : 1;   /* The key existed before the mistake. */
+    bool has_old : 1;     /* `old` has the intended value from before the later writes. */
+    bool is_used : 1;     /* A later write has changed its elements. */
+    bool is_reused : 1;  /* Its name now stands for something else, so nothing ends its conflict. */
+    bool is_revoked : 1; /* The mistake has revoked its lease. */
+    bool has_own : 1;    /* Undo has written it since it was last settled. */
+};
+
+static inline bool key_note_is_open(const struct key_note *note)
+{
+    return note->state == KEY_OPEN || note->state == KEY_CONFLICT;
+}
+
+struct affected_keys {
+    struct store *intended; /* Commands can be executed on it. */
+    struct store *old;
+    struct kv *owners[2];  /* of these two */
+    struct elements notes; /* database u8, name ─► struct key_note */
+    uint64_t note_writes;
+    struct buf scratch;
+    struct {
+        bool is_set;
+        struct elements notes;
+        struct savepoint intended;
+        struct savepoint old;
+    } saved;
+};
+
+void affected_keys_init(struct affected_keys *keys);
+void affected_keys_done(struct affected_keys *keys); /* takes a zeroed struct */
+
+bool affected_keys_get(struct affected_keys *keys, struct key_name key, struct key_note *ret_note);
+
+/* Stores the note. A settled key loses its values. */
+void affected_keys_put(struct affected_keys *keys, struct key_name key,
+                       const struct key_note *note);
+
+/* Frees the values that were replaced or removed. */
+void affected_keys_collect(struct affected_keys *keys);
+
+/* A savepoint for everything. Saving again does nothing until it is released or rolled back. */
+void affected_keys_save(struct affected_keys *keys);
+void affected_keys_release(struct affected_keys *keys);
+void affected_keys_roll_back(struct affected_keys *keys);
+
+/* A walk through the keys, which may change between its steps. A zeroed struct is the beginning. */
+struct key_cursor {
+    struct buf position;
+    bool has_begun;
+    uint64_t note_writes; /* when `place` was valid */
+    struct elements_place place;
+};
+
+/* Makes a new cursor begin at this key. */
+void key_cursor_seek(struct key_cursor *cursor, struct key_name key);
+
+/* The name is valid until the next step. */
+bool key_cursor_next(struct key_cursor *cursor, const struct affected_keys *keys,
+                     struct key_name *ret_key, struct key_note *ret_note);
+void key_cursor_done(struct key_cursor *cursor);
+
+#endif

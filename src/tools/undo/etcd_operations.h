@@ -1,0 +1,32 @@
+/* Lists the puts and deletes that an etcd request has executed. Its reply tells which branches of a
+ * Txn were taken, so this includes the deletes of missing keys. */
+#ifndef TOOLS_UNDO_ETCD_OPERATIONS_H
+#define TOOLS_UNDO_ETCD_OPERATIONS_H
+
+#include "state/commands/command.h"
+
+/* etcd has no sessions, so undo marks each Txn with the condition that a key does not have this
+ * modify revision. */
+#define OWN_TXN_MARK UINT64_C(0x7fffffff756e646f)
+
+struct etcd_operation {
+    bool is_put;
+    bool is_in_txn;
+    bool keeps_value; /* The put changes only the lease. */
+    struct slice key;
+    struct slice range_end; /* as in etcd's API */
+};
+
+typedef void etcd_operation_fn(void *context, const struct etcd_operation *operation);
+
+/* Returns false, without a call, for anything but a successful Put, DeleteRange or Txn. */
+bool etcd_operations_visit(const struct command *command, const struct reply *reply,
+                           etcd_operation_fn *visit, void *context);
+
+/* Whether the operation names the key. */
+bool etcd_operation_has(const struct etcd_operation *operation, struct slice key);
+
+/* Whether the command is a Txn with OWN_TXN_MARK. */
+bool etcd_command_is_marked(const struct command *command);
+
+#endif

@@ -1,0 +1,248 @@
+#include "tools/undo/key_value.h"
+
+#include "base/amounts.h"
+#include "state/commands/dump/dump.h"
+#include "state/etcd/layout.h"
+#include "state/values/element_value.h"
+#include "state/values/hash_fields.h"
+#include "state/values/sorted_set.h"
+
+static bool has_fields(const struct item *item, uint64_t time_ms)
+{
+    const struct collection hash = collection_of_item(item, time_ms);
+    struct elements_place place;
+    elements_seek(&hash.elements, 0, &place);
+    for (struct element field; elements_next(&hash.elements, &place, &field);) {
+        if (hash_has(&hash, &field)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+const struct item *key_value_find(const struct map *map, struct key_name key, uint64_t time_ms,
+                                  struct item *room)
+{
+    const struct item *item = map_find_stored(map, key.database, key.name, room);
+    if (item == NULL || item_earliest(item) > time_ms) {
+        return item;
+    }
+    const bool has_expired = item->facts.expires_ms != 0 && item->facts.expires_ms <= time_ms;
+    return !has_expired && has_fields(item, time_ms) ? item : NULL;
+}
+
+void key_value_store(struct map *map, struct key_name key, const struct item *item,
+                     uint64_t expires_ms)
+{
+    struct item copy = *item;
+    struct item_place place;
+    copy.key = key.name;
+    copy.facts.expires_ms = expires_ms;
+    map_select(map, key.database);
+    (void)map_locate(map, key.name, &place);
+    map_put_with_facts(map, &place, &copy);
+}
+
+static uint64_t shifted(uint64_t expires_ms, uint64_t shift_ms)
+{
+    return expires_ms == 0 ? 0 : least(expires_ms + shift_ms, INT64_MAX);
+}
+
+void key_value_store_shifted(struct map *map, struct key_name key, const struct item *item,
+                             uint64_t time_ms, uint64_t shift_ms)
+{
+    const uint64_t expires_ms = shifted(item->facts.expires_ms, shift_ms);
+    if (item->fields_ms == 0 || shift_ms == 0) {
+        key_value_store(map, key, item, expires_ms);
+        return;
+    }
+    const struct collection hash = collection_of_item(item, time_ms);
+    struct collection copy = collection_new(TYPE_HASH);
+    struct elements_place place;
+    elements_seek(&hash.elements, 0, &place);
+    for (struct element field; elements_next(&hash.elements, &place, &field);) {
+        if (hash_has(&hash, &field)) {
+            (void)hash_put(&copy, field.key, field_value(&field),
+                           shifted(field.expires_ms, shift_ms));
+        }
+    }
+    key_value_remove(map, key);
+    copy.key = key.name;
+    collection_create(map, &copy, expires_ms);
+}
+
+void key_value_remove(struct map *map, struct key_name key)
+{
+    struct item_place place;
+    map_select(map, key.database);
+    (void)map_locate(map, key.name, &place);
+    if (place.is_found) {
+        map_delete_at(map, &place);
+    }
+}
+
+struct collection key_value_collection(const struct item *item, enum value_type type,
+                                       uint64_t time_ms)
+{
+    return item == NULL ? collection_new(type) : collection_of_item(item, time_ms);
+}
+
+void key_value_drop_fork(struct map *fork)
+{
+    map_drop(fork);
+    (void)map_lazy_free_step(fork, SIZE_MAX);
+}
+
+/* ---- comparing ---- */
+
+bool key_value_has_changed(const struct item *before, const struct item *after)
+{
+    if (before == NULL || after == NULL) {
+        return before != after;
+    }
+    /* SWAPDB may bring another value with the same revisions. */
+    return before->facts.modify != after->facts.modify ||
+           before->facts.version != after->facts.version ||
+           before->facts.expires_ms != after->facts.expires_ms ||
+           !key_values_are_identical(before, after);
+}
+
+bool key_values_are_identical(const struct item *a, const struct item *b)
+{
+    if (a->type != b->type) {
+        return false;
+    }
+    return item_has_trees(a) ? item_trees(a).digest == item_trees(b).digest
+                             : slice_equal(a->value, b->value);
+}
+
+static bool streams_are_equal(const struct collection *a, const struct collection *b)
+{
+    if (stream_of(a).length != stream_of(b).length) {
+        return false;
+    }
+    struct buf dumps[2] = {{0}};
+    dump_stream(a, &dumps[0]);
+    dump_stream(b, &dumps[1]);
+    const bool are_equal = slice_equal(buf_slice(&dumps[0]), buf_slice(&dumps[1]));
+    buf_done(&dumps[0]);
+    buf_done(&dumps[1]);
+    return are_equal;
+}
+
+static bool hashes_are_equal(const struct collection *a, const struct collection *b, bool with_ttls)
+{
+    struct elements_diff diff;
+    elements_diff_begin(&diff, &a->elements, &b->elements);
+    for (struct slice name; named_elements_next(&diff, TYPE_HASH, &name);) {
+        const struct named_element first = named_element_get(a, name);
+        const struct named_element second = named_element_get(b, name);
+        if (!named_elements_are_equal(&first, &second) ||
+            (with_ttls && first.expires_ms != second.expires_ms)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t time_ms,
+                          bool with_field_ttls)
+{
+    if (key_values_are_identical(a, b)) {
+        return true;
+    }
+    const enum value_type type = key_value_type(a);
+    if (type != key_value_type(b) || (type != TYPE_HASH && type != TYPE_STREAM)) {
+        return false;
+    }
+    const struct collection first = collection_of_item(a, time_ms);
+    const struct collection second = collection_of_item(b, time_ms);
+    if (type == TYPE_STREAM) {
+        return streams_are_equal(&first, &second);
+    }
+    const bool has_expired = first.expired_ms != 0 || second.expired_ms != 0;
+    return (has_expired || elements_count(&first.elements) == elements_count(&second.elements)) &&
+           hashes_are_equal(&first, &second, with_field_ttls);
+}
+
+bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key)
+{
+    struct elements_diff *diff = &keys->diff;
+    for (; keys->database < STORED_DATABASES; keys->database++, keys->has_begun = false) {
+        if ((keys->databases >> keys->database & 1) == 0) {
+            continue;
+        }
+        const struct elements *before = &layout_items(keys->before, keys->database)->elements;
+        const struct elements *after = &layout_items(keys->after, keys->database)->elements;
+        if (before->root == after->root) {
+            continue;
+        }
+        if (!keys->has_begun) {
+            elements_diff_begin(diff, before, after);
+            keys->has_begun = true;
+        }
+        if (elements_diff_next(diff)) {
+            const struct elements_diff_side *side =
+                diff->before.has_element ? &diff->before : &diff->after;
+            *ret_key = (struct key_name){keys->database, side->element.key};
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- named elements ---- */
+
+struct named_element named_element_get(const struct collection *collection, struct slice name)
+{
+    struct named_element element = {0};
+    struct element field;
+    struct elements_place place;
+    if (collection->type == TYPE_SORTED_SET) {
+        element.exists = sorted_set_score(collection, name, &element.score);
+    } else if (collection->type == TYPE_SET) {
+        element.exists = elements_find(&collection->elements, name, &place);
+    } else if (hash_get(collection, name, &field)) {
+        element = (struct named_element){
+            .exists = true, .value = field_value(&field), .expires_ms = field.expires_ms};
+    }
+    return element;
+}
+
+void named_element_set(struct collection *collection, struct slice name,
+                       const struct named_element *element)
+{
+    if (collection->type == TYPE_SORTED_SET) {
+        (void)sorted_set_remove(collection, name);
+        if (element->exists) {
+            sorted_set_add(collection, name, element->score);
+        }
+    } else if (!element->exists) {
+        (void)elements_delete(&collection->elements, name);
+    } else if (collection->type == TYPE_HASH) {
+        (void)hash_put(collection, name, element->value, element->expires_ms);
+    } else {
+        struct elements_place place;
+        if (!elements_find(&collection->elements, name, &place)) {
+            elements_insert(&collection->elements, &place, &(struct element){.key = name});
+        }
+    }
+}
+
+bool named_elements_are_equal(const struct named_element *a, const struct named_element *b)
+{
+    return a->exists == b->exists &&
+           (!a->exists ||
+            (a->score == b->score && element_value_compare(a->value, b->value, false) == 0));
+}
+
+bool named_elements_next(struct elements_diff *diff, enum value_type type, struct slice *ret_name)
+{
+    if (!elements_diff_next(diff)) {
+        return false;
+    }
+    const struct element *element =
+        diff->before.has_element ? &diff->before.element : &diff->after.element;
+    *ret_name = type == TYPE_SORTED_SET ? sorted_set_decode(element).member : element->key;
+    return true;
+}

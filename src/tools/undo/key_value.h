@@ -1,0 +1,88 @@
+/* Reads, copies and compares the values of keys in any map. Copies share their memory. */
+#ifndef TOOLS_UNDO_KEY_VALUE_H
+#define TOOLS_UNDO_KEY_VALUE_H
+
+#include "state/tree/elements_diff.h"
+#include "state/values/collection.h"
+#include "state/values/map.h"
+
+struct key_name {
+    unsigned database; /* also that of etcd's keys, of users or of function libraries */
+    struct slice name;
+};
+
+static inline enum value_type key_value_type(const struct item *item)
+{
+    return (enum value_type)(item->type & ITEM_TYPE);
+}
+
+/* Returns NULL if the key does not exist, or has expired by this cluster time. */
+const struct item *key_value_find(const struct map *map, struct key_name key, uint64_t time_ms,
+                                  struct item *room);
+
+/* Stores the item's value and revisions, with this expiry. */
+void key_value_store(struct map *map, struct key_name key, const struct item *item,
+                     uint64_t expires_ms);
+
+/* The same, but the key and its hash fields expire `shift_ms` later. Leaves out the fields that
+ * have expired by `time_ms`. */
+void key_value_store_shifted(struct map *map, struct key_name key, const struct item *item,
+                             uint64_t time_ms, uint64_t shift_ms);
+
+void key_value_remove(struct map *map, struct key_name key);
+
+/* Whether a write lies between two states of a key. Both may be NULL. */
+bool key_value_has_changed(const struct item *before, const struct item *after);
+
+/* Compares the digests of the values, without the expiry of the key. It is fast, but may miss that
+ * a value was only stored differently. */
+bool key_values_are_identical(const struct item *a, const struct item *b);
+
+/* Compares the content of the values at this time, without the expiry of the key. */
+bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t time_ms,
+                          bool with_field_ttls);
+
+/* Returns an empty collection for NULL. */
+struct collection key_value_collection(const struct item *item, enum value_type type,
+                                       uint64_t time_ms);
+
+/* Releases a fork (map_fork), which can then be used again. */
+void key_value_drop_fork(struct map *fork);
+
+/* ---- the keys that differ between two versions of a map ---- */
+
+/* Set the first three fields, and zero the rest. */
+struct changed_keys {
+    const struct map *before;
+    const struct map *after;
+    uint32_t databases; /* a bit for each one to compare */
+    unsigned database;
+    bool has_begun;
+    struct elements_diff diff;
+};
+
+bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key);
+
+/* ---- the elements of hashes, sets and sorted sets, by name ---- */
+
+struct named_element {
+    bool exists;
+    struct element_value value; /* of a field */
+    uint64_t expires_ms;        /* of a field */
+    double score;
+};
+
+struct named_element named_element_get(const struct collection *collection, struct slice name);
+
+/* Adds, changes or removes the element. Its bytes must belong to another collection. */
+void named_element_set(struct collection *collection, struct slice name,
+                       const struct named_element *element);
+
+/* Ignores the expiry. */
+bool named_elements_are_equal(const struct named_element *a, const struct named_element *b);
+
+/* Returns the name of the next element that may differ between the two collections of the diff. A
+ * name may come twice. */
+bool named_elements_next(struct elements_diff *diff, enum value_type type, struct slice *ret_name);
+
+#endif

@@ -1,0 +1,30 @@
+#include "tools/undo/mistake.h"
+
+#include "base/glob.h"
+
+bool mistake_has_write(const struct mistake *mistake, const struct logged_write *write,
+                       uint64_t first_index)
+{
+    const struct entry *entry = write->entry;
+    return mistake->first <= mistake->last && mistake->first <= entry->index &&
+           first_index <= mistake->last && mistake->since_ms <= entry->time_ms &&
+           entry->time_ms <= mistake->until_ms &&
+           (!mistake->is_search || logged_write_matches(write, &mistake->filter));
+}
+
+/* The change stream describes writes, so it is never restored. */
+bool mistake_has_key(const struct mistake *mistake, const struct map *map, struct key_name key)
+{
+    const struct write_filter *filter = &mistake->filter;
+    if ((mistake->databases >> key.database & 1) == 0) {
+        return false;
+    }
+    if (key.database == USERS_DATABASE || key.database == LIBRARIES_DATABASE) {
+        return glob_fits(key.database == USERS_DATABASE ? mistake->users : mistake->functions,
+                         key.name);
+    }
+    return (filter->key.data == NULL || slice_equal(filter->key, key.name)) &&
+           (filter->pattern == NULL || glob_fits(filter->pattern, key.name)) &&
+           slice_has_prefix(key.name, mistake->etcd_prefix) &&
+           !changes_is_stream(map, key.database, key.name);
+}

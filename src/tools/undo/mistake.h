@@ -1,0 +1,35 @@
+/* What the operator wants undone: a set of writes, and the keys to restore from it. */
+#ifndef TOOLS_UNDO_MISTAKE_H
+#define TOOLS_UNDO_MISTAKE_H
+
+#include "tools/inspect/logged_writes.h"
+#include "tools/undo/key_value.h"
+
+STATIC_CHECK(STORED_DATABASES <= 32, "each database has a bit");
+
+enum { REDIS_DATABASES = (1 << DATABASES) - 1 }; /* their bits */
+
+/* All pointers are borrowed. */
+struct mistake {
+    /* The writes. All bounds are included, and `first` > `last` means none. */
+    uint64_t first;
+    uint64_t last;
+    uint64_t since_ms;
+    uint64_t until_ms;
+    bool is_search;             /* Otherwise `filter` selects only keys, and not writes. */
+    struct write_filter filter; /* as for kvapp inspect */
+
+    /* The keys: */
+    uint32_t databases; /* a bit for each one */
+    struct slice etcd_prefix;
+    struct glob *functions; /* for LIBRARIES_DATABASE */
+    struct glob *users;     /* for USERS_DATABASE */
+};
+
+/* `first_index` is the entry that began the write's request, which may be a series. */
+bool mistake_has_write(const struct mistake *mistake, const struct logged_write *write,
+                       uint64_t first_index);
+
+bool mistake_has_key(const struct mistake *mistake, const struct map *map, struct key_name key);
+
+#endif

@@ -1,0 +1,41 @@
+/*
+ * Repairs a hash, set, sorted set or list element by element. A busy key, such as a queue, may
+ * change faster than undo can replace it with a condition, but these commands need no condition.
+ * Additions never overwrite an element, and the tracker finds whatever a race has left wrong.
+ *
+ * Each batch begins with a mark: two guards that never hold, the first of which skips the second.
+ * Their revisions name the mistake, so that a second run does not push the same elements again.
+ */
+#ifndef TOOLS_UNDO_PATCH_H
+#define TOOLS_UNDO_PATCH_H
+
+#include "tools/undo/affected_keys.h"
+
+struct patch {
+    struct key_name key;
+    const struct key_note *note;
+    const struct item *intended;
+    const struct item *present; /* NULL: the key is missing */
+    uint64_t time_ms;
+    bool (*send)(void *context, const struct command *batch); /* returns false to stop */
+    void *context;
+};
+
+/* Whether the types of the two values allow a patch. */
+bool patch_is_possible(const struct item *intended, const struct item *present);
+
+/* Sends the batches. Leaves out elements that do not fit a log entry. Returns false if stopped. */
+bool patch_send(const struct patch *patch);
+
+struct patch_mark {
+    struct key_name key;
+    uint64_t first; /* as in the key's note */
+    uint64_t last;
+};
+
+bool patch_read_mark(const struct command *command, struct patch_mark *ret_mark);
+
+/* Whether both are lists, and differ at most in their order. */
+bool patch_lists_have_same_elements(const struct item *a, const struct item *b);
+
+#endif

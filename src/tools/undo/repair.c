@@ -1,0 +1,203 @@
+#include "tools/undo/repair.h"
+
+#include "base/amounts.h"
+#include "tools/common/interrupt.h"
+#include "tools/common/time_text.h"
+#include "tools/shell/status/info.h"
+
+#include <inttypes.h>
+
+enum {
+    FOLLOW_EVERY_MS = 1000,
+    ATTEMPT_MS = 3000,      /* for one request to one server */
+    INTERRUPTED_MS = 10000, /* limits the retries after Ctrl-C */
+    RETRY_MS = 50,
+    RESERVED_PARTS = 16, /* of the memory for data stays free */
+    LAST_ROUNDS = 2,     /* correct undo's own writes after an error or Ctrl-C */
+};
+
+struct repair {
+    struct plan *plan;
+    struct undo_replay *replay;
+    struct key_writer *writer;
+    struct redis_writer *redis;
+    struct etcd_writer *etcd;
+    struct kvapp_client *reader; /* has a short timeout, to move on from a failed server */
+    bool follows;
+    uint64_t follow_ns; /* when to read the log during a round */
+    struct progress progress;
+    uint64_t written;
+    /* the present round */
+    uint64_t room;
+    uint64_t growth;
+    uint64_t count;
+    bool is_full;
+};
+
+uint64_t repair_room(struct kvapp_client *client)
+{
+    struct redis_link *link = redis_link_new(client, NULL, ATTEMPT_MS);
+    const struct slice words[] = {slice_of_string("INFO"), slice_of_string("memory"),
+                                  slice_of_string("migration")};
+    struct kvapp_reply info;
+    uint64_t room = UINT64_MAX;
+    if (redis_link_call_at(link, REDIS_TO_LEADER, 0, words, 3, &info) == 0 &&
+        info_text(&info, "migration_free_memory").size > 0) {
+        const uint64_t left = info_number(&info, "migration_free_memory");
+        room = minus(left, (left + info_number(&info, "used_memory_dataset")) / RESERVED_PARTS);
+    }
+    redis_link_free(link);
+    return room;
+}
+
+static bool is_stopping(const struct repair *repair)
+{
+    return repair->writer->error[0] != '\0' || interrupt_pending();
+}
+
+/* ---- following the log ---- */
+
+static bool is_transient(int err)
+{
+    return err == KV_ERR_TIMEOUT || err == KV_ERR_CONNECTION || err == KV_ERR_LOGIN;
+}
+
+/* Undo continues without a log that is gone, since the conditions of its writes still protect newer
+ * values. In the middle of a round, it only waits for the end of the round. */
+static void follow(struct repair *repair, bool is_between_rounds)
+{
+    struct key_writer *writer = repair->writer;
+    const uint64_t began_ns = clock_now_ns();
+    int err;
+    while (
+        is_transient(err = undo_replay_follow(repair->replay, repair->reader, is_between_rounds)) &&
+        clock_now_ns() - began_ns <
+            (interrupt_pending() ? INTERRUPTED_MS : writer->timeout_ms) * 1000000ULL) {
+        const struct timespec pause = {.tv_nsec = RETRY_MS * 1000L * 1000};
+        (void)nanosleep(&pause, NULL);
+    }
+    const bool has_failed = is_transient(err) || err == KV_ERR_MISMATCH;
+    if (has_failed && writer->error[0] == '\0') {
+        (void)snprintf(writer->error, sizeof writer->error,
+                       "cannot follow the cluster's log: %.900s", repair->replay->obstacle);
+    }
+    repair->follows = err == 0 || (!has_failed && !is_between_rounds);
+    repair->follow_ns = err == 0 ? clock_now_ns() + FOLLOW_EVERY_MS * 1000000ULL : UINT64_MAX;
+    repair->plan->present = kv_map(undo_replay_state(repair->replay));
+    repair->plan->is_current = repair->follows;
+}
+
+/* ---- rounds ---- */
+
+/* Workers wait for these types, and expect to find the records that their elements name. */
+static bool is_queue(const struct planned_key *key)
+{
+    const enum value_type type =
+        key->intended == NULL ? TYPE_STRING : key_value_type(key->intended);
+    return type == TYPE_LIST || type == TYPE_SORTED_SET || type == TYPE_STREAM;
+}
+
+/* The growth is only an estimate, and the application writes too. So a round takes at most half of
+ * the room, and the next one measures again. */
+static bool take_room(struct repair *repair, const struct planned_key *key)
+{
+    const uint64_t growth = planned_key_growth(key);
+    const uint64_t room = repair->growth == 0 ? repair->room : repair->room / 2;
+    repair->is_full = growth > 0 && repair->growth + growth > room;
+    repair->growth += repair->is_full ? 0 : growth;
+    return !repair->is_full;
+}
+
+static void write_keys(struct repair *repair, bool wants_queues, bool only_corrects)
+{
+    struct key_cursor cursor = {0};
+    struct planned_key key;
+    bool is_accepted = true;
+    while (is_accepted && !repair->is_full && (only_corrects || !is_stopping(repair)) &&
+           plan_next(repair->plan, &cursor, &key)) {
+        if (!outcome_is_write(key.outcome) || is_queue(&key) != wants_queues ||
+            (only_corrects ? !key.note.has_own : !take_room(repair, &key))) {
+            continue;
+        }
+        const bool is_written = key.key.database == ETCD_KEYS_DATABASE
+                                    ? etcd_writer_add(repair->etcd, &key)
+                                    : redis_writer_add(repair->redis, &key);
+        is_accepted = is_written || (only_corrects && interrupt_pending());
+        repair->count++;
+        repair->written += key.note.attempts == 0;
+        if (repair->count % 256 == 0 && progress_is_due(&repair->progress)) {
+            (void)fprintf(stderr, "%" PRIu64 " keys", repair->written);
+        }
+        if (repair->follows && clock_now_ns() >= repair->follow_ns) {
+            follow(repair, false);
+        }
+    }
+    key_cursor_done(&cursor);
+    (void)redis_writer_flush(repair->redis);
+    (void)etcd_writer_flush(repair->etcd);
+}
+
+/* Returns whether it has written anything. */
+static bool run_round(struct repair *repair, bool only_corrects)
+{
+    repair->plan->now_ms = time_text_now_ms();
+    repair->growth = 0;
+    repair->count = 0;
+    repair->is_full = false;
+    write_keys(repair, false, only_corrects);
+    write_keys(repair, true, only_corrects);
+    if (repair->count > 0 && repair->follows) {
+        follow(repair, true);
+    }
+    return repair->count > 0;
+}
+
+static void run_rounds(struct repair *repair)
+{
+    struct key_writer *writer = repair->writer;
+    repair->room = repair_room(repair->reader);
+    while (run_round(repair, false) && !is_stopping(repair)) {
+        repair->room =
+            repair->is_full ? repair_room(repair->reader) : minus(repair->room, repair->growth);
+    }
+    if (writer->error[0] == '\0' && (repair->is_full || interrupt_pending())) {
+        (void)snprintf(writer->error, sizeof writer->error, "%s",
+                       interrupt_pending() ? "interrupted"
+                                           : "the remaining keys do not fit into memory beside the "
+                                             "application's; free memory, or raise the limit");
+    }
+    for (size_t i = 0; i < LAST_ROUNDS && is_stopping(repair) && repair->follows; i++) {
+        (void)run_round(repair, true);
+    }
+}
+
+bool repair_run(struct plan *plan, struct undo_replay *replay,
+                const struct kvapp_client_options *options, struct key_writer *ret_writer)
+{
+    struct kvapp_client_options brief = *options;
+    brief.timeout_ms = (uint32_t)least(options->timeout_ms, ATTEMPT_MS);
+    *ret_writer = (struct key_writer){.plan = plan, .timeout_ms = options->timeout_ms};
+    struct repair repair = {.plan = plan,
+                            .replay = replay,
+                            .writer = ret_writer,
+                            .follows = plan->is_current && !plan->replaces,
+                            .follow_ns = clock_now_ns() + FOLLOW_EVERY_MS * 1000000ULL,
+                            .progress = progress_of(false)};
+    int err = kvapp_client_new(options, &ret_writer->client);
+    err = err != 0 ? err : kvapp_client_new(&brief, &repair.reader);
+    if (err != 0) {
+        (void)snprintf(ret_writer->error, sizeof ret_writer->error, "%s", kvapp_err_sentence(err));
+        kvapp_client_free(ret_writer->client);
+        return false;
+    }
+    plan->tracker->is_writing = true;
+    repair.redis = redis_writer_new(ret_writer);
+    repair.etcd = etcd_writer_new(ret_writer);
+    run_rounds(&repair);
+    progress_end(&repair.progress);
+    etcd_writer_free(repair.etcd);
+    kvapp_client_free(repair.reader);
+    kvapp_client_free(ret_writer->client);
+    redis_writer_free(repair.redis);
+    return ret_writer->error[0] == '\0';
+}

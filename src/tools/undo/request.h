@@ -1,0 +1,32 @@
+/* The command line of kvapp undo. It names the mistake by a search, or by a restore point. */
+#ifndef TOOLS_UNDO_REQUEST_H
+#define TOOLS_UNDO_REQUEST_H
+
+#include "config/options.h"
+#include "history/moment.h"
+#include "tools/undo/mistake.h"
+
+struct undo_request {
+    const struct options *options;
+    const char *place;
+    uint64_t chain; /* 0: not given */
+    struct mistake mistake;
+    struct moment_target target; /* the restore point, unless mistake.is_search */
+    bool guesses;                /* Undo has to find the mistake after the restore point. */
+    bool merges;
+    bool replaces;
+    bool shifts_ttls;
+    bool is_foreign; /* The history is not this cluster's, so its revisions mean nothing. */
+};
+
+/* Whether all selected keys get their values of the restore point, whatever has changed them. */
+static inline bool undo_request_copies(const struct undo_request *request)
+{
+    return request->replaces || request->is_foreign;
+}
+
+/* Prints what is wrong and returns false, or else prints how it has understood the times. */
+bool undo_request_init(struct undo_request *request, const struct options *options);
+void undo_request_done(struct undo_request *request);
+
+#endif

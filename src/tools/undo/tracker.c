@@ -1,0 +1,590 @@
+#include "tools/undo/tracker.h"
+
+#include "base/amounts.h"
+#include "base/fixed_text.h"
+#include "base/protobuf.h"
+#include "state/commands/call.h"
+#include "state/commands/reply_value.h"
+#include "state/etcd/calls.h"
+#include "state/etcd/layout.h"
+#include "state/etcd/versions.h"
+#include "tools/undo/etcd_operations.h"
+#include "tools/undo/merge.h"
+#include "tools/undo/patch.h"
+
+#include <ctype.h>
+
+enum { KEYS_PER_PROGRESS = 4096 };
+
+static struct map *intended_map(struct tracker *tracker)
+{
+    return &tracker->keys.intended->map;
+}
+
+static const struct item *find(struct tracker *tracker, const struct map *map, struct key_name key,
+                               struct item *room)
+{
+    return key_value_find(map, key, intended_map(tracker)->time_ms, room);
+}
+
+static bool has_changed(struct tracker *tracker, const struct map *before, struct key_name key)
+{
+    struct item rooms[2];
+    if (++tracker->visited % KEYS_PER_PROGRESS == 0 && tracker->on_progress != NULL) {
+        tracker->on_progress(tracker);
+    }
+    return key_value_has_changed(find(tracker, before, key, &rooms[0]),
+                                 find(tracker, tracker->after, key, &rooms[1]));
+}
+
+static struct changed_keys changes_since(const struct tracker *tracker, const struct map *before)
+{
+    return (struct changed_keys){
+        .before = before, .after = tracker->after, .databases = tracker->mistake->databases};
+}
+
+/* Makes `after` the present state. */
+static void look_at(struct tracker *tracker, const struct map *after, uint64_t time_ms)
+{
+    struct map *intended = intended_map(tracker);
+    tracker->after = after;
+    intended->time_ms = time_ms;
+    intended->revision = larger(after->revision, 1);
+}
+
+bool tracker_is_restored(const struct tracker *tracker, const struct item *intended,
+                         const struct item *present, uint64_t time_ms)
+{
+    /* An earlier run has shifted the TTLs to another time. */
+    const bool is_shifted =
+        tracker->shift_to_ms != 0 && (tracker->role == ROLE_OWN || tracker->role == ROLE_LATER);
+    const uint64_t intended_ms = intended->facts.expires_ms;
+    const uint64_t present_ms = present->facts.expires_ms;
+    return (intended_ms == present_ms || (is_shifted && intended_ms != 0 && present_ms != 0)) &&
+           key_values_are_equal(intended, present, time_ms, !is_shifted);
+}
+
+/* ---- writes of the mistake, and of undo ---- */
+
+static void note_lease(struct key_note *note, const struct item *item, const struct map *before,
+                       const struct map *after)
+{
+    const int64_t id = etcd_version_of(item).lease;
+    struct etcd_lease lease;
+    const bool has_lease = id != 0 && etcd_lease_find(before, id, &lease);
+    note->lease_ttl = has_lease ? lease.ttl : 0;
+    note->is_revoked = has_lease && after->database_count > 0 &&
+                       (!etcd_lease_find(after, id, &lease) || etcd_lease_is_ending(&lease));
+}
+
+static void open_key(struct tracker *tracker, const struct map *before, struct key_name key,
+                     struct key_note *note)
+{
+    struct map *intended = intended_map(tracker);
+    struct item room;
+    const bool is_own = tracker->role == ROLE_OWN;
+    const bool uses_moment = tracker->moment != NULL && note->first == 0 &&
+                             find(tracker, tracker->moment, key, &room) != NULL;
+    const struct map *source = uses_moment ? tracker->moment : before;
+    const struct item *item = find(tracker, source, key, &room);
+    *note = (struct key_note){.first = note->first,
+                              .last = note->last,
+                              .left_pushes = note->left_pushes,
+                              .result = note->result,
+                              .attempts = note->attempts,
+                              .had_value = is_own || item != NULL};
+    if (item == NULL) {
+        key_value_remove(intended, key);
+        return;
+    }
+    const uint64_t shift_ms = is_own ? 0 : minus(tracker->shift_to_ms, intended->time_ms);
+    key_value_store_shifted(intended, key, item, intended->time_ms, shift_ms);
+    if (key.database == ETCD_KEYS_DATABASE) {
+        note_lease(note, item, source, tracker->after);
+    }
+}
+
+/* A patch cannot put lost elements into the middle of a list, so their order does not count. */
+static bool is_repaired(struct tracker *tracker, const struct item *intended,
+                        const struct item *present)
+{
+    return tracker_is_restored(tracker, intended, present, intended_map(tracker)->time_ms) ||
+           (tracker->role == ROLE_OWN && intended->facts.expires_ms == present->facts.expires_ms &&
+            patch_lists_have_same_elements(intended, present));
+}
+
+static void add_mistake(struct tracker *tracker, const struct map *before, struct key_name key,
+                        uint64_t index)
+{
+    struct key_note note = {0};
+    const bool is_known = affected_keys_get(&tracker->keys, key, &note);
+    const bool is_own = tracker->role == ROLE_OWN;
+    if (!is_known && (is_own || !mistake_has_key(tracker->mistake, before, key))) {
+        return;
+    }
+    const bool was_open = is_known && key_note_is_open(&note);
+    if (!was_open) {
+        open_key(tracker, before, key, &note);
+    }
+    if (is_own) {
+        note.has_own = true;
+    } else {
+        note.first = note.first == 0 ? index : note.first;
+        note.last = index;
+        note.is_used = false;
+        note.has_own = false;
+        note.has_old = note.has_old && note.state == KEY_CONFLICT;
+    }
+    struct item rooms[2];
+    const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
+    const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
+    /* ACL SETUSER may store the same rules in other words. */
+    const bool is_own_user = is_own && was_open && key.database == USERS_DATABASE;
+    if (note.state == KEY_OPEN && intended != NULL && present != NULL &&
+        (is_own_user || is_repaired(tracker, intended, present))) {
+        note.state = KEY_RESTORED;
+    }
+    affected_keys_put(&tracker->keys, key, &note);
+}
+
+static void add_all_mistakes(struct tracker *tracker, const struct map *before, uint64_t index)
+{
+    struct changed_keys keys = changes_since(tracker, before);
+    for (struct key_name key; changed_keys_next(&keys, &key);) {
+        if (has_changed(tracker, before, key)) {
+            add_mistake(tracker, before, key, index);
+        }
+    }
+}
+
+/* ---- later writes ---- */
+
+static void keep_old_value(struct tracker *tracker, struct key_name key, struct key_note *note)
+{
+    struct item room;
+    const struct item *item = key_value_find(intended_map(tracker), key, 0, &room);
+    if (!note->has_old && item != NULL) {
+        key_value_store(&tracker->keys.old->map, key, item, item->facts.expires_ms);
+        note->has_old = true;
+    }
+}
+
+static void set_replaced(struct tracker *tracker, struct key_name key, struct key_note *note)
+{
+    struct item rooms[2];
+    const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
+    const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
+    const bool is_same = intended != NULL && present != NULL &&
+                         tracker_is_restored(tracker, intended, present, tracker->after->time_ms);
+    note->state = is_same ? KEY_RESTORED : KEY_REPLACED;
+}
+
+/* Without an intended value, nothing is lost. */
+static void set_conflict(struct tracker *tracker, struct key_name key, struct key_note *note,
+                         const char *reason, uint64_t index)
+{
+    struct item room;
+    if (note->state == KEY_CONFLICT) {
+        return;
+    }
+    if (!note->has_old && find(tracker, intended_map(tracker), key, &room) == NULL) {
+        set_replaced(tracker, key, note);
+        return;
+    }
+    note->state = KEY_CONFLICT;
+    note->conflict = reason;
+    note->conflict_index = index;
+}
+
+/* Job queues name a new record after the next value of a counter. If that counter was lost, the
+ * new record takes the name of a lost one, and the two must not be mixed. */
+static bool has_reissued_name(struct tracker *tracker, struct key_name key)
+{
+    const struct slice number = buf_slice(&tracker->reissued);
+    struct item room;
+    if (number.size == 0 || key.name.size <= number.size) {
+        return false;
+    }
+    const uint8_t *suffix = key.name.data + key.name.size - number.size;
+    return memcmp(suffix, number.data, number.size) == 0 && !isdigit(suffix[-1]) &&
+           find(tracker, &tracker->before, key, &room) == NULL &&
+           find(tracker, tracker->after, key, &room) != NULL &&
+           find(tracker, intended_map(tracker), key, &room) != NULL;
+}
+
+/* Settles a key whose lost elements have all been removed or written again. */
+static void settle_if_identical(struct tracker *tracker, struct key_name key, struct key_note *note)
+{
+    struct item rooms[2];
+    const struct item *intended = key_value_find(intended_map(tracker), key, 0, &rooms[0]);
+    const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
+    if (intended == NULL && present == NULL) {
+        note->state = KEY_REPLACED;
+    } else if (note->state == KEY_OPEN && intended != NULL && present != NULL &&
+               intended->facts.expires_ms == present->facts.expires_ms &&
+               key_values_are_identical(intended, present)) {
+        note->state = note->has_own ? KEY_RESTORED : KEY_REPLACED;
+    }
+}
+
+static void add_later(struct tracker *tracker, const struct later_write *write, struct key_name key)
+{
+    struct key_note note;
+    struct item room;
+    const uint64_t index = tracker->entry->index;
+    if (!affected_keys_get(&tracker->keys, key, &note) || !key_note_is_open(&note) ||
+        note.is_reused) {
+        return;
+    }
+    keep_old_value(tracker, key, &note);
+    if (tracker->role == ROLE_OTHER_UNDO) {
+        set_conflict(tracker, key, &note, "an undo of a part of this mistake", index);
+    } else if (has_reissued_name(tracker, key)) {
+        set_conflict(tracker, key, &note, "a lost counter has reissued its id", index);
+        note.is_reused = true;
+    } else {
+        const enum merge_result result = merge_write(write, key, &note);
+        note.is_used = note.is_used || result == MERGE_USED;
+        if (result == MERGE_REPLACED) {
+            set_replaced(tracker, key, &note);
+        } else if (result == MERGE_EXPIRED) {
+            note.state = KEY_EXPIRED;
+        } else if (result == MERGE_CONFLICT) {
+            const struct logged_write logged = {tracker->entry, write->command};
+            set_conflict(tracker, key, &note, logged_write_name(&logged), index);
+        } else {
+            settle_if_identical(tracker, key, &note);
+        }
+    }
+    if (note.state == KEY_CONFLICT && write->command->operation == OPERATION_ADD &&
+        !write->has_failed && find(tracker, tracker->after, key, &room) != NULL) {
+        buf_clear(&tracker->reissued);
+        buf_append_slice(&tracker->reissued, room.value);
+    }
+    affected_keys_put(&tracker->keys, key, &note);
+}
+
+static bool has_failed(const struct command *command, const struct reply *reply)
+{
+    return reply->status != 0 || (command_is_call(command->operation) && reply->data.size > 0 &&
+                                  reply->data.data[0] == VALUE_ERROR);
+}
+
+static void add_all_later(struct tracker *tracker, const struct command *command,
+                          const struct reply *reply)
+{
+    const bool has_any_change = map_digest(&tracker->before) != map_digest(tracker->after);
+    const struct later_write write = {.command = command,
+                                      .before = &tracker->before,
+                                      .after = tracker->after,
+                                      .intended = tracker->keys.intended,
+                                      .has_failed = !has_any_change && has_failed(command, reply),
+                                      .has_changed = has_any_change};
+    struct changed_keys changed = changes_since(tracker, &tracker->before);
+    for (struct key_name key; changed_keys_next(&changed, &key);) {
+        if (has_changed(tracker, &tracker->before, key)) {
+            add_later(tracker, &write, key);
+        }
+    }
+    if (command_is_internal(command)) {
+        return;
+    }
+    struct command_keys named;
+    command_keys_begin(&named, command);
+    for (struct slice name;
+         !operation_has(command->operation, HAS_POSITION) && command_keys_next(&named, &name);) {
+        const struct key_name key = {named.database, name};
+        if (!has_changed(tracker, &tracker->before, key)) {
+            add_later(tracker, &write, key);
+        }
+    }
+    merge_wide_removal(&write);
+}
+
+/* ---- etcd ---- */
+
+/* Gives the intended value the lease that the key has now. */
+static void adopt_lease(struct tracker *tracker, struct key_name key, struct key_note *note)
+{
+    struct item rooms[2];
+    const struct item *intended = find(tracker, intended_map(tracker), key, &rooms[0]);
+    const struct item *present = find(tracker, tracker->after, key, &rooms[1]);
+    if (intended == NULL || present == NULL) {
+        return;
+    }
+    struct buf value = {0};
+    protobuf_put_varint(&value, (uint64_t)etcd_version_of(present).lease);
+    buf_append_slice(&value, etcd_version_of(intended).value);
+    const struct item item = {.value = buf_slice(&value), .facts = intended->facts};
+    key_value_store(intended_map(tracker), key, &item, 0);
+    buf_done(&value);
+    note_lease(note, present, tracker->after, tracker->after);
+}
+
+static void add_later_etcd(struct tracker *tracker, const struct etcd_operation *operation)
+{
+    struct key_cursor cursor = {0};
+    struct key_name key = {ETCD_KEYS_DATABASE, operation->key};
+    struct key_note note;
+    key_cursor_seek(&cursor, key);
+    while (key_cursor_next(&cursor, &tracker->keys, &key, &note) &&
+           key.database == ETCD_KEYS_DATABASE && etcd_operation_has(operation, key.name)) {
+        if (key_note_is_open(&note)) {
+            (operation->keeps_value ? adopt_lease : set_replaced)(tracker, key, &note);
+            affected_keys_put(&tracker->keys, key, &note);
+        }
+    }
+    key_cursor_done(&cursor);
+}
+
+static void on_etcd_operation(void *context, const struct etcd_operation *operation)
+{
+    struct tracker *tracker = context;
+    if (tracker->role == ROLE_LATER ||
+        (tracker->role == ROLE_MISTAKE &&
+         !write_filter_takes_etcd(&tracker->mistake->filter, operation->is_put,
+                                  operation->is_in_txn))) {
+        add_later_etcd(tracker, operation);
+        return;
+    }
+    struct key_name key = {ETCD_KEYS_DATABASE, operation->key};
+    if (operation->is_put) {
+        add_mistake(tracker, &tracker->before, key, tracker->entry->index);
+        return;
+    }
+    const struct items *items = layout_items(&tracker->before, ETCD_KEYS_DATABASE);
+    struct elements_place place;
+    struct item room;
+    items_seek(items, operation->key, &place);
+    while (items_next(items, &place, &room) != NULL && etcd_operation_has(operation, room.key)) {
+        key.name = room.key;
+        if (has_changed(tracker, &tracker->before, key)) {
+            add_mistake(tracker, &tracker->before, key, tracker->entry->index);
+        }
+    }
+}
+
+/* ---- observing ---- */
+
+static bool may_touch_open_key(struct tracker *tracker, const struct command *command)
+{
+    if (elements_count(&tracker->keys.notes) == 0) {
+        return false;
+    }
+    if (command_is_internal(command) || operation_has(command->operation, HAS_POSITION) ||
+        command_has(command, ROW_STORES)) {
+        return true;
+    }
+    struct command_keys keys;
+    struct key_note note;
+    bool has_keys = false;
+    command_keys_begin(&keys, command);
+    for (struct slice name; command_keys_next(&keys, &name); has_keys = true) {
+        if (affected_keys_get(&tracker->keys, (struct key_name){keys.database, name}, &note) &&
+            key_note_is_open(&note)) {
+            return true;
+        }
+    }
+    return !has_keys;
+}
+
+static void count_mistake(struct tracker *tracker, const struct logged_write *write)
+{
+    struct found_writes *found = &tracker->found;
+    if (found->count++ == 0) {
+        struct buf text = {0};
+        logged_write_describe(write, &text);
+        text_copy(found->text, sizeof found->text, buf_slice(&text));
+        buf_done(&text);
+        found->first = tracker->first_index;
+        found->time_ms = write->entry->time_ms;
+    }
+    found->last = write->entry->index;
+}
+
+/* The servers end leases and evict keys on their own, so that says nothing about intentions. */
+static enum write_role role_of(struct tracker *tracker, const struct command *command)
+{
+    const struct logged_write write = {tracker->entry, command};
+    const bool is_call = command_is_call(command->operation);
+    if (operation_has(command->operation, CHANGES_UPLOAD) ||
+        (is_call && command->number == ETCD_CALL_END_LEASES)) {
+        return ROLE_NONE;
+    }
+    if (tracker->entry_role != ROLE_NONE) {
+        return tracker->entry_role;
+    }
+    if (tracker->is_writing && etcd_command_is_marked(command)) {
+        return ROLE_OWN;
+    }
+    if (mistake_has_write(tracker->mistake, &write, tracker->first_index)) {
+        count_mistake(tracker, &write);
+        return ROLE_MISTAKE;
+    }
+    const bool is_eviction = is_call && command->number == EVICT_NUMBER;
+    return !is_eviction && may_touch_open_key(tracker, command) ? ROLE_LATER : ROLE_NONE;
+}
+
+static void on_before_write(struct write_observer *observer, const struct map *map,
+                            const struct command *command)
+{
+    struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
+    tracker->role = role_of(tracker, command);
+    if (tracker->role != ROLE_NONE) {
+        map_fork(&tracker->before, map);
+    }
+}
+
+static void on_after_write(struct write_observer *observer, const struct map *map,
+                           const struct command *command, const struct reply *reply)
+{
+    struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
+    if (tracker->role == ROLE_NONE) {
+        return;
+    }
+    if (tracker->is_in_transaction) {
+        affected_keys_save(&tracker->keys);
+    }
+    look_at(tracker, map, map->time_ms);
+    if (!etcd_operations_visit(command, reply, on_etcd_operation, tracker)) {
+        if (tracker->role == ROLE_MISTAKE || tracker->role == ROLE_OWN) {
+            add_all_mistakes(tracker, &tracker->before, tracker->entry->index);
+        } else {
+            add_all_later(tracker, command, reply);
+        }
+    }
+    key_value_drop_fork(&tracker->before);
+    affected_keys_collect(&tracker->keys);
+    tracker->role = ROLE_NONE;
+}
+
+static void on_begin_transaction(struct write_observer *observer)
+{
+    struct tracker *tracker = CONTAINER_OF(observer, struct tracker, observer);
+    affected_keys_release(&tracker->keys);
+    tracker->is_in_transaction = true;
+}
+
+static void on_roll_back(struct write_observer *observer)
+{
+    affected_keys_roll_back(&CONTAINER_OF(observer, struct tracker, observer)->keys);
+}
+
+/* ---- entries ---- */
+
+static bool is_own_session(const struct tracker *tracker, uint64_t session)
+{
+    for (size_t at = 0; at < tracker->own_sessions.size; at += sizeof session) {
+        if (get_u64(tracker->own_sessions.data + at) == session) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void tracker_own_session(struct tracker *tracker, uint64_t session)
+{
+    if (session != 0 && !is_own_session(tracker, session)) {
+        buf_put_u64(&tracker->own_sessions, session);
+    }
+}
+
+/* The patch of an earlier run is recognized by its mark. One for another mistake is an ordinary
+ * write. */
+static enum write_role role_of_entry(struct tracker *tracker, const struct entry *entry)
+{
+    struct command command;
+    struct patch_mark mark;
+    struct key_note note;
+    if (elements_count(&tracker->keys.notes) == 0 ||
+        command_decode(entry_command(entry->kind, entry->payload), &command) != 0 ||
+        command.session == 0) {
+        return ROLE_NONE;
+    }
+    if (is_own_session(tracker, command.session)) {
+        return ROLE_OWN;
+    }
+    if (!patch_read_mark(&command, &mark) || !affected_keys_get(&tracker->keys, mark.key, &note) ||
+        !key_note_is_open(&note) || mark.last < note.first || note.last < mark.first) {
+        return ROLE_NONE;
+    }
+    return mark.first == note.first && mark.last == note.last ? ROLE_OWN : ROLE_OTHER_UNDO;
+}
+
+void tracker_begin_entry(struct tracker *tracker, const struct kv *kv, const struct entry *entry)
+{
+    tracker->entry = entry;
+    tracker->first_index =
+        kv_is_in_series(kv) && tracker->first_index != 0 ? tracker->first_index : entry->index;
+    tracker->entry_role = role_of_entry(tracker, entry);
+    buf_clear(&tracker->reissued);
+}
+
+void tracker_end_entry(struct tracker *tracker)
+{
+    affected_keys_release(&tracker->keys);
+    tracker->is_in_transaction = false;
+    tracker->entry = NULL;
+}
+
+void tracker_restart(struct tracker *tracker, const struct map *before, const struct map *after,
+                     uint64_t index, uint64_t time_ms)
+{
+    affected_keys_done(&tracker->keys);
+    affected_keys_init(&tracker->keys);
+    tracker->role = ROLE_MISTAKE;
+    look_at(tracker, after, time_ms);
+    add_all_mistakes(tracker, before, index);
+    tracker->role = ROLE_NONE;
+}
+
+void tracker_skip(struct tracker *tracker, const struct map *before, const struct map *after,
+                  uint64_t index)
+{
+    struct key_cursor cursor = {0};
+    struct key_name key;
+    struct key_note note;
+    tracker->role = ROLE_LATER;
+    look_at(tracker, after, after->time_ms);
+    while (key_cursor_next(&cursor, &tracker->keys, &key, &note)) {
+        if (note.state != KEY_OPEN) {
+            continue;
+        }
+        if (note.result == SEND_ACCEPTED) {
+            note.state = KEY_RESTORED;
+            note.has_own = true;
+        } else if (has_changed(tracker, before, key)) {
+            keep_old_value(tracker, key, &note);
+            set_replaced(tracker, key, &note);
+            if (note.state != KEY_RESTORED) {
+                set_conflict(tracker, key, &note, "a write that the log no longer has", index);
+            }
+        }
+        affected_keys_put(&tracker->keys, key, &note);
+    }
+    key_cursor_done(&cursor);
+    affected_keys_collect(&tracker->keys);
+    tracker->role = ROLE_NONE;
+}
+
+void tracker_attach(struct tracker *tracker, struct kv *kv)
+{
+    kv_note_effects(kv, true);
+    effects_observe(kv_store(kv)->effects, &tracker->observer);
+}
+
+void tracker_init(struct tracker *tracker, const struct mistake *mistake)
+{
+    *tracker = (struct tracker){
+        .mistake = mistake,
+        .observer = {on_before_write, on_after_write, on_begin_transaction, on_roll_back},
+    };
+    affected_keys_init(&tracker->keys);
+}
+
+void tracker_done(struct tracker *tracker)
+{
+    affected_keys_done(&tracker->keys);
+    buf_done(&tracker->own_sessions);
+    buf_done(&tracker->reissued);
+}

@@ -1,0 +1,83 @@
+/*
+ * Follows a replay write by write, and maintains the intended value of each key that the mistake
+ * has changed (affected_keys.h). It does no I/O.
+ *
+ *     a write of the mistake   opens the key with its value before, unless it is open already
+ *     a later write            is carried over to the intended value (merge.h)
+ *     a write of undo          counts like one of the mistake
+ *
+ * The last rule makes undo correct itself. If its write was right, the key now has its intended
+ * value, and is settled. If the application was faster, the key stays open, and the next plan has
+ * the difference.
+ */
+#ifndef TOOLS_UNDO_TRACKER_H
+#define TOOLS_UNDO_TRACKER_H
+
+#include "state/commands/effects/effects.h"
+#include "tools/undo/affected_keys.h"
+#include "tools/undo/mistake.h"
+
+/* The writes of the mistake that the replay has met. */
+struct found_writes {
+    uint64_t count;
+    uint64_t first; /* entries */
+    uint64_t last;
+    uint64_t time_ms; /* of the first write */
+    char text[160];   /* the same */
+};
+
+enum write_role { ROLE_NONE, ROLE_MISTAKE, ROLE_OWN, ROLE_OTHER_UNDO, ROLE_LATER };
+
+struct tracker {
+    const struct mistake *mistake;
+    /* The caller may set these: */
+    uint64_t shift_to_ms; /* If not 0, TTLs continue at this time as they were at the mistake. */
+    const struct map *moment; /* If set, its keys have their old values from there. */
+    bool is_writing;          /* Marked etcd transactions are this process's. */
+    void (*on_progress)(struct tracker *tracker); /* during a write that changes many keys */
+
+    struct affected_keys keys;
+    struct found_writes found;
+
+    struct write_observer observer;
+    struct buf own_sessions; /* u64 each */
+    /* the present entry */
+    const struct entry *entry;
+    uint64_t first_index;       /* of its series */
+    enum write_role entry_role; /* ROLE_NONE: it depends on the write */
+    bool is_in_transaction;
+    struct buf reissued; /* the last number that a lost counter has handed out again */
+    /* the present write */
+    enum write_role role;
+    struct map before; /* a fork, unless the role is ROLE_NONE */
+    const struct map *after;
+    uint64_t visited; /* keys */
+};
+
+/* `mistake` is borrowed, and may change between entries. */
+void tracker_init(struct tracker *tracker, const struct mistake *mistake);
+void tracker_done(struct tracker *tracker); /* takes a zeroed struct */
+
+/* Observes the entries that are applied to `kv` from now on. Call the next two around each. */
+void tracker_attach(struct tracker *tracker, struct kv *kv);
+void tracker_begin_entry(struct tracker *tracker, const struct kv *kv, const struct entry *entry);
+void tracker_end_entry(struct tracker *tracker);
+
+/* Declares that the writes of this session are undo's own. Ignores 0 and repetitions. */
+void tracker_own_session(struct tracker *tracker, uint64_t session);
+
+/* Forgets all keys, and takes the difference between two states as the mistake. `before` may have
+ * keys that have expired by `time_ms`. With an empty `after`, that opens all selected keys. */
+void tracker_restart(struct tracker *tracker, const struct map *before, const struct map *after,
+                     uint64_t index, uint64_t time_ms);
+
+/* Continues after entries that cannot be read. An open key that has changed meanwhile becomes a
+ * conflict, unless undo has restored it. */
+void tracker_skip(struct tracker *tracker, const struct map *before, const struct map *after,
+                  uint64_t index);
+
+/* Whether a key has its intended value and TTL. Both items exist. */
+bool tracker_is_restored(const struct tracker *tracker, const struct item *intended,
+                         const struct item *present, uint64_t time_ms);
+
+#endif

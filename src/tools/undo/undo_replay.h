@@ -1,0 +1,55 @@
+/*
+ * Feeds the tracker with the entries from the moment before the mistake to the present:
+ *
+ *     the history ─► the cluster's own log ─► the same again, while undo writes
+ *
+ * A history ends some seconds ago, so the last entries come from the cluster. Its digest then also
+ * proves that the history is this cluster's. If neither has the next entry, the replay skips to the
+ * newest state of the history.
+ */
+#ifndef TOOLS_UNDO_UNDO_REPLAY_H
+#define TOOLS_UNDO_UNDO_REPLAY_H
+
+#include "client/log.h"
+#include "tools/recovery/log_replay.h"
+#include "tools/undo/guess.h"
+#include "tools/undo/start.h"
+
+/* The caller zeroes it, and sets the first two fields. */
+struct undo_replay {
+    const struct undo_request *request;
+    struct tracker *tracker;
+
+    struct kv *moment; /* stays at the beginning; NULL for a search */
+    struct history_point moment_point;
+    uint64_t cluster_id;
+    uint64_t chain;         /* that a revision needs to be unambiguous; 0: none */
+    bool is_current;        /* The last fetch has reached the cluster's present state. */
+    uint64_t skipped_first; /* around the entries that were skipped; 0: none were */
+    uint64_t skipped_last;
+    char obstacle[2 * HISTORY_ERROR_SIZE]; /* why it is not current, or has failed */
+
+    struct log_replay log;
+    bool (*apply)(struct moment *moment, const struct entry *entry, struct slice command);
+    struct guess guess;
+    bool is_guessing;
+    struct log_fetch fetch;
+};
+
+static inline struct kv *undo_replay_state(const struct undo_replay *replay)
+{
+    return replay->log.moment.state.kv;
+}
+
+/* Replays up to the present, or as far as possible. Returns 0; KV_ERR_NOT_FOUND with history->error
+ * if the start cannot be restored; KV_ERR_MISMATCH for another cluster; or an error of `client`. */
+int undo_replay_run(struct undo_replay *replay, struct history *history,
+                    const struct undo_start *start, struct kvapp_client *client);
+
+/* Applies the cluster's new entries. Returns 0, or an error of client_log_fetch. With `may_skip`,
+ * no write of undo may be in flight. */
+int undo_replay_follow(struct undo_replay *replay, struct kvapp_client *client, bool may_skip);
+
+void undo_replay_done(struct undo_replay *replay);
+
+#endif
