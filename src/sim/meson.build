@@ -3,6 +3,7 @@ sim_lib = static_library(
     'catch_up.c',
     'cluster.c',
     'internals.c',
+    'shape.c',
     'sim.c',
     'archive/archive_client.c',
     'archive/memory_archive.c',
