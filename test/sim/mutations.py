@@ -124,7 +124,8 @@ def hunt(name: str, number: int, seconds: int) -> Catch | None:
         return run_lesson(number, CAUGHT_BY_LESSON[name])
     if name in CAUGHT_BY:
         return run_case(number, *CAUGHT_BY[name])
-    return simulate(number, seconds, ["--pressure", "--nodes", "1"] if name in NEED_PRESSURE else [])
+    pressure = ["--pressure", "--nodes", "1"] if name in NEED_PRESSURE else []
+    return simulate(number, seconds, pressure)
 
 
 def rotation(names: list[str], count: int) -> list[str]:

@@ -105,12 +105,16 @@ PUBLIC = {
 
 # Variables of the whole process: a limit that all who embed the library share. And those of a
 # thread: who waits while its work pauses, or lacks memory, and whose trees take memory.
+# In the simulator, which server's allocations are counted.
 # A tool asks for its S3 credentials only once.
 SHARED_VARIABLES = ("src/io/resolver.c: static _Atomic uint64_t threads",
                     "src/tools/backup/s3/credentials.c: static struct key_cache cache = {}",
                     "src/tools/backup/s3/files.c: static struct piped_files piped = {}",
                     "src/base/memory.c: static _Thread_local struct memory_reserve *reserve_in_use",
                     "src/base/memory.c: static _Thread_local uint64_t *counter_in_use",
+                    "src/base/memory.c: static _Thread_local struct memory_observer "
+                    "*observer_in_use",
+                    "src/sim/memory/heap.c: static _Thread_local struct heap_ledger *ledger_in_use",
                     "src/state/tree/tree_memory.c: static _Thread_local uint64_t *counter_in_use",
                     "src/io/crash/guard.c: static _Thread_local struct io_guard *guard_in_use",
                     "src/base/pause.c: _Thread_local struct pausing pausing = {}")

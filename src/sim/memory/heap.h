@@ -17,7 +17,7 @@ struct heap_count {
     uint64_t peak;
     uint64_t ceiling;
     uint32_t largest[HEAP_LARGEST_BLOCKS]; /* the block sizes when it was first exceeded */
-    uint32_t generation; /* Blocks of earlier processes no longer count. */
+    uint32_t generation;                   /* Blocks of earlier processes no longer count. */
 };
 
 /* One thread can have one ledger at a time. */

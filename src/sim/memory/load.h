@@ -36,16 +36,19 @@ extern const size_t load_kind_count;
 __attribute__((format(printf, 2, 3))) void load_line(struct load *load, const char *format, ...);
 
 /* These write the next strings: with one SET each, with one MSET, and in a transaction. */
-load_fn load_sets, load_mset, load_transaction_of_sets;
+void load_sets(struct load *load, size_t size);
+void load_mset(struct load *load, size_t size);
+void load_transaction_of_sets(struct load *load, size_t size);
 
 /* Stores one value that is the argument of a script. */
-load_fn load_script_argument;
+void load_script_argument(struct load *load, size_t size);
 
 /* These append to the list `events`, and to the set `seen`. */
-load_fn load_push, load_add;
+void load_push(struct load *load, size_t size);
+void load_add(struct load *load, size_t size);
 
 /* A script that holds `size` bytes in Lua, and writes nothing. */
-load_fn load_script_holding;
+void load_script_holding(struct load *load, size_t size);
 
 /* Deletes all keys but the strings. */
 void load_delete_large_keys(struct load *load);
