@@ -28,6 +28,7 @@ enum {
     OVERSHOOT_PARTS = 8,    /* of the ceiling, by which scratch memory lets the state exceed it */
     FREED_NODES = 64,       /* garbage nodes freed between two pause points */
     FREED_WORK = 20 * 1000, /* the work of freeing them */
+    GROWTH_PER_FREED_NODE = LIMIT(4096, 64), /* bytes */
 };
 
 /* ---- kinds of commands ---- */
@@ -170,6 +171,8 @@ bool growth_fits(struct store *store, uint64_t weight, struct reply *reply)
 {
     store->may_have_grown = true;
     if (weight <= growth_left(store)) {
+        /* The budget counts deleted trees as free, so they must go as fast as the result grows. */
+        (void)map_lazy_free_step(&store->map, weight / GROWTH_PER_FREED_NODE);
         return true;
     }
     const uint64_t in_use = weight_in_use(store);
