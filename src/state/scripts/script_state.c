@@ -229,7 +229,7 @@ static bool check_message(const struct script_state *state, enum channel_kind ki
         state->upload_size_max > FRAME_SIZE_MAX ? state->upload_size_max : FRAME_SIZE_MAX;
     if (state->messages.size + size > all_max) {
         resp_error(writer,
-                   "ERR the messages of a script are limited to %zu bytes by the free memory: "
+                   "OOM the messages of a script are limited to %zu bytes by the free memory: "
                    "publish fewer or smaller messages",
                    all_max);
     } else if (size > PUBLICATION_SIZE_MAX && state->level < LEVEL_MESSAGE_PARTS &&

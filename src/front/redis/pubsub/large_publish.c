@@ -125,7 +125,7 @@ size_t large_publish_begin(struct client_connection *connection, const struct re
             CHECK(message_parts_add(&large->parts, &first, PUBLISHED_SIZE_MAX));
         } else {
             resp_error(&error,
-                       "ERR the messages of a request or transaction are limited to %zu bytes by "
+                       "OOM the messages of a request or transaction are limited to %zu bytes by "
                        "the free memory: publish fewer or smaller messages, or add memory",
                        size_max);
         }
