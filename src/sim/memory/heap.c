@@ -27,10 +27,10 @@ struct heap_ledger {
 static _Thread_local struct heap_ledger *ledger_in_use;
 
 /* The linker defines these names. */
-/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+/* NOLINTBEGIN(*-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 void __real_free(void *address);
 void __wrap_free(void *address);
-/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+/* NOLINTEND(*-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 /* ---- the table ---- */
 

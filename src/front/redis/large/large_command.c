@@ -112,11 +112,12 @@ struct slice large_command_upload(struct client_connection *connection)
     const struct slice command = redis->sent.command.bytes;
     /* A script learns of full memory when it writes. */
     const bool may_free = script_is_request(command) || !write_needs_space(command);
-    upload_begin(connection, command.size)->newest.may_free = may_free;
+    struct redis_uploads *uploads = upload_begin(connection, command.size);
+    uploads->newest.may_free = may_free;
     /* The batch has two of the request's copies. */
     const size_t promised = (REQUEST_COPIES - 2) * command.size;
-    connection->front->memory->promised += promised - redis->uploads->promised;
-    redis->uploads->promised = promised;
+    connection->front->memory->promised += promised - uploads->promised;
+    uploads->promised = promised;
     wait_for_room(connection);
     return slice_of(NULL, 0);
 }
