@@ -283,6 +283,19 @@ uint64_t peers_response_backlog(const struct peers *peers)
     return size;
 }
 
+/* A full buffer must not drop the append that repeats lost entries. The follower refuses all that
+ * is in the buffer, and the leader would fill it with the same appends again, forever. */
+static bool takes_raft_message(struct outbound *outbound, const struct raft_message *message)
+{
+    const struct raft_append_request *append = &message->append_request;
+    if (message->type != RAFT_APPEND_REQUEST || append->entry_count == 0) {
+        return takes_messages(outbound);
+    }
+    const bool is_repeated = append->prev_index < outbound->appended_index;
+    outbound->appended_index = append->prev_index + append->entry_count;
+    return is_repeated ? outbound->state == OUTBOUND_UP : takes_messages(outbound);
+}
+
 void peers_send(struct kvapp_node *node, const struct raft_message *message)
 {
     struct outbound *outbound = peers_outbound(node->peers, message->to);
@@ -292,7 +305,7 @@ void peers_send(struct kvapp_node *node, const struct raft_message *message)
     if (message->type == RAFT_SNAPSHOT_REQUEST) {
         snapshot_send_start(&node->peers->snapshot_sends[outbound - node->peers->outbounds],
                             message, outbound->state == OUTBOUND_UP);
-    } else if (!takes_messages(outbound)) {
+    } else if (!takes_raft_message(outbound, message)) {
         outbound->failures++;
     } else if (message->type == RAFT_APPEND_REQUEST) {
         append_send(outbound, message);

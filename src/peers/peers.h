@@ -79,6 +79,7 @@ struct outbound {
     struct io_close close;
     struct frame_reader in;
     struct send_buffer out;
+    uint64_t appended_index; /* the last entry of the newest append, even if that was dropped */
 
     /* For metrics. One append with entries is timed at a time. */
     uint64_t failures;    /* broken connections, failed attempts to connect, and dropped messages */
