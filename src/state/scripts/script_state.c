@@ -87,6 +87,7 @@ void script_state_exceed(struct script_state *state, struct slice text)
 {
     if (state->stop == STOP_NONE) {
         state->stop = STOP_LIMIT;
+        state->is_limit_of_memory = false;
         buf_clear(&state->limit_text);
         buf_append_slice(&state->limit_text, text);
     }
@@ -105,7 +106,8 @@ void script_state_put_stop(const struct script_state *state, size_t memory_max,
             "ERR %s: it took more than %u ms. Do less in one script, or raise --script-time-limit",
             stopped, state->time.limit_ms);
     } else if (state->stop == STOP_LIMIT) {
-        resp_error(writer, "ERR %s: %.*s", stopped, SLICE_ARGS(state->limit_text));
+        resp_error(writer, "%s %s: %.*s", state->is_limit_of_memory ? "OOM" : "ERR", stopped,
+                   SLICE_ARGS(state->limit_text));
     } else {
         resp_error(writer,
                    "OOM %s: it needs more than the %zu MiB of memory that the leader has free. Use "
@@ -118,8 +120,13 @@ void script_state_put_stop(const struct script_state *state, size_t memory_max,
 static void stop_with_error(struct script_state *state, const struct resp_writer *writer,
                             size_t begin)
 {
-    const size_t from = begin + strlen("-ERR ");
-    script_state_exceed(state, slice_of(writer->out->data + from, writer->out->size - from - 2));
+    static const char oom[] = "-OOM ";
+    const size_t from = begin + strlen(oom);
+    if (state->stop == STOP_NONE) {
+        script_state_exceed(state,
+                            slice_of(writer->out->data + from, writer->out->size - from - 2));
+        state->is_limit_of_memory = memcmp(writer->out->data + begin, oom, strlen(oom)) == 0;
+    }
 }
 
 /* Stops the script because the fork has refused its command. */

@@ -67,8 +67,9 @@ struct script_state {
     bool has_ended; /* Only its changes remain to be logged, so it cannot be killed. */
     enum script_stop stop;
     struct buf limit_text;
-    struct slice running; /* the request of the script that runs (script.h); empty: none */
-    uint64_t begun_us;    /* when it began */
+    bool is_limit_of_memory; /* Its error begins with OOM. */
+    struct slice running;    /* the request of the script that runs (script.h); empty: none */
+    uint64_t begun_us;       /* when it began */
     uint64_t (*clock_us)(const struct script_state *state); /* measures calls; NULL: nobody does */
     /* Hears of each request that the script may make, with the database that it uses then; NULL:
      * nobody wants to know. */
