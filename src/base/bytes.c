@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 enum { TEXT_GUESS = 256 }; /* bytes reserved for a text; a longer one is formatted twice */
 enum { DOUBLED_SIZE_MAX = 2 * 1024 * 1024 };
@@ -64,6 +65,17 @@ bool slice_next_word(const char **text, struct slice *ret_word)
     *text = begin + size;
     *ret_word = slice_of(begin, size);
     return size > 0;
+}
+
+bool slice_is_one_of(struct slice bytes, const char *words)
+{
+    for (struct slice word; slice_next_word(&words, &word);) {
+        if (word.size == bytes.size &&
+            strncasecmp((const char *)word.data, (const char *)bytes.data, word.size) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool slice_has_prefix(struct slice bytes, struct slice prefix)

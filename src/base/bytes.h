@@ -59,6 +59,9 @@ bool slice_has_prefix(struct slice bytes, struct slice prefix);
 /* Takes the next word from a text in which blanks separate words. Returns false at the end. */
 bool slice_next_word(const char **text, struct slice *ret_word);
 
+/* Whether the bytes are one of the words of such a text. Upper and lower case are equal. */
+bool slice_is_one_of(struct slice bytes, const char *words);
+
 /* The position of the first byte that is not zero; bytes.size when all are. */
 size_t slice_first_nonzero(struct slice bytes);
 

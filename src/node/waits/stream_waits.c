@@ -265,7 +265,7 @@ static void on_read(struct caller *caller, const struct request *request,
     }
     /* As in Redis, a waiting client ignores keys with values of other types. */
     const bool is_nothing =
-        reply_is_null(&result->reply) || (wait->found_nothing && waits_is_error(&result->reply));
+        reply_is_null(&result->reply) || (wait->found_nothing && reply_is_error(&result->reply));
     if (result->reply.status != 0) {
         read_failed(node, wait, request, result->reply.status);
     } else if (wait->state == STREAM_ENDS) {
@@ -408,7 +408,7 @@ static bool read_key(struct kvapp_node *node, struct stream_wait *wait, size_t p
         result = starved_reads_error(node, room, sentence, sizeof sentence);
     }
     const bool has_answer = result.is_out_of_memory ||
-                            (!reply_is_null(&result.reply) && !waits_is_error(&result.reply));
+                            (!reply_is_null(&result.reply) && !reply_is_error(&result.reply));
     if (has_answer) {
         node->waits.streams.turn_size += result.reply.data.size;
         request_note(&wait->request, STEP_OFFERED, node->config.id);

@@ -277,7 +277,7 @@ static void take_answer(struct kvapp_node *node, struct own_wait *wait, const st
     /* A client that has waited goes on until there is room. */
     const bool is_full = reply->status == KV_ERR_FULL && wait->found_nothing && !wait->is_final;
     if (wait->refusal.size > 0 &&
-        (is_unlogged || is_full || reply_is_null(reply) || waits_is_error(reply))) {
+        (is_unlogged || is_full || reply_is_null(reply) || reply_is_error(reply))) {
         own_wait_finish_with_error(node, wait, buf_slice(&wait->refusal));
     } else if (is_unlogged || is_full) {
         send_again(node, wait);
@@ -287,7 +287,7 @@ static void take_answer(struct kvapp_node *node, struct own_wait *wait, const st
         } else {
             queue(node, wait, reply->revision);
         }
-    } else if (wait->found_nothing && waits_is_error(reply)) {
+    } else if (wait->found_nothing && reply_is_error(reply)) {
         take_error(node, wait, result);
     } else {
         wait->is_queued = wait->is_queued && (reply->status != 0 || wait->is_final);

@@ -519,7 +519,7 @@ void wait_queue_applied(struct kvapp_node *node, uint64_t id, uint64_t index,
     }
     if (wait != NULL && is_served) {
         /* After an error the element is still there, and its writer waits for the next client. */
-        const bool has_taken = reply->status == 0 && !waits_is_error(reply);
+        const bool has_taken = reply->status == 0 && !reply_is_error(reply);
         wait->cause = has_taken ? NO_CAUSE : wait->cause;
         queued_wait_remove(&node->waits.queue, wait);
     } else if (wait != NULL) {

@@ -91,11 +91,6 @@ struct result waits_nothing(const struct kv *kv)
         .reply = {.revision = kv_revision(kv), .data = slice_of(&null_array, 1)}};
 }
 
-bool waits_is_error(const struct reply *reply)
-{
-    return reply->status == 0 && reply->data.size > 0 && reply->data.data[0] == VALUE_ERROR;
-}
-
 /* ---- beginning and giving up ---- */
 
 /* Returns the command with the number of the wait, by which the leader recognises it. */
@@ -255,7 +250,7 @@ uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct rep
     }
     wait_queue_applied(node, id, index, reply);
     struct own_wait *wait = own_wait_find(&node->waits, id);
-    if (wait != NULL && waits_is_error(reply)) {
+    if (wait != NULL && reply_is_error(reply)) {
         own_wait_refused(node, wait);
     }
     if (MUTATION(take_unasked) && wait != NULL && wait->state == WAIT_QUEUED &&

@@ -80,7 +80,4 @@ void waits_stop(struct kvapp_node *node);
 /* Returns the null that a client gets when its time is up. */
 struct result waits_nothing(const struct kv *kv);
 
-/* Whether a command has answered with an error, such as WRONGTYPE. */
-bool waits_is_error(const struct reply *reply);
-
 #endif

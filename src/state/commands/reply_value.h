@@ -157,6 +157,12 @@ static inline bool reply_value_next(struct reader *reader, struct reply_value *r
     return !reader->failed && (unsigned)result.kind < VALUE_KINDS;
 }
 
+/* Whether a call has replied with an error, such as WRONGTYPE. */
+static inline bool reply_is_error(const struct reply *reply)
+{
+    return reply->status == 0 && reply->data.size > 0 && reply->data.data[0] == VALUE_ERROR;
+}
+
 /* Whether a call has succeeded with a null, as a blocking command does that has found nothing. */
 static inline bool reply_is_null(const struct reply *reply)
 {

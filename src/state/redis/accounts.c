@@ -109,10 +109,7 @@ static void read_user(struct accounts *accounts, struct slice name)
 
 static void release(const struct items *frozen)
 {
-    struct elements_garbage garbage = {0};
-    size_t nodes = SIZE_MAX;
-    elements_drop(frozen->elements.root, &garbage);
-    (void)elements_free_step(&garbage, &nodes);
+    elements_release(frozen->elements.root);
 }
 
 static void read_changed_users(struct accounts *accounts, const struct map *map)

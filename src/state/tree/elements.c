@@ -520,3 +520,11 @@ bool elements_free_step(struct elements_garbage *garbage, size_t *nodes)
     *garbage = (struct elements_garbage){0};
     return true;
 }
+
+void elements_release(struct elements_node *root)
+{
+    struct elements_garbage garbage = {0};
+    size_t nodes = SIZE_MAX;
+    elements_drop(root, &garbage);
+    (void)elements_free_step(&garbage, &nodes);
+}

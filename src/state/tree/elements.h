@@ -250,6 +250,9 @@ void elements_drop_before(const struct elements_place *place, struct elements_ga
 /* Frees up to `*nodes` nodes and subtracts their number. Returns true when nothing is left. */
 bool elements_free_step(struct elements_garbage *garbage, size_t *nodes);
 
+/* Like elements_drop, but frees the nodes immediately. */
+void elements_release(struct elements_node *root);
+
 /* Asserts every invariant. Visits all elements. */
 void elements_check(const struct elements *elements);
 

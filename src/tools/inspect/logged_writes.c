@@ -263,17 +263,6 @@ void logged_write_describe(const struct logged_write *write, struct buf *out)
 
 /* ---- matching ---- */
 
-static bool names_have(const char *names, struct slice wanted)
-{
-    for (struct slice name; slice_next_word(&names, &name);) {
-        if (name.size == wanted.size &&
-            strncasecmp((const char *)name.data, (const char *)wanted.data, name.size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The name of a command finds only that command. Any other word is a part of names. */
 static bool name_matches(const char *wanted, const char *name, const char *other_names)
 {
@@ -282,7 +271,7 @@ static bool name_matches(const char *wanted, const char *name, const char *other
     text_copy(typed, sizeof typed, slice_of_string(name));
     const size_t first_size = strcspn(typed, "|.");
     typed[first_size] = typed[first_size] == '\0' ? '\0' : ' '; /* as in "acl setuser" */
-    return slice_is_word(word, name) || names_have(other_names, word) ||
+    return slice_is_word(word, name) || slice_is_one_of(word, other_names) ||
            (word.size == first_size && strncasecmp(wanted, name, first_size) == 0) ||
            (strcasestr(typed, wanted) != NULL && command_row_named(word) == NULL);
 }
@@ -340,7 +329,8 @@ static bool keys_match(const struct write_filter *filter, const struct command *
 bool write_filter_takes_etcd(const struct write_filter *filter, bool is_put, bool is_in_txn)
 {
     const char *wanted = filter->command;
-    return wanted == NULL || (is_in_txn && names_have(etcd_txn_names, slice_of_string(wanted))) ||
+    return wanted == NULL ||
+           (is_in_txn && slice_is_one_of(slice_of_string(wanted), etcd_txn_names)) ||
            name_matches(wanted, is_put ? "etcd.put" : "etcd.del",
                         is_put ? etcd_put_names : etcd_delete_names);
 }
@@ -398,8 +388,8 @@ bool logged_write_matches(const struct logged_write *write, const struct write_f
 bool logged_write_deletes(const struct logged_write *write)
 {
     return write->command->operation == OPERATION_CLEAR ||
-           names_have("acl|deluser function|delete function|flush",
-                      slice_of_string(logged_write_name(write))) ||
+           slice_is_one_of(slice_of_string(logged_write_name(write)),
+                           "acl|deluser function|delete function|flush") ||
            (write->command->operation != OPERATION_JOIN &&
             logged_write_matches(write, &(struct write_filter){.command = "del"}));
 }

@@ -7,8 +7,6 @@
 #include "state/values/sorted_set.h"
 #include "state/values/stream.h"
 
-#include <strings.h>
-
 enum action {
     ACTION_UNKNOWN,
     ACTION_REPLACE, /* the keys that it changes */
@@ -66,17 +64,6 @@ struct merging {
 
 /* ---- commands ---- */
 
-static bool is_one_of(struct slice name, const char *names)
-{
-    for (struct slice word; slice_next_word(&names, &word);) {
-        if (word.size == name.size &&
-            strncasecmp((const char *)word.data, (const char *)name.data, name.size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* The key has place 0. */
 static struct slice argument_at(const struct command *command, size_t place)
 {
@@ -90,10 +77,10 @@ static struct slice argument_at(const struct command *command, size_t place)
 static bool zadd_uses_scores(const struct command *command)
 {
     size_t place = 1;
-    while (is_one_of(argument_at(command, place), "nx xx ch")) {
+    while (slice_is_one_of(argument_at(command, place), "nx xx ch")) {
         place++;
     }
-    return is_one_of(argument_at(command, place), "gt lt incr");
+    return slice_is_one_of(argument_at(command, place), "gt lt incr");
 }
 
 static enum action action_of(const struct command *command)
@@ -101,14 +88,14 @@ static enum action action_of(const struct command *command)
     const struct command_row *row = command_row(command);
     CHECK(row != NULL);
     const struct slice name = slice_of_string(row->name);
-    if (is_one_of(name, "zadd") && zadd_uses_scores(command)) {
+    if (slice_is_one_of(name, "zadd") && zadd_uses_scores(command)) {
         return ACTION_COUNT;
     }
     if (row->number == LOAD_NUMBER && load_is_continuation(reader_of(command->arguments))) {
         return ACTION_UNKNOWN;
     }
     for (enum action action = ACTION_UNKNOWN + 1; action < ACTIONS; action++) {
-        if (is_one_of(name, action_names[action])) {
+        if (slice_is_one_of(name, action_names[action])) {
             return action;
         }
     }

@@ -181,10 +181,7 @@ static struct value_counts count_values(const struct collection *list)
 
 static void value_counts_done(struct value_counts *values)
 {
-    struct elements_garbage garbage = {0};
-    size_t nodes = SIZE_MAX;
-    elements_drop(values->counts.root, &garbage);
-    (void)elements_free_step(&garbage, &nodes);
+    elements_release(values->counts.root);
     buf_done(&values->scratch);
 }
 

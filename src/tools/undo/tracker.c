@@ -266,8 +266,7 @@ static void add_later(struct tracker *tracker, const struct later_write *write, 
 
 static bool has_failed(const struct command *command, const struct reply *reply)
 {
-    return reply->status != 0 || (command_is_call(command->operation) && reply->data.size > 0 &&
-                                  reply->data.data[0] == VALUE_ERROR);
+    return reply->status != 0 || (command_is_call(command->operation) && reply_is_error(reply));
 }
 
 static void add_all_later(struct tracker *tracker, const struct command *command,

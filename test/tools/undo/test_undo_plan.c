@@ -162,12 +162,7 @@ static bool has_facts(const struct facts *facts, uint64_t key)
 
 static bool is_one_of(const char *name, const char *names)
 {
-    for (struct slice word; slice_next_word(&names, &word);) {
-        if (slice_is_word(word, name)) {
-            return true;
-        }
-    }
-    return false;
+    return slice_is_one_of(text(name), names);
 }
 
 static void expect_change(struct model *model, struct fact before, struct fact after)

@@ -6,10 +6,7 @@
 
 void etcd_users_done(struct front *front)
 {
-    struct elements_garbage garbage = {0};
-    size_t nodes = SIZE_MAX;
-    elements_drop(front->etcd->users.elements.root, &garbage);
-    (void)elements_free_step(&garbage, &nodes);
+    elements_release(front->etcd->users.elements.root);
 }
 
 const struct items *etcd_users(struct front *front)

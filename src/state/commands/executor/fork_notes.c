@@ -76,20 +76,10 @@ static const char removals[] =
 
 bool fork_is_removal(const struct command *command, const struct reply *reply)
 {
-    const bool is_error = command_is_call(command->operation) && reply->data.size > 0 &&
-                          reply->data.data[0] == VALUE_ERROR;
-    if (!command_has(command, ROW_WRITES) || is_error ||
-        (reply->status != 0 && reply->status != KV_ERR_NOT_FOUND)) {
-        return false;
-    }
-    const struct slice name = slice_of_string(command_name(command));
-    const char *rest = removals;
-    for (struct slice word; slice_next_word(&rest, &word);) {
-        if (slice_equal(word, name)) {
-            return true;
-        }
-    }
-    return false;
+    const bool has_failed = (reply->status != 0 && reply->status != KV_ERR_NOT_FOUND) ||
+                            (command_is_call(command->operation) && reply_is_error(reply));
+    return command_has(command, ROW_WRITES) && !has_failed &&
+           slice_is_one_of(slice_of_string(command_name(command)), removals);
 }
 
 void fork_note_change(struct store *store, const struct fork_mark *before, struct slice command,
