@@ -59,7 +59,7 @@ void memory_count(uint64_t *counter);
 /* Adds to the counter of memory_count, for libraries that call malloc directly. */
 void memory_add_to_count(size_t size);
 
-/* Hears of each block that this thread allocates or resizes here. Size 0: the block is gone. */
+/* Is called for each block that these functions allocate or resize. Size 0: it is released. */
 struct memory_observer {
     void (*on_block)(struct memory_observer *observer, void *address, size_t size);
 };

@@ -9,7 +9,7 @@
 enum {
     HELD_MIN = 1024 * 1024,
     TYPICAL_SIZE_MIN = 1024,
-    /* Of the holes, for writes in the meantime and for what does not fit exactly. */
+    /* A fifth of the holes stays free, for concurrent writes and for blocks that fit badly. */
     SPARE_PARTS = 5,
 };
 enum { ATTEMPTS_MAX = 64 /* for one allocation, so that a step of the caller stays short */ };

@@ -27,8 +27,8 @@ struct relocation {
     bool moves_values; /* for the caller: it is worth visiting every value, not only tree nodes */
     uint64_t moved;    /* bytes so far */
 
-    /* Until the line is drawn, it notes an address after each `sample_step` bytes. */
-    uint64_t sample_step; /* 0: it does not */
+    /* Until the line is drawn, relocation_move samples one address per `sample_step` bytes. */
+    uint64_t sample_step; /* 0: no sampling */
     uint64_t seen;
     uint64_t sampled_sizes; /* the sum of the sizes of the sampled allocations */
     size_t sample_count;

@@ -332,8 +332,7 @@ static void check_archive(struct kvapp_node *node, struct health *health)
     if (damage.size > 0) {
         add(health, HEALTH_ARCHIVE_DAMAGED, node->config.id,
             "the log archive is damaged: %.*s. The archiver takes a new backup. `kvapp verify` "
-            "lists "
-            "the damage and what can still be restored",
+            "lists the damage and what can still be restored",
             SLICE_ARGS(damage));
     }
 }

@@ -283,8 +283,8 @@ uint64_t peers_response_backlog(const struct peers *peers)
     return size;
 }
 
-/* A full buffer must not drop the append that repeats lost entries. The follower refuses all that
- * is in the buffer, and the leader would fill it with the same appends again, forever. */
+/* A retransmission is sent even if the send buffer is full. Otherwise the follower would reject
+ * every buffered append, and the leader would resend the same ones forever. */
 static bool takes_raft_message(struct outbound *outbound, const struct raft_message *message)
 {
     const struct raft_append_request *append = &message->append_request;

@@ -62,8 +62,8 @@ void memory_judge_pressure(struct memory_account *memory)
         memory->free = least(memory->free, memory->system.limits[i].available);
     }
     memory->kept = least(memory_reserve_of(memory->limit) / 2, KEPT_MAX);
-    /* Buffers grow by doubling, and the kernel does not see their untouched pages. Those of an
-     * accepted large request no longer grow. */
+    /* The kernel does not count the unused capacity of buffers, so leave room for it. The buffers
+     * of an accepted large request no longer grow, and are left out. */
     const uint64_t growing = minus(buffers, memory->promised / (REQUEST_COPIES - 2) * 2);
     const int64_t spare = (int64_t)memory->free - (int64_t)(memory->kept + growing / 2);
     const int64_t guaranteed = CLIENT_MEMORY_MIN - (int64_t)buffers;

@@ -28,7 +28,7 @@ enum {
     /* A large request is in its batch as text and as commands, in the state as an upload, in the
      * command that joins the upload, and finally in its keys. */
     REQUEST_COPIES = 5,
-    /* Of an empty cache, for one request. With its copies, it evicts less than two thirds. */
+    /* One request may take an eighth of a cache, so its copies evict less than two thirds. */
     CACHED_REQUEST_PARTS = 8,
     REPLY_ROOM_MIN = 1280 * 1024, /* Without memory pressure, every single value fits. */
     LARGE_REPLY_SIZE = 32 * 1024, /* see memory_note_large_reply */
@@ -111,7 +111,7 @@ struct memory_account {
     uint64_t demand_us;      /* when it lapses, unless that request asks again */
     uint64_t promised;       /* what accepted large requests will still allocate */
     uint64_t large_until_us; /* a second after the last large request or script */
-    uint64_t freed;          /* by those since the last trim */
+    uint64_t freed;          /* bytes that large requests have freed since the last trim */
     uint64_t trimmed_us;     /* when the heap was last trimmed, */
     uint64_t trim_took_us;   /* how long that took, */
     uint64_t unused_min;     /* and the least unused memory since then */

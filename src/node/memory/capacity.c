@@ -265,7 +265,8 @@ static struct peer_memory with_disk(struct peer_memory report, const struct smal
     return report;
 }
 
-/* Other members see only the uploads of a large request. A new `max` needs one plain reading. */
+/* Whether a large request is in progress. Other members recognize one by its uploads. After `max`
+ * has changed, this returns false until `overhead` has been measured once. */
 static bool has_large_request(struct memory_account *memory)
 {
     const struct map *map = kv_map(memory->node->machine.kv);

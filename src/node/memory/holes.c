@@ -91,7 +91,7 @@ bool memory_should_trim(struct memory_account *memory, uint64_t now_us)
         return false;
     }
     if (!is_large && gain - memory->unused_min >= used / 4) {
-        return true; /* The same for a command that has undone much, which nobody reports. */
+        return true; /* A large rollback frees memory without calling memory_note_freed. */
     }
     /* The pause is a multiple of the last trim's duration, which bounds the share of CPU time. */
     const bool is_promising = is_urgent || gain - memory->unused_min >= used / 32;

@@ -267,7 +267,8 @@ static bool needs_reserve(const struct memory_account *account, struct slice wri
 bool memory_rejects_large_write(const struct memory_account *account, const struct request *request,
                                 struct slice write)
 {
-    /* The command that grows so much also has a temporary copy of what it adds. */
+    /* For a JOIN, bitop_growth returns the growth that the sender has estimated. Add half of that
+     * for the command's temporary copy of the new data. */
     const uint64_t size = memory_joined_size(write);
     const uint64_t joined = size == 0 ? 0 : size + bitop_growth(NULL, write) / 2 * 3;
     if (joined <= memory_system_room(account) && !needs_reserve(account, write)) {

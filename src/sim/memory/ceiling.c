@@ -88,8 +88,8 @@ static void fail(const struct ceiling *ceiling, const struct server *server)
         buf_print(&sizes, " %" PRIu32, count->largest[i] / 1024);
     }
     simulation_fail(ceiling->simulation, "ceiling",
-                    "%s has allocated %" PRIu64 " KiB of %" PRIu64 "; its trees use %" PRIu64
-                    ", and its largest blocks%.*s",
+                    "%s has allocated %" PRIu64 " KiB, above its ceiling of %" PRIu64
+                    " KiB; data: %" PRIu64 " KiB; largest blocks in KiB:%.*s",
                     server->name, count->peak / 1024, count->ceiling / 1024,
                     server->node->memory.trees / 1024, SLICE_ARGS(buf_slice(&sizes)));
     buf_done(&sizes);

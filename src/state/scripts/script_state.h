@@ -67,7 +67,7 @@ struct script_state {
     bool has_ended; /* Only its changes remain to be logged, so it cannot be killed. */
     enum script_stop stop;
     struct buf limit_text;
-    bool is_limit_of_memory; /* Its error begins with OOM. */
+    bool is_limit_of_memory; /* The error for `limit_text` begins with OOM, not ERR. */
     struct slice running;    /* the request of the script that runs (script.h); empty: none */
     uint64_t begun_us;       /* when it began */
     uint64_t (*clock_us)(const struct script_state *state); /* measures calls; NULL: nobody does */

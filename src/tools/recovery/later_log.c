@@ -136,8 +136,7 @@ static void report(struct history *history, const char *name)
     const bool is_newest = position + 1 == history->range_count;
     if (range->ends_at_gap || (!is_newest && range[1].cluster_id == range->cluster_id)) {
         printf("\nThe archive continues after a gap at revision %" PRIu64
-               ". To see what else `kvapp "
-               "rewind` can restore:",
+               ". To see what else `kvapp rewind` can restore:",
                range->last.index + 1);
         print_command("inspect", history->name);
         printf("\n");

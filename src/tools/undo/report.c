@@ -225,7 +225,7 @@ void report_blind_spots(const struct undo_replay *replay)
     }
     if (replay->skipped_first != 0) {
         printf("Warning: the log no longer has all of the revisions %" PRIu64 " to %" PRIu64 ".\n"
-               "Newer values are still kept, but what was removed only then may be restored.\n",
+               "Newer values are still kept, but data removed in those revisions may come back.\n",
                replay->skipped_first, replay->skipped_last);
     }
     if (!replay->is_current) {

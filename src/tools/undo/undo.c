@@ -61,7 +61,7 @@ static int replay(struct undo *undo, struct history *history)
                                  is_default ? "; specify the servers with --cluster" : "");
 }
 
-/* ---- slips ---- */
+/* ---- checking what the user has selected ---- */
 
 static bool has_keys(const struct undo *undo, const struct mistake *mistake)
 {
@@ -194,7 +194,7 @@ static int restore(struct undo *undo, struct tally *tally)
         kept_history_remove(&undo->kept);
     } else if (undo->kept.path[0] != '\0') {
         (void)fprintf(stderr,
-                      "\n%s keeps the history for the next run. Delete it if there is none.\n",
+                      "\n%s has a copy of the history. Delete it unless you run undo again.\n",
                       undo->kept.path);
     }
     return exit_status;

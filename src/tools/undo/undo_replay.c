@@ -168,7 +168,7 @@ static void begin_tracking(struct undo_replay *replay, const struct history *his
     replay->guess.mistake = &request->mistake;
     replay->guess.moment = kv_map(replay->moment);
     replay->guess.prefers_deletions = request->target.kind == MOMENT_TIME;
-    /* Whoever names both revisions has asked for the values of the first. */
+    /* With a restore revision and --mistake, keys get their values at that revision. */
     if (request->target.kind != MOMENT_TIME && options_given(request->options, OPTION_MISTAKE) &&
         !request->merges) {
         replay->tracker->moment = kv_map(replay->moment);

@@ -114,7 +114,7 @@ struct slice large_command_upload(struct client_connection *connection)
     const bool may_free = script_is_request(command) || !write_needs_space(command);
     struct redis_uploads *uploads = upload_begin(connection, command.size);
     uploads->newest.may_free = may_free;
-    /* The batch has two of the request's copies. */
+    /* Two of the request's copies already exist, in the batch. */
     const size_t promised = (REQUEST_COPIES - 2) * command.size;
     connection->front->memory->promised += promised - uploads->promised;
     uploads->promised = promised;

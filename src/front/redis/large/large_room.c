@@ -18,7 +18,7 @@ enum {
      * reply. All arguments of a request may take half of the free memory. */
     ARGUMENT_COST = 2 * 128,
     ARGUMENTS_MIN = 8192,
-    ARGUMENT_SIZE = 32, /* of a request whose copies take as much as one argument */
+    ARGUMENT_SIZE = 32, /* bytes that each argument counts as, at least */
     /* The leader has six copies of an argument that a script stores. It may also have less free
      * memory than this server, because it caches log entries. */
     SCRIPT_COPIES = 8,

@@ -171,7 +171,7 @@ bool growth_fits(struct store *store, uint64_t weight, struct reply *reply)
 {
     store->may_have_grown = true;
     if (weight <= growth_left(store)) {
-        /* The budget counts deleted trees as free, so they must go as fast as the result grows. */
+        /* The budget counts deleted trees as free memory, so free them as the result grows. */
         (void)map_lazy_free_step(&store->map, weight / GROWTH_PER_FREED_NODE);
         return true;
     }

@@ -68,7 +68,7 @@ void fork_note_cut(const struct store *store)
     }
 }
 
-/* Pops are missing: they name no element, and idle workers poll with them. */
+/* Pops are left out: they name no element, and idle workers poll with them. */
 static const char removals[] =
     "clear delete delete-range expire delex delifeq hdel hexpire hexpireat hgetdel hpexpire "
     "hpexpireat lrem ltrim smove srem xack xackdel xdel xdelex xgroup|delconsumer xgroup|destroy "
