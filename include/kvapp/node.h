@@ -290,6 +290,10 @@ struct kvapp_node_options {
     uint32_t script_time_limit_ms;
     /* The maximum number of log bytes retained until they have been archived [4 GiB]. */
     uint64_t archive_retention;
+    /* "NAME:HASH", with the SHA-256 of a password in hexadecimal. A cluster that has no users yet
+     * gets this user with all permissions, and its `default` user is disabled. The node requires a
+     * login from its start [NULL: none]. */
+    const char *initial_admin;
 };
 
 /* ---- changing options while the node runs ---- */

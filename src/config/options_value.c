@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/fixed_text.h"
 #include "state/commands/admin/settings.h"
+#include "state/commands/admin/users.h"
 
 #include <stdio.h>
 
@@ -95,11 +96,22 @@ static int check_setting(const struct option *option, const char *name, struct s
                      option == &option_table[OPTION_MAXMEMORY] ? ", such as 256mb or 2gb" : "");
 }
 
+static int check_initial_admin(const char *name, struct slice text, char *error, size_t error_size)
+{
+    struct administrator admin;
+    const char *problem = initial_admin_parse(text, &admin);
+    return problem == NULL ? 0
+                           : EXPLAINED(KV_ERR_INVALID, error, error_size, "%s: %s", name, problem);
+}
+
 int option_check(const struct option *option, const char *name, struct slice text,
                  uint64_t *ret_number, char *error, size_t error_size)
 {
     if (option->is_cluster_wide && option->type == OPTION_TEXT) {
         return check_setting(option, name, text, error, error_size);
+    }
+    if (option == &option_table[OPTION_INITIAL_ADMIN]) {
+        return check_initial_admin(name, text, error, error_size);
     }
     if (option->owners != OWNER_RANGE && secret_is_in(text)) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,

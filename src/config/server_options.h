@@ -281,6 +281,13 @@ SERVER_OPTION(REQUIREPASS_FILE, "requirepass-file", OPTION_PATH, "FILE", GROUP_C
     .at_run_time = true,
     .help = "Read --requirepass from the first non-empty line of this file.")
 
+SERVER_OPTION(INITIAL_ADMIN, "initial-admin", OPTION_TEXT, "NAME:HASH", GROUP_SECURITY,
+    FIELD(initial_admin), .is_new = true,
+    .help = "Require a login from the start. A cluster that has no users yet gets this user with "
+            "all permissions, and its default user is disabled. HASH is the SHA-256 of the "
+            "password in hexadecimal. Once the cluster has users, the option changes nothing. Set "
+            "it on all servers, instead of --requirepass.")
+
 SERVER_OPTION(HOLD_FEATURE_LEVEL, "hold-feature-level", OPTION_FLAG, NULL, GROUP_CLUSTER,
     FIELD(hold_feature_level), .at_run_time = true,
     .help = "Refuse requests that need a higher feature level until `kvapp client upgrade "

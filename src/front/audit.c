@@ -192,13 +192,16 @@ static void expect_users(struct client_connection *connection, const struct requ
 {
     const bool has_rules = command_has(command, ROW_HAS_RULES);
     struct reader arguments = reader_of(command->arguments);
-    (void)reader_sized(&arguments);
+    const bool is_subcommand = strchr(command_name(command), '|') != NULL;
+    if (is_subcommand) {
+        (void)reader_sized(&arguments);
+    }
     do {
         struct buf *record = audit_begin(connection, "user");
         audit_text(record, "command", slice_of_string(command_name(command)));
         audit_text(record, "name", reader_sized(&arguments));
         expect(connection, request, place, true, record);
-    } while (!has_rules && arguments.left > 0);
+    } while (is_subcommand && !has_rules && arguments.left > 0);
 }
 
 static void expect_command(struct client_connection *connection, const struct request *request,

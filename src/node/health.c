@@ -6,6 +6,7 @@
 #include "node/interface/migration.h"
 #include "node/node.h"
 #include "node/quarantine/explain.h"
+#include "state/commands/admin/users.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -211,11 +212,19 @@ static void add_no_member(const struct kvapp_node *node, struct health *health)
     }
 }
 
+/* A server with the option initial-admin requires a login even before the state has users. */
+static bool needs_no_login(const struct shared *shared, const struct kv *kv)
+{
+    const struct map *map = kv_map(kv);
+    return kv_needs_no_password(kv) &&
+           (shared->options->initial_admin == NULL || (map != NULL && users_digest(map) != 0));
+}
+
 bool health_is_open(const struct node_tls *tls, const struct state_machine *machine,
                     char ret_text[HEALTH_SENTENCE_SIZE])
 {
     const bool is_plain = tls->mode != KVAPP_TLS_REQUIRE;
-    const bool is_unknown = kv_needs_no_password(machine->kv);
+    const bool is_unknown = needs_no_login(tls->shared, machine->kv);
     if (address_is_loopback(tls->shared->config->client_listen) || (!is_plain && !is_unknown)) {
         return false;
     }

@@ -238,6 +238,7 @@ static bool needs_no_entry(struct kvapp_node *node, const struct request *reques
         return true;
     }
     return quarantine_rejects(&node->quarantine, request, command) ||
+           user_changes_rejects(node, request, command) ||
            disk_full_rejects(node, request, command) ||
            memory_rejects_growth(&node->memory, request, growth_of(node, command, kept_max)) ||
            memory_rejects_large_write(&node->memory, request, command) ||

@@ -78,10 +78,35 @@ void user_changes_stop(struct kvapp_node *node)
     held_replies_release(&node->user_changes.held, UINT64_MAX);
 }
 
-bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest)
+static uint64_t own_digest(const struct kvapp_node *node)
 {
     const struct map *map = kv_map(node->machine.kv);
-    const uint64_t own = map == NULL ? node->user_changes.digest : users_digest(map);
+    return map == NULL ? node->user_changes.digest : users_digest(map);
+}
+
+bool user_changes_rejects(const struct kvapp_node *node, const struct request *request,
+                          struct slice bytes)
+{
+    struct command command;
+    if (!node->user_changes.has_initial_admin || own_digest(node) != 0 ||
+        command_decode(bytes, &command) != 0 || !users_are_changed_by(&command) ||
+        (command_is_call(command.operation) && command.number == INITADMIN_NUMBER)) {
+        return false;
+    }
+    if (level_of(newest_members(node)) >= LEVEL_INITIAL_ADMIN ||
+        node->apply.term != raft_term(node->core.raft)) {
+        request_fail(request, KV_ERR_BUSY, NULL);
+    } else {
+        request_fail(request, KV_ERR_REFUSED,
+                     "users cannot change until the option initial-admin is applied: start all "
+                     "members, and run `kvapp client upgrade finish`");
+    }
+    return true;
+}
+
+bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest)
+{
+    const uint64_t own = own_digest(node);
     /* A new leader may not have applied all that its predecessor has answered. A cluster without
      * users does not wait for that. */
     const bool is_current = own == 0 || node->apply.term == raft_term(node->core.raft);

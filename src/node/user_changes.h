@@ -23,6 +23,7 @@ struct user_changes {
     /* The users_digest by which the fronts check permissions; set by src/server. The leader refuses
      * forwarded requests with KV_ERR_BUSY if its users are newer. */
     const uint64_t *checked;
+    bool has_initial_admin; /* This server has that option; set by src/server. */
     struct held_replies held;
     /* Leader: the newest change that each follower has applied. */
     struct {
@@ -36,6 +37,11 @@ bool user_changes_applied(struct kvapp_node *node, uint64_t index);
 
 /* Takes the UsersApplied of a follower. */
 int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice payload);
+
+/* Leader: rejects a write that would change users before the initial administrator exists. The
+ * option would then never apply, and the cluster would be open. Returns whether it has replied. */
+bool user_changes_rejects(const struct kvapp_node *node, const struct request *request,
+                          struct slice bytes);
 
 /* Sends the replies that need not be held any longer. */
 void user_changes_step(struct kvapp_node *node);

@@ -5,6 +5,7 @@
 #include "front/users/login.h"
 #include "node/node.h"
 #include "server/server.h"
+#include "state/commands/admin/users.h"
 #include "state/commands/call.h"
 #include "state/commands/reply_value.h"
 
@@ -16,10 +17,34 @@ enum {
 
 static bool is_password(size_t id)
 {
-    return cluster_setting_name(id) == setting_password_name;
+    return id < CLUSTER_SETTINGS && cluster_setting_name(id) == setting_password_name;
+}
+
+static const char *name_of(size_t id)
+{
+    return id == CONFIGURED_ADMIN ? "initial-admin" : cluster_setting_name(id);
 }
 
 /* ---- options ---- */
+
+static int check_initial_admin(const struct kvapp_node_options *options, char *error,
+                               size_t error_size)
+{
+    struct administrator admin;
+    const char *problem = initial_admin_parse(slice_of_string(options->initial_admin), &admin);
+    if (problem != NULL) {
+        return EXPLAINED(KV_ERR_INVALID, error, error_size, "--initial-admin: %s", problem);
+    }
+    for (size_t i = 0; i < options->cluster_setting_count; i++) {
+        if (slice_is_word(slice_of_string(options->cluster_settings[i].name),
+                          setting_password_name)) {
+            return EXPLAINED(KV_ERR_INVALID, error, error_size,
+                             "--initial-admin disables the default user, so it cannot be used with "
+                             "--requirepass or --requirepass-file; remove one of them");
+        }
+    }
+    return 0;
+}
 
 int configured_settings_check(const struct kvapp_node_options *options, char *error,
                               size_t error_size)
@@ -34,7 +59,7 @@ int configured_settings_check(const struct kvapp_node_options *options, char *er
             return EXPLAINED(KV_ERR_INVALID, error, error_size, "%.100s: %s", given->name, problem);
         }
     }
-    return 0;
+    return options->initial_admin == NULL ? 0 : check_initial_admin(options, error, error_size);
 }
 
 /* Returns false if the options do not have the setting. */
@@ -81,14 +106,19 @@ void configured_settings_change(struct kvapp_node *node, const struct kvapp_node
 
 static void report(struct kvapp_node *node, size_t id, struct slice reply)
 {
-    const char *name = cluster_setting_name(id);
-    const char *value = is_password(id) ? "..." : node->server->configured.settings[id].value;
+    const char *name = name_of(id);
+    const bool is_secret = is_password(id) || id == CONFIGURED_ADMIN;
+    const char *value = is_secret ? "..." : node->server->configured.settings[id].value;
     struct reader reader = reader_of(reply);
     struct reply_value result = {.kind = VALUE_NULL};
     (void)reply_value_next(&reader, &result);
     if (result.kind == VALUE_ERROR) {
         TRACE(&node->trace, TRACE_ERROR, "the cluster refuses the option %s = \"%s\": %.*s", name,
               value, (int)result.bytes.size, (const char *)result.bytes.data);
+    } else if (id == CONFIGURED_ADMIN && result.integer == 1) {
+        TRACE(&node->trace, TRACE_INFO,
+              "created the administrator %s and disabled the default user (option initial-admin)",
+              node->front->users->accounts.initial_admin.name);
     } else if (result.kind == VALUE_OK || result.integer == CONFIGURE_CHANGED) {
         TRACE(&node->trace, TRACE_INFO, "the option %s = \"%s\" now applies to the whole cluster",
               name, value);
@@ -119,12 +149,22 @@ static void on_done(struct caller *caller, const struct request *request,
     }
 }
 
-void configured_settings_init(struct kvapp_node *node)
+void configured_settings_init(struct kvapp_node *node, const struct kvapp_node_options *options)
 {
     struct configured_settings *all = &node->server->configured;
     all->is_done = true;
     caller_init(&all->caller, node, on_done);
     all->caller.has_many_clients = true;
+    if (options->initial_admin != NULL) {
+        struct administrator admin;
+        CHECK(initial_admin_parse(slice_of_string(options->initial_admin), &admin) == NULL);
+        accounts_set_initial_admin(&node->front->users->accounts, &admin);
+        node->user_changes.has_initial_admin = true;
+        all->settings[CONFIGURED_ADMIN] =
+            (struct configured_setting){.is_given = true, .is_pending = true};
+        all->is_done = false;
+    }
+    configured_settings_change(node, options);
 }
 
 /* Encodes the call with these words, if the cluster's feature level allows it. */
@@ -149,6 +189,11 @@ static bool encode(const struct kvapp_node *node, const char *const *words, size
 
 static bool encode_setting(const struct kvapp_node *node, size_t id, struct buf *out)
 {
+    if (id == CONFIGURED_ADMIN) {
+        const struct administrator *admin = &node->front->users->accounts.initial_admin;
+        const char *const initadmin[] = {"kv.initadmin", admin->name, admin->password};
+        return encode(node, initadmin, 3, out);
+    }
     const char *value = node->server->configured.settings[id].value;
     const char *const configure[] = {"kv.configure", cluster_setting_name(id), value};
     const char *const config[] = {"kv.config", cluster_setting_name(id), value};
@@ -178,7 +223,7 @@ static void warn_of_delay(struct kvapp_node *node, size_t id)
 {
     struct buf command = {0};
     TRACE(&node->trace, TRACE_WARN, "the option %s does not apply to the cluster yet: %s",
-          cluster_setting_name(id),
+          name_of(id),
           encode_setting(node, id, &command)
               ? "the leader does not accept the write; see `kvapp client health`"
           : level_awaited_founder(node) != NULL
@@ -188,9 +233,35 @@ static void warn_of_delay(struct kvapp_node *node, size_t id)
     buf_done(&command);
 }
 
+/* Stops submitting the initial administrator when the cluster has users, and warns once if they
+ * are not what the option asks for. */
+static void compare_initial_admin(struct kvapp_node *node)
+{
+    struct configured_settings *all = &node->server->configured;
+    const struct accounts *accounts = &node->front->users->accounts;
+    const char *name = accounts->initial_admin.name;
+    if (name[0] == '\0' || all->has_compared_admin || accounts->digest == 0) {
+        return;
+    }
+    all->settings[CONFIGURED_ADMIN].is_pending = false;
+    all->has_compared_admin = accounts->is_certain;
+    if (accounts->is_certain && user_is_open(accounts_default(accounts)->user)) {
+        TRACE(&node->trace, TRACE_WARN,
+              "the option initial-admin has no effect, because the cluster already has users, and "
+              "clients need no login: create an administrator, then run `kvapp client acl setuser "
+              "default off`");
+    } else if (accounts->is_certain && accounts_find(accounts, slice_of_string(name)) == NULL) {
+        TRACE(&node->trace, TRACE_WARN,
+              "the option initial-admin does not create the user %s, because the cluster already "
+              "has users",
+              name);
+    }
+}
+
 void configured_settings_step(struct kvapp_node *node)
 {
     struct configured_settings *all = &node->server->configured;
+    compare_initial_admin(node);
     if (all->is_done || node->core.leader == 0 || node->shared.state != NODE_SERVING) {
         return;
     }
@@ -198,7 +269,9 @@ void configured_settings_step(struct kvapp_node *node)
     all->since_ms = all->since_ms == 0 ? now_ms : all->since_ms;
     const bool warns = !all->has_warned && now_ms - all->since_ms >= WARN_MS;
     bool is_pending = false;
-    for (size_t id = 0; id < CLUSTER_SETTINGS; id++) {
+    for (size_t i = 0; i < CONFIGURED_COUNT; i++) {
+        const size_t id =
+            (CONFIGURED_ADMIN + i) % CONFIGURED_COUNT; /* The leader wants it first. */
         const struct configured_setting *setting = &all->settings[id];
         struct buf command = {0};
         if (setting->is_pending && !setting->is_open && now_ms >= setting->retry_ms &&

@@ -10,7 +10,11 @@
  * options, or that of a client. Below feature level 8 the cluster cannot remember this, and the
  * server sends what a client would send. It never raises the feature level.
  *
- * Until the password is applied, this server enforces it by itself (state/redis/accounts.h).
+ * The option `initial-admin` is submitted in the same way, as KV.INITADMIN, until the cluster has
+ * users. The leader accepts no other change of users before it (node/user_changes.h).
+ *
+ * Until the password or the administrator is applied, this server enforces it locally
+ * (state/redis/accounts.h).
  */
 #ifndef SERVER_CONFIGURED_SETTINGS_H
 #define SERVER_CONFIGURED_SETTINGS_H
@@ -19,6 +23,9 @@
 #include "state/commands/admin/settings.h"
 
 struct kvapp_node_options;
+
+/* The ids of the cluster-wide settings are followed by one for the initial administrator. */
+enum { CONFIGURED_ADMIN = CLUSTER_SETTINGS, CONFIGURED_COUNT };
 
 struct configured_setting {
     bool is_given;
@@ -31,11 +38,12 @@ struct configured_setting {
 
 struct configured_settings {
     struct caller caller;
-    struct configured_setting settings[CLUSTER_SETTINGS];
-    bool is_done;      /* Nothing is pending, and this server has applied `revision`. */
-    bool has_settled;  /* Clients no longer wait for the settings. */
-    bool has_warned;   /* of a long delay */
-    uint64_t revision; /* of the newest entry that a request got */
+    struct configured_setting settings[CONFIGURED_COUNT];
+    bool has_compared_admin; /* with the current users of the cluster */
+    bool is_done;            /* Nothing is pending, and this server has applied `revision`. */
+    bool has_settled;        /* Clients no longer wait for the settings. */
+    bool has_warned;         /* of a long delay */
+    uint64_t revision;       /* of the newest entry that a request got */
     uint64_t since_ms; /* since when a leader is known while settings are pending; 0: none is */
 };
 
@@ -43,7 +51,8 @@ struct configured_settings {
 int configured_settings_check(const struct kvapp_node_options *options, char *error,
                               size_t error_size);
 
-void configured_settings_init(struct kvapp_node *node);
+/* Takes options that have passed the check. */
+void configured_settings_init(struct kvapp_node *node, const struct kvapp_node_options *options);
 
 /* Copies the settings of options that have passed the check. */
 void configured_settings_change(struct kvapp_node *node, const struct kvapp_node_options *options);

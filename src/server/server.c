@@ -388,8 +388,7 @@ int node_new_on(struct io *io, const struct kvapp_node_options *options, char *e
         return err;
     }
     init_rooms(node);
-    configured_settings_init(node);
-    configured_settings_change(node, options);
+    configured_settings_init(node, options);
     err = node_tls_change(&node->tls, options, error, error_size);
     if (err == 0) {
         err = bind_ports(node, error, error_size);

@@ -312,12 +312,13 @@ void login_update(struct front *front)
         discover(front);
     }
     const struct user_discovery *discovery = &users->discovery;
-    const bool has_changed = accounts_update(&users->accounts, kv_map(view_keys(front->node)));
+    const struct map *map = kv_map(view_keys(front->node));
     users->accounts.is_certain =
         discovery->is_done ||
-        (discovery->has_same_users && discovery->same_digest == users->accounts.digest);
+        (discovery->has_same_users && discovery->same_digest == users_digest(map));
     users->accounts.is_known =
         users->accounts.is_certain || view_freshness(front->node).is_replayed;
+    const bool has_changed = accounts_update(&users->accounts, map);
     /* Until the users are certain, a deferred login may be waiting for any of them. */
     if ((has_changed && !was_certain) || was_certain != users->accounts.is_certain ||
         was_known != users->accounts.is_known) {

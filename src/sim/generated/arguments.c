@@ -299,6 +299,8 @@ static const struct rule {
     {"parameter", .put = put_parameter},
     {"value", "kv.config", .words = "stream0 stream3 changes 3 40 allkeys-lru volatile-ttl"},
     {"value", "kv.configure", .words = "stream0 changes 3 40 allkeys-lru"},
+    {"hash", "kv.initadmin",
+     .words = "#8c6976e5b5410415bde908bd4dee15dfb167a9c873fc4bb8a81f6f2ab448a918"},
     {"classes", .words = "0 3 4095 KEA"},
     {"rule", .words = "on off nopass allkeys ~a* %R~b &c +@all -@write +get (~x) reset"},
 

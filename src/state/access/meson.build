@@ -1,4 +1,5 @@
 access_sources = files(
+    'administrator.c',
     'check.c',
     'command_set.c',
     'describe.c',

@@ -6,6 +6,7 @@
 #include "state/redis/command_table.h"
 #include "state/tree/elements_diff.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- one account ---- */
@@ -20,10 +21,10 @@ static struct account *account_new(const struct accounts *accounts,
     account->name = memory_new(stored->name.size + 1, 1);
     memcpy(account->name, stored->name.data, stored->name.size);
     account->user = user_from_text(stored->rules);
-    if (accounts->interim_password[0] != '\0' && strcmp(account->name, user_default_name) == 0 &&
+    const char *interim = accounts->disables_default ? "off" : accounts->interim_password;
+    if (interim[0] != '\0' && strcmp(account->name, user_default_name) == 0 &&
         user_is_open(account->user)) {
-        CHECK(user_apply(account->user, slice_of_string(accounts->interim_password), NULL) ==
-              ACCESS_OK);
+        CHECK(user_apply(account->user, slice_of_string(interim), NULL) == ACCESS_OK);
     }
     user_compile(account->user, commands);
     account->is_unlimited = user_may_do_everything(account->user, commands);
@@ -78,15 +79,33 @@ struct account *accounts_default(const struct accounts *accounts)
     return accounts_find(accounts, slice_of_string(user_default_name));
 }
 
+enum { INITIAL_RULES_SIZE = PASSWORD_HASH_SIZE + 32 };
+
+/* Finds a stored user, or the initial administrator, whose rules are written to `room`. */
+static bool find_user(const struct accounts *accounts, struct slice name,
+                      char room[INITIAL_RULES_SIZE], struct stored_user *ret_user)
+{
+    const struct administrator *admin = &accounts->initial_admin;
+    if (items_count(&accounts->stored) > 0 || !slice_equal(name, slice_of_string(admin->name))) {
+        return user_find(&accounts->stored, name, ret_user);
+    }
+    (void)snprintf(room, INITIAL_RULES_SIZE, "on %s ~* &* +@all", admin->password);
+    *ret_user = (struct stored_user){.name = name, .rules = slice_of_string(room)};
+    return true;
+}
+
 /* Adds, replaces or removes the account with this name, according to accounts->stored. */
 static void read_user(struct accounts *accounts, struct slice name)
 {
     struct stored_user stored;
+    char room[INITIAL_RULES_SIZE];
     struct account *before = accounts_find(accounts, name);
-    const bool exists = user_find(&accounts->stored, name, &stored);
+    const bool exists = find_user(accounts, name, room, &stored);
     const size_t place = place_of(accounts, name);
+    if (before == NULL && !exists) {
+        return;
+    }
     if (before == NULL) {
-        CHECK(exists);
         accounts->all =
             memory_grow(accounts->all, (accounts->count + 1) * sizeof(struct account *));
         memmove(accounts->all + place + 1, accounts->all + place,
@@ -123,6 +142,9 @@ static void read_changed_users(struct accounts *accounts, const struct map *map)
                   diff.after.has_element ? diff.after.element.key : diff.before.element.key);
     }
     release(&before);
+    if (accounts->initial_admin.name[0] != '\0') {
+        read_user(accounts, slice_of_string(accounts->initial_admin.name));
+    }
 }
 
 void accounts_init(struct accounts *accounts, const struct redis_index *index)
@@ -149,6 +171,10 @@ void accounts_done(struct accounts *accounts)
 bool accounts_update(struct accounts *accounts, const struct map *map)
 {
     const uint64_t digest = users_digest(map);
+    const bool disables_default =
+        accounts->initial_admin.name[0] != '\0' && (digest == 0 || !accounts->is_known);
+    accounts->is_stale |= disables_default != accounts->disables_default;
+    accounts->disables_default = disables_default;
     if (digest == accounts->digest && users_have_moved(map, &accounts->stored)) {
         release(&accounts->stored); /* A loaded snapshot has its own copy of the same users. */
         accounts->stored = users_freeze(map);
@@ -174,6 +200,15 @@ void accounts_set_interim_password(struct accounts *accounts, const char *rule)
         memcpy(accounts->interim_password, rule, strlen(rule) + 1);
         accounts->is_stale = true;
     }
+}
+
+void accounts_set_initial_admin(struct accounts *accounts, const struct administrator *admin)
+{
+    accounts->initial_admin = *admin;
+    accounts->disables_default = true;
+    accounts->is_stale = true;
+    read_user(accounts, slice_of_string(user_default_name));
+    read_user(accounts, slice_of_string(admin->name));
 }
 
 bool accounts_accept(const struct accounts *accounts, struct slice name, struct slice password)

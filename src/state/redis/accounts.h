@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "protocol/resp/resp_decode.h"
 #include "protocol/resp/resp_write.h"
+#include "state/access/administrator.h"
 #include "state/access/check.h"
 #include "state/tree/items.h"
 
@@ -44,18 +45,26 @@ struct accounts {
     /* Replaces `nopass` of `default` until the cluster has the password of this server's options:
      * "#" and a hash; empty: nothing does. */
     char interim_password[1 + PASSWORD_HASH_SIZE + 1];
-    bool is_stale;   /* `interim_password` has changed since the accounts were made. */
+    /* From this server's options; the name is empty if there is none. It has an account while the
+     * state has no users. `default` is disabled then, and also until the users are known. */
+    struct administrator initial_admin;
+    bool disables_default;
+    bool is_stale; /* `interim_password` or `disables_default` has changed since the last update. */
     bool is_waiting; /* Clients wait for the cluster-wide settings of this server's options. */
 };
 
 void accounts_init(struct accounts *accounts, const struct redis_index *index);
 void accounts_done(struct accounts *accounts);
 
-/* Reads the users of the state if they have changed. Returns whether they had. */
+/* Reads the users of the state if they have changed. Returns whether an account has changed. Set
+ * `is_known` first. */
 bool accounts_update(struct accounts *accounts, const struct map *map);
 
 /* Sets `interim_password`, which takes effect with the next accounts_update. */
 void accounts_set_interim_password(struct accounts *accounts, const char *rule);
+
+/* Sets `initial_admin` with immediate effect. Call it before the first accounts_update. */
+void accounts_set_initial_admin(struct accounts *accounts, const struct administrator *admin);
 
 struct account *accounts_find(const struct accounts *accounts, struct slice name); /* or NULL */
 struct account *accounts_default(const struct accounts *accounts);

@@ -1,6 +1,5 @@
 #include "state/commands/admin/users.h"
 
-#include "state/access/user.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
@@ -101,6 +100,17 @@ uint64_t users_digest(const struct map *map)
     return map_items_digest(map, USERS_DATABASE);
 }
 
+bool users_are_changed_by(const struct command *command)
+{
+    struct reader commands = reader_of(command->commands);
+    struct command one;
+    bool changes = command_has(command, ROW_CHANGES_USERS);
+    while (!changes && commands.left > 0 && command_next(&commands, &one)) {
+        changes = command_has(&one, ROW_CHANGES_USERS);
+    }
+    return changes;
+}
+
 /* ---- ACL SETUSER ---- */
 
 /* Applies the rules, or puts an error. */
@@ -172,6 +182,58 @@ bool users_set_default_password(struct store *store, const char *rule)
         change_user(store, slice_of_string(user_default_name), reader_of(buf_slice(&rules)));
     buf_done(&rules);
     return is_set;
+}
+
+/* ---- KV.INITADMIN ---- */
+
+static const char default_is_no_admin[] =
+    "the user name must not be `default`, which gets disabled; use requirepass for that user";
+
+const char *initial_admin_parse(struct slice text, struct administrator *ret_administrator)
+{
+    struct administrator parsed;
+    const char *problem = administrator_parse(text, &parsed);
+    if (problem == NULL && strcmp(parsed.name, user_default_name) == 0) {
+        problem = default_is_no_admin;
+    }
+    if (problem == NULL) {
+        *ret_administrator = parsed;
+    }
+    return problem;
+}
+
+/* The command stores `default`, which cannot be deleted. So it never applies a second time. */
+static void execute_initadmin(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct slice default_name = slice_of_string(user_default_name);
+    const struct slice name = reader_sized(arguments);
+    const struct slice rule = reader_sized(arguments);
+    const bool has_mark = rule.size > 0 && rule.data[0] == '#';
+    struct administrator administrator;
+    struct stored_user first;
+    (void)reply;
+    const char *problem =
+        slice_equal(name, default_name) ? default_is_no_admin
+        : !has_mark
+            ? "the password must be given as # and its SHA-256"
+            : administrator_of(name, slice_of(rule.data + 1, rule.size - 1), &administrator);
+    if (problem != NULL) {
+        (void)fail_with(store, "ERR %s", problem);
+        return;
+    }
+    if (user_next(&store->map, slice_of(NULL, 0), &first)) {
+        reply_put_integer(&store->page, 0);
+        return;
+    }
+    struct buf rules = {0};
+    administrator_put_rules(&administrator, &rules);
+    CHECK(change_user(store, name, reader_of(buf_slice(&rules))));
+    buf_clear(&rules);
+    buf_put_sized(&rules, slice_of_string("off"));
+    buf_put_sized(&rules, slice_of_string("resetpass")); /* `on` alone must not open the cluster. */
+    CHECK(change_user(store, default_name, reader_of(buf_slice(&rules))));
+    buf_done(&rules);
+    reply_put_integer(&store->page, 1);
 }
 
 /* ---- ACL DELUSER ---- */
@@ -256,6 +318,17 @@ static const struct command_row rows[] = {
      .summary = "Changes a user's permissions, or creates the user",
      .syntax = "username [rule...]",
      .execute = execute_setuser},
+    {.name = "kv.initadmin",
+     .number = INITADMIN_NUMBER,
+     .level = LEVEL_INITIAL_ADMIN,
+     .arity = 3,
+     .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT | ROW_CHANGES_USERS,
+     .group = "server",
+     .since = "0.7",
+     .complexity = "O(1)",
+     .summary = "Creates an administrator and disables the default user, unless users exist",
+     .syntax = "username hash",
+     .execute = execute_initadmin},
     {.name = "kv.users",
      .number = USERS_NUMBER,
      .level = LEVEL_SHOWN_USERS,

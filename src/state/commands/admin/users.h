@@ -8,12 +8,18 @@
 #define STATE_COMMANDS_ADMIN_USERS_H
 
 #include "base/bytes.h"
+#include "state/access/administrator.h"
 #include "state/tree/items.h"
 
+struct command;
 struct map;
 struct store;
 
-enum { USERS_NUMBER = 1103 }; /* of the row of KV.USERS, which returns all users */
+enum {
+    USERS_NUMBER = 1103,      /* of the row of KV.USERS, which returns all users */
+    INITADMIN_NUMBER = 1104,  /* of KV.INITADMIN, which servers submit for `initial-admin` */
+    LEVEL_INITIAL_ADMIN = 10, /* Servers know KV.INITADMIN. */
+};
 
 /* A user and its rules, both borrowed from the state. */
 struct stored_user {
@@ -44,6 +50,12 @@ bool users_default_has_rule(const struct map *map, const char *rule);
 
 /* Replaces the passwords of `default` by such a rule. Returns false after it has put an error. */
 bool users_set_default_password(struct store *store, const char *rule);
+
+/* Whether the command, or one in its batch, may change users. */
+bool users_are_changed_by(const struct command *command);
+
+/* Parses the option `initial-admin`, as administrator_parse does. */
+const char *initial_admin_parse(struct slice text, struct administrator *ret_administrator);
 
 /* Returns a number that changes with every change of a user; 0 without stored users. */
 uint64_t users_digest(const struct map *map);
