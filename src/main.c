@@ -13,6 +13,7 @@
 #include "tools/recovery/recover.h"
 #include "tools/recovery/restore.h"
 #include "tools/rewind/rewind.h"
+#include "tools/setup/init.h"
 #include "tools/shell/command_help.h"
 #include "tools/transfer/transfer.h"
 #include "tools/undo/undo.h"
@@ -75,6 +76,8 @@ static int run_subcommand(const struct options *options)
         return import_main(options);
     case OWNER_EXPORT:
         return export_main(options);
+    case OWNER_INIT:
+        return init_main(options);
     case OWNER_CONFIG:
         return config_main(options);
     case OWNER_CERT:
@@ -196,6 +199,26 @@ static void allow_many_connections(void)
     }
 }
 
+/* Parses the command line, and adds what the default files say. */
+static int read_options(const struct slice *words, size_t count, struct options *ret_options,
+                        char error[OPTIONS_ERROR_SIZE])
+{
+    int err =
+        options_parse(words, count, environment, NULL, ret_options, error, OPTIONS_ERROR_SIZE);
+    if (err != 0) {
+        return err;
+    }
+    char *directory = options_default_directory();
+    err = options_find_admin_file(ret_options, directory, error, OPTIONS_ERROR_SIZE);
+    free(directory);
+    if (err != 0) {
+        options_done(ret_options);
+        return err;
+    }
+    options_find_servers(ret_options, "/etc/kvapp/kvapp.conf");
+    return 0;
+}
+
 int main(int argc, char **argv)
 {
 #ifdef KVAPP_STATIC
@@ -211,11 +234,10 @@ int main(int argc, char **argv)
     struct options options;
     char error[OPTIONS_ERROR_SIZE];
     int exit_status = EXIT_BAD_OPTION;
-    if (options_parse(words, count, environment, NULL, &options, error, sizeof error) != 0) {
+    if (read_options(words, count, &options, error) != 0) {
         (void)fprintf(stderr, "%skvapp %s: %s\n", journal_reads(STDERR_FILENO) ? "<3>" : "",
                       options_subcommand(words, count)->name, error);
     } else {
-        options_find_servers(&options, "/etc/kvapp/kvapp.conf");
         exit_status = options.subcommand == NULL ? run_program(&options, words, count)
                                                  : run_subcommand(&options);
         options_done(&options);

@@ -68,7 +68,7 @@ unit_tests = {
         'tests': [
             'cli_config', 'cli_options',
         ],
-        'dependencies': [base, jansson],
+        'dependencies': [base, jansson, server],
         'helpers': [tools_lib, config_lib, fake_client],
     },
     'front': {
@@ -177,14 +177,14 @@ unit_tests = {
         'tests': [
             'cli_backup_rotation', 'cli_s3', 'cli_s3_credentials',
         ],
-        'dependencies': [base, jansson],
+        'dependencies': [base, jansson, server],
         'helpers': [tools_lib, config_lib, fake_client],
     },
     'tools/bench': {
         'tests': [
             'cli_bench',
         ],
-        'dependencies': [base, jansson],
+        'dependencies': [base, jansson, server],
         'helpers': [tools_lib, config_lib, fake_client],
     },
     'tools/shell': {
@@ -192,7 +192,7 @@ unit_tests = {
             'cli_commands', 'cli_commands_member', 'cli_commands_types', 'cli_shell_words',
             'cli_top',
         ],
-        'dependencies': [base, jansson],
+        'dependencies': [base, jansson, server],
         'helpers': [tools_lib, config_lib, fake_client],
     },
 }

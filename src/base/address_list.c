@@ -220,3 +220,16 @@ int address_add_port(const char *address, uint32_t offset, char ret_address[ADDR
     memcpy(ret_address, text, (size_t)written + 1);
     return 0;
 }
+
+void address_host(const char *address, char ret_host[ADDRESS_SIZE_MAX])
+{
+    const size_t size = (size_t)(strrchr(address, ':') - address);
+    const bool has_brackets = size >= 2 && address[0] == '[';
+    (void)snprintf(ret_host, ADDRESS_SIZE_MAX, "%.*s", (int)(has_brackets ? size - 2 : size),
+                   address + has_brackets);
+}
+
+bool address_host_is_wildcard(const char *host)
+{
+    return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 || strcmp(host, "*") == 0;
+}

@@ -34,6 +34,12 @@ const struct listed_member *address_list_find_address(const struct address_list 
  * if the text is not "host:port". */
 int address_add_port(const char *address, uint32_t offset, char ret_address[ADDRESS_SIZE_MAX]);
 
+/* Copies the host of a valid "host:port", without the brackets of an IPv6 address. */
+void address_host(const char *address, char ret_host[ADDRESS_SIZE_MAX]);
+
+/* Whether the host stands for all addresses of a machine, as --listen allows. */
+bool address_host_is_wildcard(const char *host);
+
 enum address_zeros {
     ADDRESS_ZEROS_NONE,
     ADDRESS_ZEROS_HARMLESS, /* 10.0.0.001 is 10.0.0.1, but many clients refuse it. */

@@ -2,6 +2,8 @@
 #include "config/config_file.h"
 #include "config/config_text.h"
 
+#include "base/assert.h"
+
 static bool needs_quotes(struct slice value)
 {
     for (size_t i = 0; i < value.size; i++) {
@@ -21,15 +23,30 @@ static void put_value(struct buf *out, struct slice value)
     buf_append_slice(out, slice_of_string(quote));
 }
 
-static const struct config_change *find(const struct config_change *changes, size_t count,
-                                        const struct option *option)
+bool config_edit_can_write(struct slice value)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (option != NULL && changes[i].option == option) {
-            return &changes[i];
+    bool has_single = false;
+    bool has_double = false;
+    for (size_t i = 0; i < value.size; i++) {
+        if (value.data[i] == '\n' || value.data[i] == '\r') {
+            return false;
         }
+        has_single |= value.data[i] == '\'';
+        has_double |= value.data[i] == '"';
     }
-    return NULL;
+    return !has_single || !has_double;
+}
+
+/* Returns the position of the change for this line, or `count`. */
+static size_t find(const struct config_change *changes, size_t count,
+                   const struct config_line *line)
+{
+    const struct option *option = config_file_key(line->name);
+    size_t at = 0;
+    while (at < count && changes[at].option != option) {
+        at++;
+    }
+    return at;
 }
 
 /* Appends the line with another value in the place of the present one and its quotes. */
@@ -54,7 +71,7 @@ static void put_new(struct buf *out, const struct config_change *changes, size_t
         out->size == 0 || out->data[out->size - 1] == '\n' || out->data[out->size - 1] == '\r';
     const char *before = is_complete ? "" : line_end;
     for (size_t i = 0; i < count; i++) {
-        if (!was_there[changes[i].option - option_table]) {
+        if (!was_there[i]) {
             buf_print(out, "%s%s = ", before, changes[i].option->name);
             put_value(out, changes[i].value);
             buf_append_slice(out, slice_of_string(line_end));
@@ -66,22 +83,37 @@ static void put_new(struct buf *out, const struct config_change *changes, size_t
 void config_edit(struct slice text, const struct config_change *changes, size_t count,
                  struct buf *out)
 {
-    bool was_there[OPTION_COUNT] = {false};
+    bool was_there[OPTION_COUNT] = {false}; /* for each change */
+    CHECK(count <= OPTION_COUNT);
     const uint8_t *carriage = text.size == 0 ? NULL : memchr(text.data, '\r', text.size);
     struct config_text reader = config_text_of(text);
     struct config_line line;
     buf_append(out, text.data, (size_t)(reader.rest.data - text.data)); /* the byte order mark */
     while (config_text_next(&reader, &line)) {
-        const struct option *option = line.name.size == 0 ? NULL : config_file_option(line.name);
-        const struct config_change *change = find(changes, count, option);
-        if (change == NULL) {
+        const size_t at = line.name.size == 0 ? count : find(changes, count, &line);
+        if (at == count) {
             buf_append_slice(out, line.whole);
         } else {
-            was_there[option - option_table] = true;
-            put_changed(out, &line, change->value);
+            was_there[at] = true;
+            put_changed(out, &line, changes[at].value);
         }
         const uint8_t *end = slice_end(line.whole);
         buf_append(out, end, (size_t)(reader.rest.data - end));
     }
     put_new(out, changes, count, was_there, carriage == NULL ? "\n" : "\r\n");
+}
+
+void config_edit_blocks(struct slice text, struct slice blocks, struct buf *out)
+{
+    struct config_text reader = config_text_of(text);
+    struct config_line line;
+    buf_append(out, text.data, (size_t)(reader.rest.data - text.data)); /* the byte order mark */
+    while (config_text_next(&reader, &line)) {
+        if (line.is_of_block) {
+            buf_append_slice(out, blocks);
+            blocks.size = 0;
+        } else {
+            buf_append(out, line.whole.data, (size_t)(reader.rest.data - line.whole.data));
+        }
+    }
 }

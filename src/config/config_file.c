@@ -47,6 +47,14 @@ bool config_file_has(const struct option *option)
            option != &option_table[OPTION_CONFIG];
 }
 
+bool config_file_of_client_has(const struct option *option)
+{
+    return (option->owners & OWNER_CLIENT) != 0 && option->environment != NULL &&
+           option != &option_table[OPTION_CONFIG];
+}
+
+const struct option config_password = {.name = "password", .type = OPTION_TEXT};
+
 /* Turns KVAPP_DATA_DIR, Data_Dir and --data-dir into data-dir, also behind `export` and with the
  * dashes of a word processor. Returns an empty name if it is too long. */
 static struct slice normalize(struct slice name, char to[NAME_SIZE_MAX])
@@ -87,6 +95,28 @@ const struct option *config_file_option(struct slice name)
 {
     char normalized[NAME_SIZE_MAX];
     return option_find(normalize(name, normalized));
+}
+
+const struct option *config_file_key(struct slice name)
+{
+    char normalized[NAME_SIZE_MAX];
+    const struct slice key = normalize(name, normalized);
+    return slice_equal(key, slice_of_string(config_password.name)) ? &config_password
+                                                                   : option_find(key);
+}
+
+static bool is_for_client(struct slice bytes)
+{
+    struct config_text text = config_text_of(bytes);
+    struct config_line line;
+    bool has_user = false;
+    bool has_password = false;
+    while (config_text_next(&text, &line)) {
+        const struct option *option = config_file_key(line.name);
+        has_user |= option == &option_table[OPTION_USER];
+        has_password |= option == &config_password || option == &option_table[OPTION_PASSWORD_FILE];
+    }
+    return has_user && has_password;
 }
 
 static void reject_name(struct config_parser *parser, const struct config_line *line)
@@ -174,24 +204,70 @@ static void read_value(struct config_parser *parser, const struct config_line *l
     setting->number = value.number;
 }
 
-static void take_setting(struct config_parser *parser, const struct config_line *line)
+/* Returns what the line sets. Reports a mistake and returns NULL if this kind of file has no such
+ * option. */
+static const struct option *find_option(struct config_parser *parser,
+                                        const struct config_line *line)
 {
+    if (parser->file->is_for_client) {
+        const struct option *option = config_file_key(line->name);
+        if (option == &config_password || (option != NULL && config_file_of_client_has(option))) {
+            return option;
+        }
+        reject(parser, line->number,
+               "not an option of a client's file; `kvapp client --help` lists the options");
+        return NULL;
+    }
     const struct option *option = config_file_option(line->name);
     if (option == NULL) {
         reject_name(parser, line);
-        return;
-    }
-    if (!config_file_has(option)) {
+    } else if (!config_file_has(option)) {
         reject_option(parser, line->number, option);
+        return NULL;
+    }
+    return option;
+}
+
+static void take_setting(struct config_parser *parser, const struct config_line *line)
+{
+    struct config_file *file = parser->file;
+    const struct option *option = find_option(parser, line);
+    if (option == NULL) {
         return;
     }
-    const struct config_setting *setting = &parser->file->settings[option - option_table];
+    struct config_setting *setting =
+        option == &config_password ? &file->password : &file->settings[option - option_table];
     if (setting->line != 0) {
         reject(parser, line->number, "%s: already set on line %zu; delete one of the two lines",
                option->name, setting->line);
-        return;
+    } else if (option == &config_password) {
+        setting->line = line->number;
+        setting->text = option_texts_keep(&file->texts, line->value);
+    } else {
+        read_value(parser, line, option);
     }
-    read_value(parser, line, option);
+}
+
+/* ---- PEM blocks ---- */
+
+/* Remembers where the first certificate and the first key begin. */
+static void note_block(struct config_file *file, const struct config_line *line)
+{
+    const bool is_key = memmem(line->whole.data, line->whole.size, "PRIVATE KEY-----", 16) != NULL;
+    const bool is_certificate =
+        memmem(line->whole.data, line->whole.size, "CERTIFICATE-----", 16) != NULL;
+    file->key_line = is_key && file->key_line == 0 ? line->number : file->key_line;
+    file->certificate_line =
+        is_certificate && file->certificate_line == 0 ? line->number : file->certificate_line;
+}
+
+/* Makes the file itself the value of a TLS option that it does not set. */
+static void use_blocks(struct config_file *file, enum option_id id, size_t line)
+{
+    struct config_setting *setting = &file->settings[id];
+    if (setting->line == 0 && line != 0) {
+        *setting = (struct config_setting){.line = line, .text = slice_of_string(file->path)};
+    }
 }
 
 /* Whether the line has a value after "=". The lines of a key may only end with that sign. */
@@ -230,12 +306,22 @@ static void read_lines(struct config_parser *parser)
     struct config_line line;
     bool is_inside = false;
     while (config_text_next(&text, &line)) {
+        if (line.is_of_block) {
+            /* Without this check, a block that lacks its last line would hide the next options. */
+            if (has_value(line.whole)) {
+                reject(parser, line.number,
+                       "an option inside a certificate or key: its -----END line is missing");
+            }
+            note_block(parser->file, &line);
+            continue;
+        }
         if (is_in_key(line.whole, &is_inside)) {
             continue;
         }
         const struct option *option = config_file_option(line.name);
         char clause[REDIS_CLAUSE_SIZE];
-        if (option == NULL && redis_conf_explain_line(line.whole, clause)) {
+        if (option == NULL && !parser->file->is_for_client &&
+            redis_conf_explain_line(line.whole, clause)) {
             reject(parser, line.number, "%s", clause);
         } else if (line.mistake != NULL && option != NULL) {
             parser->file->settings[option - option_table].is_wrong = true;
@@ -246,6 +332,12 @@ static void read_lines(struct config_parser *parser)
             take_setting(parser, &line);
         }
     }
+    if (text.is_in_block) {
+        reject(parser, text.line_number,
+               "the file ends inside a certificate or key, so it is truncated; copy it again");
+    }
+    use_blocks(parser->file, OPTION_TLS_CA, parser->file->certificate_line);
+    use_blocks(parser->file, OPTION_TLS_CERT, parser->file->key_line);
 }
 
 /*
@@ -309,6 +401,7 @@ size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn
     parser.file->text = text;
     /* A zero byte must follow each value, also one at the end of the file. */
     *buf_reserve(&parser.file->values, 1) = 0;
+    parser.file->is_for_client = is_for_client(buf_slice(&text));
     read_lines(&parser);
     find_service_data(parser.file);
     *ret_file = parser.file;
@@ -390,6 +483,32 @@ static const char *describe_error(int number)
     }
 }
 
+/* Checks the file's type, size and permissions. Returns the number of mistakes. */
+static size_t check_attributes(struct config_file *file, config_mistake_fn mistake, void *context)
+{
+    struct stat about;
+    if (stat(file->path, &about) != 0) {
+        return 0;
+    }
+    if (file->certificate_line != 0 && !S_ISREG(about.st_mode)) {
+        mistake(context, 0, "a file with certificates must be a regular file, not a pipe");
+        return 1;
+    }
+    if (S_ISREG(about.st_mode) && about.st_size == 0) {
+        option_texts_warn(&file->texts,
+                          "%.200s is empty, so all options have their defaults; was it copied "
+                          "completely?",
+                          file->path);
+    }
+    if ((file->key_line != 0 || file->password.line != 0) && (about.st_mode & S_IROTH) != 0) {
+        option_texts_warn(&file->texts,
+                          "%.200s contains a %s, but all users of this machine can read it; "
+                          "restrict it with `chmod 600`",
+                          file->path, file->is_for_client ? "password" : "private key");
+    }
+    return 0;
+}
+
 size_t config_file_read(const char *path, config_mistake_fn mistake, void *context,
                         struct config_file **ret_file)
 {
@@ -405,6 +524,7 @@ size_t config_file_read(const char *path, config_mistake_fn mistake, void *conte
         mistake(context, 0, describe_error(err));
     } else {
         mistakes = config_file_parse(path, buf_slice(&bytes), mistake, context, ret_file);
+        mistakes += *ret_file == NULL ? 0 : check_attributes(*ret_file, mistake, context);
     }
     buf_done(&bytes);
     return mistakes;

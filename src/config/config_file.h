@@ -1,6 +1,13 @@
 /*
- * A configuration file: options of the server, which the environment and the command line override.
- * Its names are those of the option table.
+ * A configuration file: options that the environment and the command line override. Its names are
+ * those of the option table.
+ *
+ * A file with a `user` and a `password` or `password-file` is a client's file, and has the options
+ * of `kvapp client`. Any other file is a server's.
+ *
+ * Both kinds may embed PEM blocks. The file itself is then the default for tls-ca, and for tls-cert
+ * if one block is a private key. So TLS reads and reloads it like any other certificate file, and
+ * the key never becomes the value of an option, which CONFIG GET or a log line could reveal.
  */
 #ifndef CONFIG_CONFIG_FILE_H
 #define CONFIG_CONFIG_FILE_H
@@ -23,6 +30,10 @@ struct config_file {
     struct option_texts texts;
     struct config_setting settings[OPTION_COUNT];
     struct slice service_data; /* the default of data-dir if a service reads the file, or empty */
+    bool is_for_client;
+    struct config_setting password; /* in a client's file; no option has the password itself */
+    size_t certificate_line;        /* of the first embedded certificate; 0: there is none */
+    size_t key_line;                /* of the first embedded private key; 0: there is none */
 };
 
 /* Receives a mistake, with its cure. `line` is 0 if the whole file is meant. */
@@ -51,12 +62,21 @@ enum { CONFIG_PLACE_SIZE = 320 }; /* room for a place and the name of an option 
 /* Writes where the file sets the option: "kvapp.conf:3: ". Only names the file if it does not. */
 void config_file_place(const struct config_file *file, enum option_id id, char *place, size_t size);
 
-/* Whether a configuration file may set the option. */
+/* Whether a server's configuration file may set the option. */
 bool config_file_has(const struct option *option);
+
+/* Whether a client's configuration file may set the option. */
+bool config_file_of_client_has(const struct option *option);
+
+/* The line "password = ..." of a client's file, for config_edit. It is not in the option table. */
+extern const struct option config_password;
 
 /* Returns the option that a name in a configuration file means: data-dir, DATA_DIR and
  * KVAPP_DATA_DIR are the same. Returns NULL if there is none. */
 const struct option *config_file_option(struct slice name);
+
+/* The same, but also returns &config_password. */
+const struct option *config_file_key(struct slice name);
 
 /* ---- config_edit.c ---- */
 
@@ -69,5 +89,12 @@ struct config_change {
  * and spelling stay as they are. Options that the file does not have follow at its end. */
 void config_edit(struct slice text, const struct config_change *changes, size_t count,
                  struct buf *out);
+
+/* Appends the text of a configuration file without mistakes, with `blocks` in place of its embedded
+ * PEM blocks. */
+void config_edit_blocks(struct slice text, struct slice blocks, struct buf *out);
+
+/* Whether a file can store the value. It has no escape sequences for line breaks and quotes. */
+bool config_edit_can_write(struct slice value);
 
 #endif

@@ -148,7 +148,11 @@ bool config_text_next(struct config_text *text, struct config_line *ret_line)
     const struct slice whole = take_line(text);
     struct config_line line = {.whole = whole, .number = text->line_number};
     const struct slice trimmed = lookalike_trim(line.whole);
-    if (trimmed.size > 0 && !begins_comment(trimmed.data[0])) {
+    line.is_of_block =
+        text->is_in_block || slice_has_prefix(trimmed, slice_of_string("-----BEGIN "));
+    if (line.is_of_block) {
+        text->is_in_block = !slice_has_prefix(trimmed, slice_of_string("-----END "));
+    } else if (trimmed.size > 0 && !begins_comment(trimmed.data[0])) {
         line.mistake = read_setting(trimmed, &line);
     }
     *ret_line = line;

@@ -6,6 +6,7 @@
  *     data-dir = /var/lib/kvapp
  *       data-dir="/srv/my data"     # Quotes keep blanks and hash signs.
  *     KVAPP_DATA_DIR='/srv/a"b'     ; Single quotes work, too.
+ *     -----BEGIN CERTIFICATE-----   an embedded PEM block, up to its -----END line
  *
  * Nothing in a value is an escape. Lines end with LF, CR LF or CR, and the file may begin with a
  * byte order mark. No-break spaces and the like (lookalike.h) count as blanks.
@@ -21,6 +22,7 @@
 struct config_text {
     struct slice rest; /* what has not been read yet */
     size_t line_number;
+    bool is_in_block; /* between the first and last line of a PEM block */
 };
 
 struct config_line {
@@ -30,6 +32,7 @@ struct config_line {
     struct slice value;  /* without quotes and comment */
     struct slice raw;    /* everything behind the "=" */
     const char *mistake; /* what is wrong with the line and what to write; NULL: nothing */
+    bool is_of_block;    /* The line belongs to a PEM block, and sets nothing. */
 };
 
 /* Begins to read a text. All slices of lines borrow from it. */

@@ -17,6 +17,7 @@ config_lib = static_library(
     'lookalike.c',
     'options.c',
     'options_environment.c',
+    'options_find.c',
     'options_help.c',
     'options_names.c',
     'options_pitfalls.c',

@@ -29,6 +29,12 @@ static unsigned subcommand_owners(const struct subcommand *subcommand)
     return subcommand->owner == OWNER_CLIENT ? owners | OWNERS_OF_COMMANDS : owners;
 }
 
+/* `kvapp init` also accepts the server's options, which it writes to the servers' files. */
+static unsigned accepted_owners(const struct subcommand *subcommand)
+{
+    return subcommand_owners(subcommand) | (subcommand->owner == OWNER_INIT ? OWNER_SERVER : 0);
+}
+
 int parser_set(const struct parser *parser, const struct option *option, const char *name,
                struct slice text, enum option_source source)
 {
@@ -259,6 +265,9 @@ static int read_option(const struct parser *parser, const struct slice *words, s
 
 bool options_precede_rules(const struct slice *words, size_t count)
 {
+    if (count > 2 && slice_is_word(words[0], "user") && slice_is_word(words[1], "add")) {
+        return true;
+    }
     const struct command_row *row = count < 2 ? NULL : command_row_of(words[0], words[1]);
     return row != NULL && (row->flags & ROW_HAS_RULES) != 0;
 }
@@ -376,12 +385,15 @@ int options_check_ports(const struct options *options, char *error, size_t error
 
 /* ---- the configuration file ---- */
 
-/* Whether the file, which describes a server, sets this option for the subcommand, too. An option
- * with another meaning there is not set. */
-static bool takes_from_file(const struct subcommand *subcommand, const struct option *option)
+/* Whether the file sets this option for the subcommand. A server's file does not set an option that
+ * has another meaning for the subcommand, such as a client's --tls-cert. */
+static bool takes_from_file(const struct config_file *file, const struct subcommand *subcommand,
+                            const struct option *option)
 {
-    return config_file_has(option) && (option->owners & subcommand->owner) != 0 &&
-           (option->other_owners & subcommand->owner) == 0;
+    return (option->owners & subcommand->owner) != 0 &&
+           (file->is_for_client
+                ? config_file_of_client_has(option)
+                : config_file_has(option) && (option->other_owners & subcommand->owner) == 0);
 }
 
 void options_use_file(struct options *options, const struct config_file *file)
@@ -390,7 +402,7 @@ void options_use_file(struct options *options, const struct config_file *file)
     for (size_t i = 0; i < OPTION_COUNT; i++) {
         struct option_value *value = &options->values[i];
         if (value->source > OPTION_FROM_FILE ||
-            !takes_from_file(options->subcommand, &option_table[i])) {
+            !takes_from_file(file, options->subcommand, &option_table[i])) {
             continue;
         }
         const struct config_setting *setting = &file->settings[i];
@@ -414,6 +426,14 @@ static int read_file(const struct parser *parser)
     }
     size_t mistakes =
         config_file_read_first(path, parser->error, parser->error_size, &parser->options->file);
+    if (mistakes == 0 && parser->options->file->is_for_client &&
+        (parser->owners & (OWNER_SERVER | OWNER_RESTORE)) != 0) {
+        return EXPLAINED(KV_ERR_INVALID, parser->error, parser->error_size,
+                         "%.200s%s is a client's file, because it has a user and a password; "
+                         "specify the server's own file with --config",
+                         path,
+                         options_typed(parser->options, OPTION_CONFIG) ? "" : " (KVAPP_CONFIG)");
+    }
     if (mistakes == 0) {
         options_use_file(parser->options, parser->options->file);
         return 0;
@@ -424,41 +444,6 @@ static int read_file(const struct parser *parser)
                        " (`kvapp config check %.200s` lists all %zu errors)", path, mistakes);
     }
     return KV_ERR_INVALID;
-}
-
-void options_find_servers(struct options *options, const char *path)
-{
-    char error[OPTIONS_ERROR_SIZE];
-    struct config_file *file = NULL;
-    if (options->subcommand == NULL ||
-        (options->subcommand->owner & (OWNER_CLIENT | OWNER_UNDO)) == 0 ||
-        options_given(options, OPTION_CLUSTER) || options_given(options, OPTION_CONFIG) ||
-        !option_path_exists(path)) {
-        return;
-    }
-    struct buf clause = {0};
-    struct option_value before[OPTION_COUNT];
-    memcpy(before, options->values, sizeof before);
-    bool is_right = config_file_read_first(path, error, sizeof error, &file) == 0;
-    if (is_right) {
-        options->file = file;
-        options_use_file(options, file);
-        is_right = options_check_ports(options, error, sizeof error) == 0;
-    }
-    if (is_right) {
-        buf_print(
-            &clause,
-            "these addresses come from %s; use --cluster or --config to specify other servers",
-            path);
-    } else {
-        memcpy(options->values, before, sizeof before);
-        options->file = NULL;
-        config_file_free(file);
-        buf_print(&clause, "cannot read the local server's address from its configuration: %s",
-                  error);
-    }
-    options->found = (const char *)option_texts_keep(&options->texts, buf_slice(&clause)).data;
-    buf_done(&clause);
 }
 
 /* Without a subcommand, only --help and --version are allowed. */
@@ -499,7 +484,7 @@ int options_parse(const struct slice *words, size_t count, environment_fn enviro
         return 0;
     }
     struct parser parser = {.options = &options,
-                            .owners = subcommand_owners(options.subcommand),
+                            .owners = accepted_owners(options.subcommand),
                             .error = error,
                             .error_size = error_size};
     options.arguments = memory_new(count, sizeof *options.arguments);

@@ -74,7 +74,7 @@ struct options {
     size_t argument_count;
     struct config_file *file; /* NULL: none was named */
     struct option_texts texts;
-    const char *found; /* a clause about the file that options_find_servers has found, or NULL */
+    const char *found; /* a clause about the default file that is in use, or NULL */
 };
 
 /* Returns the value of an environment variable, or NULL. */
@@ -113,12 +113,31 @@ void options_done(struct options *options);
  * of them to their defaults. The file must stay in place. */
 void options_use_file(struct options *options, const struct config_file *file);
 
+/* ---- default files (options_find.c) ---- */
+
+/* Returns $XDG_CONFIG_HOME/kvapp, by default ~/.config/kvapp, where `kvapp init` writes its files.
+ * The caller frees it. */
+char *options_default_directory(void);
+
+/* The name of the administrator's file in that directory. */
+#define OPTIONS_ADMIN_FILE "admin.conf"
+
+/*
+ * Lets a tool without --config use the administrator's file in `directory`, if there is one. With
+ * --cluster, the file applies only if it lists one of those servers, so its password never goes to
+ * another cluster. Returns 0, or KV_ERR_INVALID with a message if the file has a mistake.
+ */
+int options_find_admin_file(struct options *options, const char *directory, char *error,
+                            size_t error_size);
+
 /*
  * Lets a client that was not told where the cluster is take it from the configuration file of this
- * machine's service, if there is one. Sets options->found, for messages about servers that cannot
- * be reached.
+ * machine's service, if there is one. Both functions set options->found, for messages about servers
+ * that cannot be reached.
  */
 void options_find_servers(struct options *options, const char *path);
+
+/* ---- checks and values ---- */
 
 /* Checks what options say together, as options_parse does. */
 int options_check_ports(const struct options *options, char *error, size_t error_size);
@@ -219,7 +238,7 @@ const char *option_help(const struct option *option, enum option_owner owner);
 void option_write_range(const struct option *option, char *out, size_t out_size);
 
 /* Whether the words are a command of `kvapp client` that ends with the rules of a user, which may
- * begin with a dash: ACL SETUSER. The last rules may come from standard input. */
+ * begin with a dash: ACL SETUSER or `user add`. The last rules may come from standard input. */
 bool options_precede_rules(const struct slice *words, size_t count);
 
 #endif

@@ -29,8 +29,9 @@ SHARED_OPTION(CONFIG, "config", OPTION_PATH, "FILE", GROUP_COMMON, OWNER_RESTORE
             "/var/lib/kvapp. The environment and the command line override it. Check it with "
             "`kvapp config check FILE`.",
     .other_owners = OWNERS_CONNECTED,
-    .other_help = "Take --cluster, --client-port-offset, --io, --tls and --tls-ca from this "
-                  "server configuration file, and its --bind if it has no --cluster.")
+    .other_help = "The file with the cluster's addresses, CA and login. Defaults to "
+                  "~/.config/kvapp/admin.conf, which `kvapp init` writes. A server's "
+                  "configuration file also works, but has no login.")
 
 SHARED_OPTION(NODE_ID, "node-id", OPTION_U64, "N", GROUP_CLUSTER,
     OWNER_RESTORE | OWNER_CLIENT_CONFIG,
@@ -58,8 +59,8 @@ SHARED_OPTION(CLUSTER, "cluster", OPTION_MEMBERS, "LIST", GROUP_COMMON,
     OWNERS_CONNECTED | OWNER_RESTORE | OWNER_CERT,
     .help = "The addresses of all members, the same list for servers and clients. Either A,B,C for "
             "node ids 1, 2 and 3, or 1=A,2=B,3=C. Without it, a server starts a single-node "
-            "cluster, and `kvapp client` checks /etc/kvapp/kvapp.conf and then connects to the "
-            "server at 127.0.0.1:8080.",
+            "cluster, and `kvapp client` checks ~/.config/kvapp/admin.conf and "
+            "/etc/kvapp/kvapp.conf, and then connects to the server at 127.0.0.1:8080.",
     .other_owners = OWNER_CERT,
     .other_help = "The servers, as for `kvapp server`. Each host gets a certificate. Defaults to "
                   "127.0.0.1.")

@@ -43,6 +43,29 @@ const struct subcommand subcommand_table[] = {
         .takes_arguments = true,
     },
     {
+        .owner = OWNER_INIT,
+        .name = "init",
+        .usage = " HOST...",
+        .summary = "create the files for a cluster with TLS and a login",
+        .about =
+            "Run this on the administrator's machine. It writes one file for each server, with\n"
+            "its options and certificate, and prints how to copy and start it. The cluster\n"
+            "requires TLS and a login from the start. The administrator's file, admin.conf, has\n"
+            "the random password of the user admin, so the other tools need no options.\n"
+            "\n"
+            "    kvapp init db1 db2 db3\n"
+            "    kvapp init db1 db2 db3 --tls-clients required --audit journal\n"
+            "\n"
+            "HOST is a name or IP address, with an optional port (default 8080). Options of\n"
+            "`kvapp server` go into every server's file. Existing files are never overwritten.\n"
+            "Keep the directory private and back it up: it contains the CA's key, which you need\n"
+            "to add servers and to renew certificates.\n"
+            "\n"
+            "Exit status: 0 success; 1 the directory already has a cluster, or a file cannot be\n"
+            "written; 2 usage error.\n",
+        .takes_arguments = true,
+    },
+    {
         .owner = OWNER_CONFIG,
         .name = "config",
         .usage = " check FILE",
@@ -77,12 +100,13 @@ const struct subcommand subcommand_table[] = {
             "\n"
             "    kvapp cert --cluster db1:8080,db2:8080,db3:8080\n"
             "    kvapp cert --user alice\n"
+            "    kvapp cert --renew\n"
             "\n"
             "ca.pem is the CA certificate, which all servers and clients trust. Each certificate\n"
             "is in NAME.pem, with its key in NAME-key.pem. Run cert again with the same directory\n"
-            "to add servers and clients, and to renew certificates that expire within 60 days.\n"
-            "Other certificates are unchanged. A renewed certificate keeps its key, and running\n"
-            "servers reload it automatically.\n"
+            "to add servers and clients. Every run renews all certificates in the directory that\n"
+            "expire within 60 days, and --renew does nothing else. A renewed certificate keeps\n"
+            "its key, and running servers reload it automatically.\n"
             "\n"
             "Exit status: 0 success; 1 a file cannot be read or written, or does not match the\n"
             "other files; 2 usage error.\n",

@@ -129,9 +129,17 @@ OPTION(NEW_REVISION, "new-revision", OPTION_U64, "N", OWNER_RESTORE,
     .help = "The revision at which the new cluster continues, the same for all members. Defaults "
             "to the Unix time in microseconds on the member with the lowest id.")
 
-OPTION(DIR, "dir", OPTION_PATH, "DIR", OWNER_CERT,
-    .initial = "certs",
-    .help = "The directory for the certificates and keys.")
+OPTION(DIR, "dir", OPTION_PATH, "DIR", OWNER_CERT | OWNER_INIT,
+    .initial = "certs", .tells_default = true,
+    .help = "The directory for the certificates and keys. Defaults to ./certs. --renew also "
+            "looks next to $KVAPP_CONFIG and in ~/.config/kvapp.",
+    .other_owners = OWNER_INIT,
+    .other_help = "The directory for the new files. Defaults to ~/.config/kvapp, where the other "
+                  "tools find them.")
+
+OPTION(RENEW, "renew", OPTION_FLAG, NULL, OWNER_CERT,
+    .help = "Renew all certificates that expire within 60 days, update the files of `kvapp init`, "
+            "and list what remains to be done.")
 
 OPTION(USER, "user", OPTION_TEXT, "NAME", OWNERS_CONNECTED | OWNER_CERT,
     .environment = "KVAPP_USER", .gathered = OWNER_CERT,
@@ -208,14 +216,17 @@ OPTION(TARGET, "target", OPTION_ENUM, "VERSION", OWNER_EXPORT,
     .help = "The oldest server that must load the file. Every later Redis and every Valkey loads "
             "redis-7.0, but only the other two keep the TTLs of hash fields.")
 
-OPTION(DAYS, "days", OPTION_U64, "N", OWNER_CERT,
+OPTION(DAYS, "days", OPTION_U64, "N", OWNER_CERT | OWNER_INIT,
     RANGE(1, 3650), .initial = "365",
     .help = "How long new certificates are valid.")
 
-OPTION(NAMES, "names", OPTION_TEXT, "LIST", OWNER_CERT,
+OPTION(NAMES, "names", OPTION_TEXT, "LIST", OWNER_CERT | OWNER_INIT,
     .help = "Additional host names and IP addresses for server certificates, such as "
             "db.example,*.db.example,10.0.0.9. A certificate that lacks one is renewed, and keeps "
-            "its existing names.")
+            "its existing names. A new server also gets the names that the others share.",
+    .other_owners = OWNER_INIT,
+    .other_help = "Additional host names and IP addresses for all server certificates, such as "
+                  "a load balancer's: db.example,10.0.0.9.")
 
 OPTION(CLIENTS, "clients", OPTION_U64, "N", OWNER_BENCH,
     RANGE(1, 10000), .initial = "50",

@@ -20,6 +20,7 @@
 
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <openssl/x509v3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -153,6 +154,17 @@ static bool use_certificate(const struct io_tls *tls, SSL_CTX *context, char *re
     return is_used;
 }
 
+/* Whether the certificate is this side's own, in a file that also contains its key and its CA. */
+static bool is_own_beside_issuer(const struct tls_file *file, X509 *certificate)
+{
+    bool has_issuer = false;
+    for (int i = 0; i < sk_X509_num(file->certificates); i++) {
+        X509 *other = sk_X509_value(file->certificates, i);
+        has_issuer |= other != certificate && X509_check_issued(other, certificate) == X509_V_OK;
+    }
+    return has_issuer && file->key != NULL && X509_check_private_key(certificate, file->key) == 1;
+}
+
 static bool use_authorities(const struct io_tls *tls, SSL_CTX *context, char *reason, size_t size)
 {
     const char *path = tls->files[AUTHORITIES];
@@ -167,6 +179,9 @@ static bool use_authorities(const struct io_tls *tls, SSL_CTX *context, char *re
         tls_file_read(path, tls->library, &file) && sk_X509_num(file.certificates) > 0;
     for (int i = 0; i < sk_X509_num(file.certificates) && is_read; i++) {
         X509 *authority = sk_X509_value(file.certificates, i);
+        if (is_own_beside_issuer(&file, authority)) {
+            continue;
+        }
         (void)X509_STORE_add_cert(store, authority);
         /* Tells clients which of their certificates fits. */
         (void)SSL_CTX_add_client_CA(context, authority);

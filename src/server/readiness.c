@@ -102,7 +102,10 @@ static void put_access(const struct kvapp_node *node, const struct client_option
     if (tls->mode == KVAPP_TLS_REQUIRE) {
         buf_print(out, "%s", names->tls);
         if (tls->authorities != NULL) {
-            put_option(names->ca, tls->authorities, out);
+            /* A file that also contains the server's key must not go to clients. */
+            const bool has_key = tls->key == NULL && tls->certificate != NULL &&
+                                 strcmp(tls->authorities, tls->certificate) == 0;
+            put_option(names->ca, has_key ? "ca.pem" : tls->authorities, out);
         }
         if (node->options.tls_clients == KVAPP_TLS_CLIENTS_REQUIRED) {
             buf_print(out, "%s", names->certificate);

@@ -64,6 +64,7 @@ def environment_of(**more):
     # AddressSanitizer keeps freed memory for a while, which is not the server's own growth.
     kept["ASAN_OPTIONS"] = ":".join(filter(None, [kept.get("ASAN_OPTIONS"),
                                                   "quarantine_size_mb=16"]))
+    kept["XDG_CONFIG_HOME"] = os.devnull  # hides the administrator's file of `kvapp init`
     kept.update(more)
     return kept
 

@@ -2,7 +2,6 @@ process_lib = static_library(
     'process',
     'audit.c',
     'cluster_options.c',
-    'config_save.c',
     'line_writer.c',
     'log.c',
     'machine_check.c',

@@ -4,11 +4,11 @@
 #include "base/memory.h"
 #include "node/node.h"
 #include "server/process/cluster_options.h"
-#include "server/process/config_save.h"
 #include "server/process/server.h"
 #include "server/process/server_check.h"
 #include "server/process/service_manager.h"
 #include "tools/config/config_reload.h"
+#include "tools/config/config_save.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -1,22 +1,19 @@
 #include "tools/cert/cert.h"
 
 #include "base/address_list.h"
-#include "tools/cert/certificate_files.h"
+#include "tools/cert/signer.h"
 #include "tools/common/exit_status.h"
+#include "tools/setup/cluster_directory.h"
+#include "tools/setup/renew.h"
 
 #include <stdio.h>
-
-enum { USER_SIZE_MAX = 64 }; /* the limit of the standard for a common name */
 
 /* A run of `kvapp cert`. The examples that it prints at the end name the first certificates that it
  * has made. */
 struct cert_run {
-    struct certificate_directory directory;
-    struct certificate_pair authority;
-    uint32_t days;
+    struct signer signer;
     const char *cluster; /* NULL: a server alone, at the address that is the default everywhere */
     struct address_list members;
-    GENERAL_NAMES *more_names;
     struct certificate_pair first_server;
     struct certificate_pair first_client;
     const char *first_user; /* NULL: there are only servers */
@@ -47,16 +44,16 @@ static void print_authority(struct cert_run *run)
     char sentence[128];
     (void)snprintf(sentence, sizeof sentence,
                    "CA certificate, valid until %s: for all servers and clients",
-                   run->authority.end);
-    print_file(run->authority.certificate, run->authority.change, sentence);
-    print_file(run->authority.key, run->authority.key_change,
+                   run->signer.authority.end);
+    print_file(run->signer.authority.certificate, run->signer.authority.change, sentence);
+    print_file(run->signer.authority.key, run->signer.authority.key_change,
                "signs new certificates: keep it secret and off the servers");
-    run->change_count += run->authority.change != CERTIFICATE_KEPT;
+    run->change_count += run->signer.authority.change != CERTIFICATE_KEPT;
 }
 
 static void print_options(const struct cert_run *run, const struct certificate_pair *own)
 {
-    (void)printf("--tls-ca %s", run->authority.certificate);
+    (void)printf("--tls-ca %s", run->signer.authority.certificate);
     if (own->key[0] != '\0') {
         (void)printf(" \\\n        --tls-cert %s --tls-key %s", own->certificate, own->key);
     }
@@ -92,21 +89,12 @@ static void print_next_steps(const struct cert_run *run)
 
 /* ---- servers and clients ---- */
 
-/* Returns the host of an address that was checked, without the brackets of IPv6. */
-static void copy_host(const char *address, char out[ADDRESS_SIZE_MAX])
-{
-    const size_t size = (size_t)(strrchr(address, ':') - address);
-    const bool has_brackets = size >= 2 && address[0] == '[';
-    (void)snprintf(out, ADDRESS_SIZE_MAX, "%.*s", (int)(has_brackets ? size - 2 : size),
-                   address + has_brackets);
-}
-
 /* Several servers on one host share a certificate. */
 static bool is_first_of_host(const struct address_list *members, size_t position, const char *host)
 {
     for (size_t i = 0; i < position; i++) {
         char other[ADDRESS_SIZE_MAX];
-        copy_host(members->at[i].address, other);
+        address_host(members->at[i].address, other);
         if (strcmp(host, other) == 0) {
             return false;
         }
@@ -114,29 +102,29 @@ static bool is_first_of_host(const struct address_list *members, size_t position
     return true;
 }
 
-/* Whether the host stands for all addresses of a machine, as --listen allows, so that a certificate
- * cannot name it. */
-static bool is_wildcard(const char *host)
+static void print_shared_names(const struct cert_run *run)
 {
-    return strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0 || strcmp(host, "*") == 0;
+    struct buf names = {0};
+    signer_write_shared_names(&run->signer, &names);
+    if (names.size > 0) {
+        (void)printf("%-45salso valid for %.*s, like the other servers\n", "", (int)names.size,
+                     (const char *)names.data);
+    }
+    buf_done(&names);
 }
 
 static int add_server(struct cert_run *run, const char *host)
 {
-    char name[ADDRESS_SIZE_MAX + 16];
-    (void)snprintf(name, sizeof name, "server-%s", host);
-    for (char *at = name; *at != '\0'; at++) {
-        *at = (char)(*at == ':' || *at == '/' ? '_' : *at); /* scp takes a colon for a host */
-    }
-    const struct certificate_request request = {
-        .kind = CERTIFICATE_SERVER, .name = host, .more_names = run->more_names, .days = run->days};
     struct certificate_pair pair;
-    const int err = certificate_directory_add(&run->directory, name, &request, &pair);
+    const int err = signer_add_server(&run->signer, host, slice_of(NULL, 0), &pair);
     if (err == 0) {
         print_pair(run, &pair, host);
         run->first_server = run->first_server.key[0] == '\0' ? pair : run->first_server;
     }
-    if (err == 0 && is_wildcard(host)) {
+    if (err == 0 && pair.change == CERTIFICATE_MADE) {
+        print_shared_names(run);
+    }
+    if (err == 0 && address_host_is_wildcard(host)) {
         (void)fprintf(stderr,
                       "kvapp cert: %s is a wildcard address; specify the address used to reach the "
                       "server, or its certificate will only be valid on its own machine\n",
@@ -150,7 +138,7 @@ static int add_servers(struct cert_run *run)
     int err = 0;
     for (size_t i = 0; i < run->members.count && err == 0; i++) {
         char host[ADDRESS_SIZE_MAX];
-        copy_host(run->members.at[i].address, host);
+        address_host(run->members.at[i].address, host);
         err = is_first_of_host(&run->members, i, host) ? add_server(run, host) : 0;
     }
     return err;
@@ -158,12 +146,8 @@ static int add_servers(struct cert_run *run)
 
 static int add_client(struct cert_run *run, const char *user)
 {
-    char name[USER_SIZE_MAX + 16];
-    (void)snprintf(name, sizeof name, "client-%s", user);
-    const struct certificate_request request = {
-        .kind = CERTIFICATE_CLIENT, .name = user, .days = run->days};
     struct certificate_pair pair;
-    const int err = certificate_directory_add(&run->directory, name, &request, &pair);
+    const int err = signer_add_client(&run->signer, user, &pair);
     if (err == 0) {
         print_pair(run, &pair, user);
         run->first_user = run->first_user == NULL ? user : run->first_user;
@@ -174,46 +158,27 @@ static int add_client(struct cert_run *run, const char *user)
 
 /* ---- the subcommand ---- */
 
-/* A user's name becomes a part of a file name. */
-static bool user_is_valid(struct slice user)
+/* Running `kvapp cert` in the wrong directory creates a CA that no existing cluster trusts. */
+static void mention_other_authority(void)
 {
-    for (size_t i = 0; i < user.size; i++) {
-        if (user.data[i] <= ' ' || user.data[i] == '/' || user.data[i] == 0x7f) {
-            return false;
-        }
+    char path[CLUSTER_PATH_SIZE];
+    if (cluster_directory_find_default(path)) {
+        (void)fprintf(stderr,
+                      "kvapp cert: this is a new CA. The cluster of `kvapp init` has its own: use "
+                      "--dir %s/" CLUSTER_CERTIFICATES ", or `kvapp cert --renew`\n",
+                      path);
     }
-    return user.size > 0 && user.size <= USER_SIZE_MAX;
-}
-
-/* Reads --names. Returns an exit status. */
-static int take_names(struct cert_run *run, const char *list)
-{
-    static const char separators[] = ", \t\r\n";
-    run->more_names = GENERAL_NAMES_new();
-    for (const char *at = list + strspn(list, separators); *at != '\0';
-         at += strspn(at, separators)) {
-        char host[ADDRESS_SIZE_MAX];
-        const size_t size = strcspn(at, separators);
-        const int bracket = size > 2 && at[0] == '[' && at[size - 1] == ']'; /* IPv6 */
-        (void)snprintf(host, sizeof host, "%.*s", (int)size - 2 * bracket, at + bracket);
-        if (size >= sizeof host || !certificate_names_add(run->more_names, host)) {
-            GENERAL_NAMES_free(run->more_names);
-            return tool_error("cert", EXIT_USAGE,
-                              "--names: \"%s\" is not a host name or IP address: specify "
-                              "it without a port, such as db.example",
-                              host);
-        }
-        at += size;
-    }
-    return EXIT_DONE;
 }
 
 static int make_all(struct cert_run *run, const struct options *options)
 {
-    int err = certificate_directory_open(&run->directory, options_string(options, OPTION_DIR),
-                                         &run->authority);
+    int err = signer_open(&run->signer, options_string(options, OPTION_DIR));
     if (err == 0) {
         print_authority(run);
+    }
+    if (err == 0 && run->signer.authority.change == CERTIFICATE_MADE &&
+        !options_given(options, OPTION_DIR)) {
+        mention_other_authority();
     }
     /* --user alone does not ask for servers, whose list may come from the environment. */
     if (err == 0 && (options->argument_count == 0 || options_typed(options, OPTION_CLUSTER))) {
@@ -225,43 +190,55 @@ static int make_all(struct cert_run *run, const struct options *options)
     return err;
 }
 
-int cert_main(const struct options *options)
+static int run_cert(struct cert_run *run, const struct options *options)
 {
-    for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
-        (void)fprintf(stderr, "kvapp cert: %s\n", at->text);
+    if (signer_init(&run->signer, (uint32_t)options_number(options, OPTION_DAYS),
+                    options_string(options, OPTION_NAMES)) != 0) {
+        return tool_error("cert", EXIT_USAGE, "%s", run->signer.directory.error);
     }
+    if (make_all(run, options) != 0) {
+        return tool_error("cert", EXIT_FAILED, "%s", run->signer.directory.error);
+    }
+    /* A problem with a certificate that the user has not asked for is only reported. */
+    const struct renewed others = renew_certificates(&run->signer, false);
+    if (run->change_count > 0) {
+        print_next_steps(run);
+    }
+    if (others.count > 0) {
+        renew_print_copy_step();
+    } else if (run->change_count + others.error_count == 0) {
+        renew_print_nothing();
+    }
+    return EXIT_DONE;
+}
+
+static int check_and_run(const struct options *options)
+{
     for (size_t i = 0; i < options->argument_count; i++) {
-        if (!user_is_valid(options->arguments[i])) {
+        if (!signer_accepts_user(options->arguments[i])) {
             return tool_error(
                 "cert", EXIT_USAGE,
                 "--user: a name must be 1 to 64 bytes long, without spaces or slashes");
         }
     }
-    struct cert_run run = {
-        .cluster = options_string(options, OPTION_CLUSTER),
-        .days = (uint32_t)options_number(options, OPTION_DAYS),
-    };
+    struct cert_run run = {.cluster = options_string(options, OPTION_CLUSTER)};
     char error[OPTIONS_ERROR_SIZE];
     if (address_list_parse(run.cluster == NULL ? "127.0.0.1:8080" : run.cluster, &run.members,
                            error, sizeof error) != 0) {
         return tool_error("cert", EXIT_USAGE, "%s", error);
     }
-    const char *names = options_string(options, OPTION_NAMES);
-    if (names != NULL && take_names(&run, names) != EXIT_DONE) {
-        return EXIT_USAGE;
+    const int exit_status = run_cert(&run, options);
+    signer_done(&run.signer);
+    return exit_status;
+}
+
+int cert_main(const struct options *options)
+{
+    for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
+        (void)fprintf(stderr, "kvapp cert: %s\n", at->text);
     }
-    const int err = make_all(&run, options);
-    GENERAL_NAMES_free(run.more_names);
-    certificate_directory_done(&run.directory);
-    if (err != 0) {
-        return tool_error("cert", EXIT_FAILED, "%s", run.directory.error);
-    }
-    if (run.change_count > 0) {
-        print_next_steps(&run);
-    } else {
-        (void)printf("\nNothing to do: no certificate expires within %d days.\n",
-                     CERTIFICATE_RENEW_DAYS);
-    }
-    return fflush(stdout) == 0 ? EXIT_DONE
+    const int exit_status =
+        options_number(options, OPTION_RENEW) != 0 ? renew_main(options) : check_and_run(options);
+    return fflush(stdout) == 0 ? exit_status
                                : tool_error("cert", EXIT_FAILED, "cannot write the output");
 }

@@ -1,5 +1,6 @@
 #include "tools/cert/certificate.h"
 
+#include <arpa/inet.h>
 #include <openssl/ec.h>
 #include <openssl/rand.h>
 #include <stdio.h>
@@ -91,7 +92,7 @@ bool certificate_names_add(GENERAL_NAMES *names, const char *host)
     return is_host && add_host(names, host);
 }
 
-static bool has_name(const GENERAL_NAMES *names, GENERAL_NAME *name)
+bool certificate_names_contain(const GENERAL_NAMES *names, GENERAL_NAME *name)
 {
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
         if (GENERAL_NAME_cmp(sk_GENERAL_NAME_value(names, i), name) == 0) {
@@ -101,7 +102,7 @@ static bool has_name(const GENERAL_NAMES *names, GENERAL_NAME *name)
     return false;
 }
 
-static GENERAL_NAMES *names_of(const X509 *certificate)
+GENERAL_NAMES *certificate_names(const X509 *certificate)
 {
     return certificate == NULL ? NULL
                                : X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
@@ -109,19 +110,19 @@ static GENERAL_NAMES *names_of(const X509 *certificate)
 
 bool certificate_has_names(const X509 *certificate, const GENERAL_NAMES *names)
 {
-    GENERAL_NAMES *present = names_of(certificate);
+    GENERAL_NAMES *present = certificate_names(certificate);
     bool has_all = true;
     for (int i = 0; i < sk_GENERAL_NAME_num(names) && has_all; i++) {
-        has_all = has_name(present, sk_GENERAL_NAME_value(names, i));
+        has_all = certificate_names_contain(present, sk_GENERAL_NAME_value(names, i));
     }
     GENERAL_NAMES_free(present);
     return has_all;
 }
 
-static bool add_missing(GENERAL_NAMES *names, const GENERAL_NAMES *more)
+bool certificate_names_merge(GENERAL_NAMES *names, const GENERAL_NAMES *more)
 {
     for (int i = 0; i < sk_GENERAL_NAME_num(more); i++) {
-        if (has_name(names, sk_GENERAL_NAME_value(more, i))) {
+        if (certificate_names_contain(names, sk_GENERAL_NAME_value(more, i))) {
             continue;
         }
         GENERAL_NAME *copy = GENERAL_NAME_dup(sk_GENERAL_NAME_value(more, i));
@@ -133,19 +134,45 @@ static bool add_missing(GENERAL_NAMES *names, const GENERAL_NAMES *more)
     return true;
 }
 
+void certificate_name_text(const GENERAL_NAME *name, char *text, size_t size)
+{
+    int type;
+    const ASN1_STRING *value = GENERAL_NAME_get0_value(name, &type);
+    text[0] = '\0';
+    if (type == GEN_DNS) {
+        (void)snprintf(text, size, "%.*s", ASN1_STRING_length(value),
+                       (const char *)ASN1_STRING_get0_data(value));
+    } else if (type == GEN_IPADD &&
+               (ASN1_STRING_length(value) == 4 || ASN1_STRING_length(value) == 16)) {
+        (void)inet_ntop(ASN1_STRING_length(value) == 4 ? AF_INET : AF_INET6,
+                        ASN1_STRING_get0_data(value), text, (socklen_t)size);
+    }
+}
+
 /* Programs on the server's own machine, such as monitoring, reach it as localhost. */
+static const char *const local[] = {"localhost", "127.0.0.1", "::1"};
+
+bool certificate_name_is_local(const char *host)
+{
+    bool is_local = false;
+    for (size_t i = 0; i < sizeof local / sizeof *local; i++) {
+        is_local |= strcmp(local[i], host) == 0;
+    }
+    return is_local;
+}
+
 static bool add_hosts(X509 *certificate, const struct certificate_request *request,
                       const X509 *previous)
 {
     const char *host = request->name;
-    static const char *const local[] = {"localhost", "127.0.0.1", "::1"};
     GENERAL_NAMES *names = sk_GENERAL_NAME_new_null();
     bool added = names != NULL && add_host(names, host);
     for (size_t i = 0; i < sizeof local / sizeof *local && added; i++) {
         added = strcmp(local[i], host) == 0 || add_host(names, local[i]);
     }
-    GENERAL_NAMES *kept = names_of(previous);
-    added = added && add_missing(names, kept) && add_missing(names, request->more_names) &&
+    GENERAL_NAMES *kept = certificate_names(previous);
+    added = added && certificate_names_merge(names, kept) &&
+            certificate_names_merge(names, request->more_names) &&
             X509_add1_ext_i2d(certificate, NID_subject_alt_name, names, 0, 0) == 1;
     GENERAL_NAMES_free(kept);
     GENERAL_NAMES_free(names);

@@ -37,6 +37,21 @@ X509 *certificate_new(const struct certificate_request *request, EVP_PKEY *key,
  * neither. */
 bool certificate_names_add(GENERAL_NAMES *names, const char *host);
 
+/* Returns the certificate's alternative names, the first of which is a server's own host. Returns
+ * NULL if it has none, like a client's certificate, or is NULL. The caller frees them. */
+GENERAL_NAMES *certificate_names(const X509 *certificate);
+
+bool certificate_names_contain(const GENERAL_NAMES *names, GENERAL_NAME *name);
+
+/* Appends a copy of each name that `names` lacks. `more` may be NULL. */
+bool certificate_names_merge(GENERAL_NAMES *names, const GENERAL_NAMES *more);
+
+/* Writes a host name or IP address as text, or "" for another kind of name. */
+void certificate_name_text(const GENERAL_NAME *name, char *text, size_t size);
+
+/* Whether this is a name of the local machine, which every server certificate has. */
+bool certificate_name_is_local(const char *host);
+
 /* Whether the certificate has all of these names. */
 bool certificate_has_names(const X509 *certificate, const GENERAL_NAMES *names);
 

@@ -3,10 +3,12 @@
 #include "kvapp/err.h"
 #include "tools/common/destination.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 
 enum {
@@ -183,6 +185,24 @@ static int name_files(struct certificate_directory *directory, const char *name,
                : refuse(directory, "the path %.100s... is too long", directory->path);
 }
 
+bool certificate_is_due(const X509 *certificate, const GENERAL_NAMES *names)
+{
+    return certificate_days_left(certificate) < CERTIFICATE_RENEW_DAYS ||
+           !certificate_has_names(certificate, names);
+}
+
+/* With few --days, a new certificate is already due. One run still signs it only once. */
+static bool was_issued(const struct certificate_directory *directory, const char *name)
+{
+    const char *names = (const char *)directory->issued.data;
+    for (size_t at = 0; at < directory->issued.size; at += strlen(names + at) + 1) {
+        if (strcmp(names + at, name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Makes what is missing or ends soon. The certificate and the key belong to the caller, also after
  * an error. */
 static int ensure_pair(struct certificate_directory *directory, const char *name,
@@ -198,8 +218,8 @@ static int ensure_pair(struct certificate_directory *directory, const char *name
     }
     const bool exists = both->certificate != NULL;
     const bool is_old = exists && request->kind != CERTIFICATE_AUTHORITY &&
-                        (certificate_days_left(both->certificate) < CERTIFICATE_RENEW_DAYS ||
-                         !certificate_has_names(both->certificate, request->more_names));
+                        certificate_is_due(both->certificate, request->more_names) &&
+                        !was_issued(directory, name);
     pair->change = !exists ? CERTIFICATE_MADE : is_old ? CERTIFICATE_RENEWED : CERTIFICATE_KEPT;
     pair->key_change = both->key == NULL ? CERTIFICATE_MADE : CERTIFICATE_KEPT;
     if (both->key == NULL) {
@@ -208,6 +228,7 @@ static int ensure_pair(struct certificate_directory *directory, const char *name
     if (err == 0 && pair->change != CERTIFICATE_KEPT) {
         err =
             make_certificate(directory, pair->certificate, request, both->key, &both->certificate);
+        buf_append(&directory->issued, name, strlen(name) + 1);
     }
     if (err == 0) {
         write_end(both->certificate, pair->end);
@@ -252,6 +273,7 @@ void certificate_directory_done(struct certificate_directory *directory)
     X509_free(directory->authority.certificate);
     EVP_PKEY_free(directory->authority.key);
     directory->authority = (struct certificate_issuer){0};
+    buf_done(&directory->issued);
 }
 
 int certificate_directory_add(struct certificate_directory *directory, const char *name,
@@ -262,5 +284,98 @@ int certificate_directory_add(struct certificate_directory *directory, const cha
     const int err = ensure_pair(directory, name, request, ret_pair, &both);
     X509_free(both.certificate);
     EVP_PKEY_free(both.key);
+    return err;
+}
+
+/* ---- existing certificates ---- */
+
+int certificate_directory_read(struct certificate_directory *directory, const char *name,
+                               X509 **ret_certificate)
+{
+    struct certificate_pair pair;
+    *ret_certificate = NULL;
+    const int err = name_files(directory, name, &pair);
+    return err != 0 ? err : read_certificate(directory, pair.certificate, ret_certificate);
+}
+
+static bool has_suffix(const char *text, const char *suffix)
+{
+    return strlen(text) >= strlen(suffix) &&
+           strcmp(text + strlen(text) - strlen(suffix), suffix) == 0;
+}
+
+static int is_certificate_file(const struct dirent *entry)
+{
+    const char *name = entry->d_name;
+    return (strncmp(name, "server-", 7) == 0 || strncmp(name, "client-", 7) == 0) &&
+           has_suffix(name, ".pem");
+}
+
+/* Whether NAME.pem is the key of another file. A user or host may also end in "-key". */
+static bool is_key_file(const struct certificate_directory *directory, const char *name)
+{
+    char own_key[CERTIFICATE_PATH_SIZE * 2];
+    struct stat about;
+    (void)snprintf(own_key, sizeof own_key, "%s/%s-key.pem", directory->path, name);
+    return has_suffix(name, "-key") && stat(own_key, &about) != 0;
+}
+
+void certificate_directory_each(const struct certificate_directory *directory,
+                                certificate_name_fn each, void *context)
+{
+    struct dirent **entries = NULL;
+    const int count = scandir(directory->path, &entries, is_certificate_file, alphasort);
+    for (int i = 0; i < count; i++) {
+        char *name = entries[i]->d_name;
+        name[strlen(name) - strlen(".pem")] = '\0';
+        if (!is_key_file(directory, name)) {
+            each(context, name);
+        }
+        free(entries[i]);
+    }
+    free(entries);
+}
+
+/* Copies all certificates of a file, without the text around them. */
+static int copy_certificates(struct certificate_directory *directory, const char *path, BIO *out)
+{
+    FILE *file;
+    int err = open_file(directory, path, &file);
+    if (file == NULL) {
+        return err != 0 ? err : refuse(directory, "%s is missing", path);
+    }
+    X509 *certificate;
+    while (err == 0 && (certificate = PEM_read_X509(file, NULL, no_password, NULL)) != NULL) {
+        err = PEM_write_bio_X509(out, certificate) == 1 ? 0 : refuse_openssl(directory, path);
+        X509_free(certificate);
+    }
+    if (err == 0 && ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+        err = refuse(directory, "%s contains a damaged certificate", path);
+    }
+    ERR_clear_error();
+    (void)fclose(file);
+    return err;
+}
+
+int certificate_directory_bundle(struct certificate_directory *directory,
+                                 const struct certificate_pair *pair, struct buf *out)
+{
+    struct certificate_pair authority;
+    EVP_PKEY *key = NULL;
+    BIO *text = BIO_new(BIO_s_mem());
+    int err = name_files(directory, "ca", &authority);
+    err = err != 0 ? err : copy_certificates(directory, authority.certificate, text);
+    err = err != 0 ? err : copy_certificates(directory, pair->certificate, text);
+    err = err != 0 ? err : read_key(directory, pair->key, &key);
+    if (err == 0 && PEM_write_bio_PrivateKey(text, key, NULL, NULL, 0, NULL, NULL) != 1) {
+        err = refuse_openssl(directory, pair->key);
+    }
+    if (err == 0) {
+        char *bytes;
+        const long size = BIO_get_mem_data(text, &bytes);
+        buf_append(out, bytes, (size_t)size);
+    }
+    EVP_PKEY_free(key);
+    BIO_free(text);
     return err;
 }

@@ -7,6 +7,7 @@
 #ifndef TOOLS_CERT_CERTIFICATE_FILES_H
 #define TOOLS_CERT_CERTIFICATE_FILES_H
 
+#include "base/bytes.h"
 #include "tools/cert/certificate.h"
 
 #include <stddef.h>
@@ -22,7 +23,8 @@ enum certificate_change { CERTIFICATE_KEPT, CERTIFICATE_MADE, CERTIFICATE_RENEWE
 struct certificate_directory {
     const char *path;
     struct certificate_issuer authority;
-    char error[1024]; /* for the user, after a call that failed */
+    char error[1024];  /* for the user, after a call that failed */
+    struct buf issued; /* the NAME of each certificate that this run has signed, with a zero byte */
 };
 
 /* One certificate with its key, as it is in the directory now. */
@@ -40,10 +42,29 @@ int certificate_directory_open(struct certificate_directory *directory, const ch
                                struct certificate_pair *ret_authority);
 void certificate_directory_done(struct certificate_directory *directory);
 
+/* Whether a certificate needs renewal: it expires soon, or lacks one of the names. */
+bool certificate_is_due(const X509 *certificate, const GENERAL_NAMES *names);
+
 /* Makes the pair with this name unless it exists, and renews a certificate that ends soon or lacks
  * a name. Refuses files that do not belong together. Returns 0 or a KV_ERR_*. */
 int certificate_directory_add(struct certificate_directory *directory, const char *name,
                               const struct certificate_request *request,
                               struct certificate_pair *ret_pair);
+
+/* Reads the certificate NAME.pem. *ret_certificate is NULL if the file does not exist; otherwise
+ * the caller frees it. Returns 0 or a KV_ERR_*. */
+int certificate_directory_read(struct certificate_directory *directory, const char *name,
+                               X509 **ret_certificate);
+
+typedef void (*certificate_name_fn)(void *context, const char *name);
+
+/* Calls `each` with the NAME of every server-*.pem and client-*.pem, in alphabetical order. */
+void certificate_directory_each(const struct certificate_directory *directory,
+                                certificate_name_fn each, void *context);
+
+/* Appends the certificates of ca.pem, then the pair's certificate and key, in PEM format. Returns 0
+ * or a KV_ERR_*. */
+int certificate_directory_bundle(struct certificate_directory *directory,
+                                 const struct certificate_pair *pair, struct buf *out);
 
 #endif

@@ -1,6 +1,7 @@
 #include "tools/common/password.h"
 
 #include "base/fixed_text.h"
+#include "config/config_file.h"
 #include "config/lookalike.h"
 #include "tools/common/interrupt.h"
 #include "tools/common/line_input.h"
@@ -144,6 +145,14 @@ static bool ask(const char *user, char password[PASSWORD_SIZE])
     return has_terminal;
 }
 
+/* Whether the login is that of the client's configuration file. */
+static bool has_user_of_config(const struct options *options)
+{
+    const struct config_file *file = options->file;
+    return file != NULL && file->is_for_client &&
+           slice_equal(file->settings[OPTION_USER].text, options->values[OPTION_USER].text);
+}
+
 bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
                    size_t error_size)
 {
@@ -151,11 +160,19 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
     const char *user = options_string(options, OPTION_USER);
     const char *given = getenv("KVAPP_PASSWORD");
     ret_password[0] = '\0';
+    if (options->values[OPTION_PASSWORD_FILE].source == OPTION_FROM_FILE &&
+        (given != NULL || !has_user_of_config(options))) {
+        path = NULL;
+    }
     if (path != NULL) {
         return password_read_file("password-file", path, ret_password, error, error_size);
     }
     if (given != NULL) {
         read_variable(given, ret_password);
+        return true;
+    }
+    if (has_user_of_config(options) && options->file->password.line != 0) {
+        text_copy(ret_password, PASSWORD_SIZE, options->file->password.text);
         return true;
     }
     if (user != NULL && !ask(user, ret_password)) {

@@ -1,7 +1,7 @@
 /*
  * The password for the login. It comes from the file that --password-file names, from
- * KVAPP_PASSWORD, or from the terminal; there is no option with the password itself, because other
- * users of the machine can see command lines.
+ * KVAPP_PASSWORD, from the client's configuration file, or from the terminal. There is no option
+ * with the password itself, because other users of the machine can see command lines.
  */
 #ifndef TOOLS_COMMON_PASSWORD_H
 #define TOOLS_COMMON_PASSWORD_H

@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "config/config_example.h"
 #include "config/config_file.h"
+#include "io/tls.h"
 #include "server/process/machine_check.h"
 #include "server/process/server_check.h"
 #include "tools/common/exit_status.h"
@@ -110,6 +111,27 @@ static void check_together(struct checked *checked, struct config_file *file)
     options_done(&options);
 }
 
+static void check_client_tls(struct checked *checked, const struct config_file *file)
+{
+    const struct io_tls_options files = {
+        .certificate = (const char *)file->settings[OPTION_TLS_CERT].text.data,
+        .key = (const char *)file->settings[OPTION_TLS_KEY].text.data,
+        .authorities = (const char *)file->settings[OPTION_TLS_CA].text.data,
+    };
+    char sentence[OPTIONS_ERROR_SIZE];
+    struct io *io = NULL;
+    struct io_tls *tls = NULL;
+    if (io_new(IO_BACKEND_PORTABLE, sentence, sizeof sentence, &io) != 0 ||
+        io_tls_new(io, &files, sentence, sizeof sentence, &tls) != 0) {
+        print_mistake(file->path, 0, sentence);
+        checked->mistakes++;
+    }
+    io_tls_free(tls);
+    if (io != NULL) {
+        io_free(io);
+    }
+}
+
 static int check(const char *path)
 {
     struct config_file *file = NULL;
@@ -119,7 +141,11 @@ static int check(const char *path)
         for (const struct option_text *at = file->texts.warnings; at != NULL; at = at->next) {
             (void)fprintf(stderr, "%s\n", at->text);
         }
-        check_together(&checked, file);
+        if (file->is_for_client) {
+            check_client_tls(&checked, file);
+        } else {
+            check_together(&checked, file);
+        }
     }
     size_t count = 0;
     for (size_t i = 0; i < OPTION_COUNT && file != NULL; i++) {

@@ -1,7 +1,7 @@
 # One page for each row of src/config/subcommand_table.c; the program complains if one is missing.
 man_pages = ['kvapp.1', 'kvapp.conf.5']
 foreach name : [
-    'server', 'client', 'config', 'cert', 'migrate', 'import', 'export', 'bench', 'sim',
+    'server', 'client', 'init', 'config', 'cert', 'migrate', 'import', 'export', 'bench', 'sim',
     'inspect', 'verify', 'restore', 'rewind', 'undo', 'recover',
 ]
     man_pages += 'kvapp-@0@.1'.format(name)

@@ -349,6 +349,27 @@ static bool fits_text(struct slice word, size_t size)
     return word.size < size && (word.size == 0 || memchr(word.data, '\0', word.size) == NULL);
 }
 
+enum exit_status cli_use_password(struct cli *cli, struct slice password)
+{
+    struct cli_connection *connection = cli->connection;
+    text_copy(connection->password, sizeof connection->password, password);
+    connection->options.password = connection->password;
+    connection->has_password_file = false;
+    struct kvapp_client *client;
+    const int err = kvapp_client_new(&connection->options, &client);
+    if (err != 0) {
+        return output_error(&cli->output, err, connection->reason);
+    }
+    replace_client(cli, client);
+    return EXIT_DONE;
+}
+
+const char *cli_config_path(const struct cli *cli)
+{
+    const struct config_file *file = cli->connection == NULL ? NULL : cli->connection->given->file;
+    return file != NULL && file->is_for_client ? file->path : NULL;
+}
+
 enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call)
 {
     struct cli_connection *connection = cli->connection;
@@ -364,18 +385,13 @@ enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call)
                                           "is too long or contains a zero byte");
     }
     text_copy(connection->user, sizeof connection->user, user);
-    text_copy(connection->password, sizeof connection->password, password);
     connection->options.user = connection->user;
-    connection->options.password = connection->password;
-    connection->has_password_file = false;
-    struct kvapp_client *client;
-    int err = kvapp_client_new(&connection->options, &client);
-    if (err != 0) {
-        return output_error(&cli->output, err, connection->reason);
+    const enum exit_status exit_status = cli_use_password(cli, password);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
     }
-    replace_client(cli, client);
     struct kvapp_peers peers;
-    err = kvapp_members(client, &peers);
+    const int err = kvapp_members(cli->client, &peers);
     if (err != 0 && !(err == KV_ERR_LOGIN && grpc_link_accepts_login(keyspace_etcd_link(cli)))) {
         return cli_show_error(cli, err);
     }

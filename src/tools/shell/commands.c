@@ -3,8 +3,10 @@
 #include "tools/backup/commands_backup.h"
 #include "tools/common/advice.h"
 #include "tools/shell/command_help.h"
+#include "tools/shell/commands_cluster.h"
 #include "tools/shell/commands_config.h"
 #include "tools/shell/commands_keys.h"
+#include "tools/shell/commands_login.h"
 #include "tools/shell/commands_member.h"
 #include "tools/shell/commands_users.h"
 #include "tools/shell/keyspace/elsewhere.h"
@@ -370,6 +372,22 @@ static const struct cli_command own_commands[] = {
         .run = commands_config_run,
     },
     {
+        .name = "user",
+        .arguments = "add|password NAME [RULE...]",
+        .help = "Create a user with a random password, and show how to connect",
+        .details = "    user add NAME [RULE...]   creates a user for an application\n"
+                   "    user password NAME        replaces a user's passwords\n"
+                   "By default, a new user may use all keys, including etcd's, but no "
+                   "administrative commands. Rules in the Redis ACL syntax replace that default:\n"
+                   "    user add shop '~orders:*' +@all -@dangerous\n"
+                   "If you replace your own password, the administrator's file gets the new one. "
+                   "`acl` lists, changes and deletes users.",
+        .arguments_min = 2,
+        .arguments_max = SIZE_MAX,
+        .has_subcommands = true,
+        .run = commands_login_run,
+    },
+    {
         .name = "acl",
         .has_namesake = true,
         .arguments = "list|getuser|whoami|setuser|deluser ...",
@@ -392,6 +410,10 @@ static const struct cli_command own_commands[] = {
         .name = "member",
         .arguments = "list|add|promote|remove|replace|move ...",
         .help = "Show or change the members; --dry-run only shows what would happen",
+        .details = "A new server gets the options of the running members. In a cluster of `kvapp "
+                   "init`, add, replace and move write the server's file, and the new id and the "
+                   "port 8080 may be omitted:\n"
+                   "    member replace 2 db4",
         .arguments_min = 1,
         .arguments_max = 3,
         .options = OWNER_MEMBER,
@@ -405,14 +427,14 @@ static const struct cli_command own_commands[] = {
         .arguments_min = 1,
         .arguments_max = 2,
         .has_subcommands = true,
-        .run = commands_member_leader,
+        .run = commands_cluster_leader,
     },
     {
         .name = "snapshot",
         .arguments = "",
         .help = "Make every member take a snapshot now",
         .details = "Snapshots stay on the servers. `backup` saves the data to a file.",
-        .run = commands_member_snapshot,
+        .run = commands_cluster_snapshot,
     },
     {
         .name = "quarantine",
@@ -430,7 +452,7 @@ static const struct cli_command own_commands[] = {
         .help = "Show each member's feature level; finish: raise it and refuse older servers",
         .arguments_max = 1,
         .has_subcommands = true,
-        .run = commands_member_upgrade,
+        .run = commands_cluster_upgrade,
     },
     {
         .name = "help",

@@ -145,6 +145,12 @@ bool cli_may_run(struct cli *cli, const struct cli_command *command);
 /* Redis's AUTH: replaces the client by one with another login. */
 enum exit_status cli_run_auth(struct cli *cli, const struct cli_call *call);
 
+/* Replaces the client by one that logs in with the user's new password. */
+enum exit_status cli_use_password(struct cli *cli, struct slice password);
+
+/* Returns the path of the client's configuration file, or NULL if it uses none, or a server's. */
+const char *cli_config_path(const struct cli *cli);
+
 /* Prints the usage and, unless it is NULL, a line with an explanation. Returns EXIT_USAGE. */
 enum exit_status cli_show_usage_with(struct cli *cli, const struct cli_command *command,
                                      const char *explanation);

@@ -1,5 +1,5 @@
 /*
- * The commands `member`, `leader`, `snapshot` and `upgrade`.
+ * The command `member`.
  *
  * `member replace` takes several steps. Each step first checks whether it was done before, so that
  * the user can run the same command again after an interruption:
@@ -9,6 +9,10 @@
  *
  * A new member at the address of the old one cannot run beside it, so the old one already leaves in
  * the first step. It does not answer, so the cluster survives as many failures as before.
+ *
+ * In a cluster of `kvapp init`, the new member's id may be omitted. The command then needs no
+ * second run: a dead member leaves in the first step, and the leader promotes the new one. For a
+ * running member, the command waits until the user has started the new one.
  */
 #include "tools/shell/commands_member.h"
 
@@ -16,7 +20,9 @@
 #include "config/wrap.h"
 #include "tools/common/cli.h"
 #include "tools/common/clock.h"
+#include "tools/setup/host_list.h"
 #include "tools/shell/member_output.h"
+#include "tools/shell/new_member.h"
 
 #include <stdio.h>
 
@@ -27,7 +33,7 @@ enum {
 
 /* ---- arguments ---- */
 
-static bool parse_id(struct cli *cli, struct slice word, uint64_t *ret_id)
+bool commands_member_parse_id(struct cli *cli, struct slice word, uint64_t *ret_id)
 {
     static const struct option id = {.type = OPTION_U64, .min = 1, .max = INT64_MAX};
     char sentence[OPTIONS_ERROR_SIZE];
@@ -49,22 +55,28 @@ static bool has_no_zeros(struct cli *cli, const char *address)
     return true;
 }
 
-/* Parses "4=host:port". */
+/* Parses "4=host:port". Without "4=", the port is optional and the id is 0. */
 static bool parse_member(struct cli *cli, struct slice word, struct listed_member *ret_member)
 {
-    char error[256];
+    char error[OPTIONS_ERROR_SIZE];
     struct address_list members;
-    bool named = memchr(word.data, '=', word.size) != NULL;
-    int err =
-        named ? address_list_parse((const char *)word.data, &members, error, sizeof error) : 0;
-    if (err == 0 && named && members.count == 1) {
-        *ret_member = members.at[0];
-        return has_no_zeros(cli, ret_member->address);
+    const bool has_id = memchr(word.data, '=', word.size) != NULL;
+    if (!has_id && !new_member_has_directory(cli)) {
+        (void)output_usage(&cli->output,
+                           "Error: specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083");
+        return false;
     }
-    (void)output_usage(&cli->output, "Error: %s",
-                       err != 0 ? error
-                                : "specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083");
-    return false;
+    const int err = has_id
+                        ? address_list_parse((const char *)word.data, &members, error, sizeof error)
+                        : host_list_parse(&word, 1, &members, error, sizeof error);
+    if (err != 0 || members.count != 1) {
+        (void)output_usage(&cli->output, "Error: %s",
+                           err != 0 ? error : "specify only one member at a time");
+        return false;
+    }
+    *ret_member = members.at[0];
+    ret_member->id = has_id ? ret_member->id : 0;
+    return has_no_zeros(cli, ret_member->address);
 }
 
 static bool has_flag(const struct cli_call *call, enum option_id id)
@@ -96,55 +108,41 @@ static enum exit_status change(struct cli *cli, const struct cli_call *call,
     if (!shows_plan) {
         member_output_changed(&cli->output, &result.peers);
     }
+    if (!change.dry_run) {
+        new_member_update_admin_file(cli, &result.peers);
+    }
     return EXIT_DONE;
 }
 
-/* Returns the member that a new one should ask to join: the leader, or a connected one if the
- * leader leaves. Its address stays in the configuration of the new member. */
-static const struct kvapp_peer *find_guide(const struct kvapp_peers *peers, uint64_t leaving)
+/* Makes a change that adds or moves the member, and prints how to start it. */
+static enum exit_status change_and_advise(struct cli *cli, const struct cli_call *call,
+                                          struct new_member *new, const struct kvapp_edit *edits,
+                                          size_t count)
 {
-    const struct kvapp_peer *guide = member_output_find(peers, peers->leader);
-    for (size_t i = 0; i < peers->count && guide != NULL && guide->id == leaving; i++) {
-        const struct kvapp_peer *peer = &peers->at[i];
-        guide = peer->voter && peer->connected && peer->id != leaving ? peer : guide;
-    }
-    return guide;
-}
-
-/* Prints how to start a member that is not connected. `leaving` is the member that it replaces, or
- * 0. */
-static void say_how_to_start(struct cli *cli, const struct listed_member *member, uint64_t leaving)
-{
-    struct kvapp_peers peers;
-    if (cli->output.json || kvapp_members(cli->client, &peers) != 0) {
-        return;
-    }
-    const struct kvapp_peer *guide = find_guide(&peers, leaving);
-    const struct kvapp_peer *new = member_output_find(&peers, member->id);
-    if (guide == NULL || new == NULL || new->connected) {
-        return;
-    }
-    static const struct kvapp_client_options plain = {0};
-    bool known = new->incarnation != 0;
-    member_output_start(&cli->output, member, guide->address, known,
-                        cli->connection == NULL ? &plain : &cli->connection->options);
+    const enum exit_status exit_status = count == 0 ? EXIT_DONE : change(cli, call, edits, count);
+    return exit_status != EXIT_DONE || has_flag(call, OPTION_DRY_RUN) ? exit_status
+                                                                      : new_member_advise(cli, new);
 }
 
 static enum exit_status run_add(struct cli *cli, const struct cli_call *call)
 {
-    struct listed_member member;
-    if (!parse_member(cli, call->arguments[1], &member)) {
+    struct new_member new = {0};
+    if (!parse_member(cli, call->arguments[1], &new.member)) {
         return EXIT_USAGE;
     }
+    enum exit_status exit_status = new_member_prepare(cli, &new);
     const struct kvapp_edit edit = {
         .kind = has_flag(call, OPTION_LEARNER) ? KVAPP_ADD_KEPT : KVAPP_ADD_LEARNER,
-        .id = member.id,
-        .address = member.address,
+        .id = new.member.id,
+        .address = new.member.address,
     };
-    enum exit_status exit_status = change(cli, call, &edit, 1);
-    if (exit_status == EXIT_DONE && !has_flag(call, OPTION_DRY_RUN)) {
-        say_how_to_start(cli, &member, 0);
+    if (exit_status == EXIT_DONE && new.is_added) {
+        member_output_changed(&cli->output, &new.peers);
     }
+    if (exit_status == EXIT_DONE) {
+        exit_status = change_and_advise(cli, call, &new, &edit, new.is_added ? 0 : 1);
+    }
+    new_member_done(&new);
     return exit_status;
 }
 
@@ -152,7 +150,7 @@ static enum exit_status run_one(struct cli *cli, const struct cli_call *call,
                                 enum kvapp_edit_kind kind)
 {
     struct kvapp_edit edit = {.kind = kind};
-    if (!parse_id(cli, call->arguments[1], &edit.id)) {
+    if (!commands_member_parse_id(cli, call->arguments[1], &edit.id)) {
         return EXIT_USAGE;
     }
     return change(cli, call, &edit, 1);
@@ -171,10 +169,28 @@ static enum exit_status run_promote(struct cli *cli, const struct cli_call *call
 static enum exit_status run_move(struct cli *cli, const struct cli_call *call)
 {
     struct kvapp_edit edit = {.kind = KVAPP_MOVE, .address = (const char *)call->arguments[2].data};
-    if (!parse_id(cli, call->arguments[1], &edit.id) || !has_no_zeros(cli, edit.address)) {
+    if (!commands_member_parse_id(cli, call->arguments[1], &edit.id) ||
+        !has_no_zeros(cli, edit.address)) {
         return EXIT_USAGE;
     }
-    return change(cli, call, &edit, 1);
+    if (!new_member_has_directory(cli)) {
+        return change(cli, call, &edit, 1);
+    }
+    /* The server's file has its old address and certificate. */
+    char error[OPTIONS_ERROR_SIZE];
+    struct address_list addresses;
+    if (host_list_parse(&call->arguments[2], 1, &addresses, error, sizeof error) != 0) {
+        return output_usage(&cli->output, "Error: %s", error);
+    }
+    struct new_member moved = {.member = addresses.at[0]};
+    moved.member.id = edit.id;
+    edit.address = moved.member.address;
+    enum exit_status exit_status = new_member_prepare(cli, &moved);
+    if (exit_status == EXIT_DONE) {
+        exit_status = change_and_advise(cli, call, &moved, &edit, 1);
+    }
+    new_member_done(&moved);
+    return exit_status;
 }
 
 static enum exit_status run_list(struct cli *cli, const struct cli_call *call)
@@ -238,12 +254,20 @@ static bool has_caught_up(struct cli *cli, struct catch_up *progress,
     return caught_up;
 }
 
-/* Waits until the member, which replaces `old`, has caught up. Gives up if it stores nothing new
- * for a request timeout. */
-static enum exit_status wait_for(struct cli *cli, const struct listed_member *member, uint64_t old)
+/* Waits until the new member has caught up. Gives up if it stores nothing new for a request
+ * timeout, unless its id was chosen automatically. */
+static enum exit_status wait_for(struct cli *cli, struct new_member *new)
 {
+    const struct listed_member *member = &new->member;
     struct catch_up progress = {.progress_ns = clock_now_ns()};
-    uint64_t timeout_ns = (uint64_t)cli->timeout_ms * 1000000;
+    const uint64_t timeout_ns = new->has_chosen_id ? UINT64_MAX : cli->timeout_ms * 1000000ULL;
+    if (new->has_chosen_id && !cli->output.json) {
+        (void)fprintf(cli->output.out,
+                      "\nNode %llu stays until node %llu has caught up. Waiting; after Ctrl-C, the "
+                      "same command continues.\n",
+                      (unsigned long long)new->leaving, (unsigned long long)member->id);
+        (void)fflush(cli->output.out);
+    }
     for (;;) {
         struct kvapp_peers peers;
         int status = kvapp_members(cli->client, &peers);
@@ -255,7 +279,9 @@ static enum exit_status wait_for(struct cli *cli, const struct listed_member *me
         }
         bool interrupted = cli_is_interrupted(cli);
         if (interrupted || clock_now_ns() - progress.progress_ns > timeout_ns) {
-            say_how_to_start(cli, member, old);
+            if (!new->has_chosen_id) {
+                (void)new_member_advise(cli, new);
+            }
             (void)output_usage(&cli->output,
                                "Error: node %llu has not caught up; run the same command again to "
                                "continue",
@@ -340,18 +366,43 @@ static enum exit_status join(struct cli *cli, const struct kvapp_peers *peers, u
     if (status != 0) {
         return cli_show_error(cli, status);
     }
-    say_how_to_start(cli, new, old);
+    new_member_update_admin_file(cli, &result.peers);
     return EXIT_DONE;
 }
 
-static enum exit_status replace(struct cli *cli, const struct cli_call *call, uint64_t old,
-                                const struct listed_member *new)
+/* Whether the replacement can be one change, after which the leader promotes the new member. */
+static bool replaces_dead_member(const struct new_member *new)
 {
-    struct kvapp_peers peers;
-    int status = kvapp_members(cli->client, &peers);
-    if (status != 0) {
-        return cli_show_error(cli, status);
+    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    const struct kvapp_peer *there = member_output_find(&new->peers, new->member.id);
+    if (!new->has_chosen_id || new->peers.answered != new->peers.leader) {
+        return false;
     }
+    return old == NULL ? there != NULL : there == NULL && !old->connected;
+}
+
+static enum exit_status replace_dead(struct cli *cli, const struct cli_call *call,
+                                     struct new_member *new)
+{
+    const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
+    const struct kvapp_edit edits[] = {
+        {.kind = KVAPP_REMOVE, .id = new->leaving},
+        {.kind = old != NULL && old->keep_learner ? KVAPP_ADD_KEPT : KVAPP_ADD_LEARNER,
+         .id = new->member.id,
+         .address = new->member.address},
+    };
+    if (old == NULL) { /* The command has run before. */
+        member_output_changed(&cli->output, &new->peers);
+    }
+    return change_and_advise(cli, call, new, edits, old == NULL ? 0 : 2);
+}
+
+static enum exit_status replace(struct cli *cli, const struct cli_call *call,
+                                struct new_member *successor)
+{
+    const struct kvapp_peers peers = successor->peers;
+    const struct listed_member *new = &successor->member;
+    const uint64_t old = successor->leaving;
     const struct kvapp_peer *there = member_output_find(&peers, new->id);
     if (there != NULL && strcmp(there->address, new->address) != 0) {
         return output_usage(&cli->output, "Error: node %llu is already a member, at %s",
@@ -380,8 +431,11 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call, ui
     if (there == NULL) {
         exit_status = join(cli, &peers, old, new);
     }
+    if (exit_status == EXIT_DONE && (there == NULL || successor->has_chosen_id)) {
+        exit_status = new_member_advise(cli, successor);
+    }
     if (exit_status == EXIT_DONE && !has_flag(call, OPTION_FORCE)) {
-        exit_status = wait_for(cli, new, old);
+        exit_status = wait_for(cli, successor);
     }
     if (exit_status != EXIT_DONE) {
         return exit_status;
@@ -392,16 +446,22 @@ static enum exit_status replace(struct cli *cli, const struct cli_call *call, ui
 
 static enum exit_status run_replace(struct cli *cli, const struct cli_call *call)
 {
-    uint64_t old = 0;
-    struct listed_member new;
-    if (!parse_id(cli, call->arguments[1], &old) || !parse_member(cli, call->arguments[2], &new)) {
+    struct new_member new = {0};
+    if (!commands_member_parse_id(cli, call->arguments[1], &new.leaving) ||
+        !parse_member(cli, call->arguments[2], &new.member)) {
         return EXIT_USAGE;
     }
-    if (old == new.id) {
+    if (new.leaving == new.member.id) {
         return output_usage(&cli->output,
                             "Error: the new member needs a new id; ids are never reused");
     }
-    return replace(cli, call, old, &new);
+    enum exit_status exit_status = new_member_prepare(cli, &new);
+    if (exit_status == EXIT_DONE) {
+        exit_status =
+            replaces_dead_member(&new) ? replace_dead(cli, call, &new) : replace(cli, call, &new);
+    }
+    new_member_done(&new);
+    return exit_status;
 }
 
 /* ---- the commands ---- */
@@ -426,7 +486,7 @@ static const struct part parts[] = {
     },
     {
         .name = "add",
-        .arguments = " ID=HOST:PORT",
+        .arguments = " [ID=]HOST:PORT",
         .help = "Add a learner, which becomes a voter once it has caught up",
         .argument_count = 2,
         .changes = true,
@@ -450,8 +510,8 @@ static const struct part parts[] = {
     },
     {
         .name = "replace",
-        .arguments = " ID NEW=HOST:PORT",
-        .help = "Add a member, wait until it has caught up, remove the old one",
+        .arguments = " ID [NEW=]HOST:PORT",
+        .help = "Replace a dead or running member with a new server",
         .argument_count = 3,
         .changes = true,
         .run = run_replace,
@@ -502,98 +562,4 @@ enum exit_status commands_member_run(struct cli *cli, const struct cli_call *cal
         return part->run(cli, call);
     }
     return cli_show_usage(cli, call->command);
-}
-
-enum exit_status commands_member_leader(struct cli *cli, const struct cli_call *call)
-{
-    uint64_t to = 0;
-    uint64_t leader = 0;
-    if (!slice_is_word(call->arguments[0], "transfer")) {
-        return cli_show_usage(cli, call->command);
-    }
-    if (call->count == 2 && !parse_id(cli, call->arguments[1], &to)) {
-        return EXIT_USAGE;
-    }
-    int status = kvapp_transfer(cli->client, to, &leader);
-    if (status != 0) {
-        return cli_show_error(cli, status);
-    }
-    if (cli->output.json) {
-        output_json(&cli->output, json_pack("{s:b, s:I}", "ok", 1, "leader", (json_int_t)leader));
-    } else {
-        (void)fprintf(cli->output.out, "OK, node %llu leads\n", (unsigned long long)leader);
-    }
-    return EXIT_DONE;
-}
-
-/* Makes one member take a snapshot, and prints a line or adds an element for it. */
-static int take_snapshot(struct cli *cli, const struct kvapp_peer *peer, json_t *array)
-{
-    uint64_t index = 0;
-    int status = kvapp_snapshot(cli->client, peer->address, &index);
-    json_int_t id = (json_int_t)peer->id;
-    if (cli->output.json && status == 0) {
-        output_add(array, json_pack("{s:I, s:I}", "id", id, "index", (json_int_t)index));
-    } else if (cli->output.json) {
-        output_add(array, json_pack("{s:I, s:o}", "id", id, "error",
-                                    output_json_text(kvapp_client_error(cli->client))));
-    } else if (status == 0 && index == 0) {
-        (void)fprintf(
-            cli->output.out,
-            "node %llu: no snapshot, because it has just started and applied nothing yet\n",
-            (unsigned long long)peer->id);
-    } else if (status == 0) {
-        (void)fprintf(cli->output.out, "node %llu: a snapshot up to entry %llu is on the disk\n",
-                      (unsigned long long)peer->id, (unsigned long long)index);
-    } else {
-        (void)fprintf(cli->output.complaints, "Error: node %llu could not take a snapshot: %s\n",
-                      (unsigned long long)peer->id, kvapp_client_error(cli->client));
-    }
-    return status;
-}
-
-enum exit_status commands_member_snapshot(struct cli *cli, const struct cli_call *call)
-{
-    (void)call;
-    struct kvapp_peers peers;
-    int status = kvapp_members(cli->client, &peers);
-    if (status != 0) {
-        return cli_show_error(cli, status);
-    }
-    json_t *array = json_array();
-    enum exit_status exit_status = EXIT_DONE;
-    for (size_t i = 0; i < peers.count; i++) {
-        enum exit_status one = output_exit_status(take_snapshot(cli, &peers.at[i], array));
-        exit_status = one > exit_status ? one : exit_status;
-    }
-    if (cli->output.json) {
-        output_json(&cli->output,
-                    json_pack("{s:b, s:O}", "ok", exit_status == EXIT_DONE, "snapshots", array));
-    }
-    json_decref(array);
-    return exit_status;
-}
-
-enum exit_status commands_member_upgrade(struct cli *cli, const struct cli_call *call)
-{
-    struct kvapp_levels levels;
-    bool raise = call->count == 1;
-    if (raise && !slice_is_word(call->arguments[0], "finish")) {
-        return cli_show_usage(cli, call->command);
-    }
-    int status = kvapp_upgrade(cli->client, raise, &levels);
-    if (status == KV_ERR_REFUSED || status == KV_ERR_VERSION) {
-        /* The message names the server to upgrade. The usual advice (--force) would not help. */
-        (void)output_usage(&cli->output, "Error: %s", kvapp_client_error(cli->client));
-        return output_exit_status(status);
-    }
-    if (status != 0) {
-        return cli_show_error(cli, status);
-    }
-    if (raise && !cli->output.json) {
-        member_output_finished(&cli->output, &levels);
-    } else {
-        member_output_levels(&cli->output, &levels);
-    }
-    return EXIT_DONE;
 }

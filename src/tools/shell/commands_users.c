@@ -40,14 +40,35 @@ static bool print_users(struct cli *cli, const struct kvapp_reply *reply, const 
     return any;
 }
 
+/* Gets an array with the name and the rules of each user, or prints an error. */
+static enum exit_status get_users(struct cli *cli, struct kvapp_reply *ret_reply)
+{
+    const struct kvapp_word words[] = {KVAPP_WORD("kv.users")};
+    ret_reply->status = kvapp_call(cli->client, words, 1, ret_reply);
+    return ret_reply->status == 0 ? EXIT_DONE
+                                  : cli_show_failure(cli, "server", slice_of(NULL, 0), ret_reply);
+}
+
+enum exit_status commands_users_find(struct cli *cli, struct slice user, bool *ret_exists)
+{
+    struct kvapp_reply reply = {0};
+    const enum exit_status exit_status = get_users(cli, &reply);
+    struct kvapp_value value;
+    *ret_exists = false;
+    for (size_t cursor = 0, i = 0;
+         exit_status == EXIT_DONE && kvapp_reply_value(&reply, &cursor, &value); i++) {
+        *ret_exists |= i % 2 == 1 && slice_equal(slice_of(value.bytes, value.size), user);
+    }
+    return exit_status;
+}
+
 /* `only` is the name of a user, or NULL for all. */
 static enum exit_status show_users(struct cli *cli, const struct slice *only)
 {
-    const struct kvapp_word words[] = {KVAPP_WORD("kv.users")};
     struct kvapp_reply reply = {0};
-    reply.status = kvapp_call(cli->client, words, 1, &reply);
-    if (reply.status != 0) {
-        return cli_show_failure(cli, "server", slice_of(NULL, 0), &reply);
+    const enum exit_status exit_status = get_users(cli, &reply);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
     }
     if (cli->output.json && only == NULL) {
         return output_result(&cli->output, &reply, NULL);

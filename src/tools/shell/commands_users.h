@@ -6,4 +6,7 @@
 
 enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call);
 
+/* Finds out whether the user exists, or prints an error. */
+enum exit_status commands_users_find(struct cli *cli, struct slice user, bool *ret_exists);
+
 #endif

@@ -2,7 +2,6 @@
 #ifndef TOOLS_SHELL_MEMBER_OUTPUT_H
 #define TOOLS_SHELL_MEMBER_OUTPUT_H
 
-#include "base/address_list.h"
 #include "tools/shell/output.h"
 
 /* Returns the member with this id, or NULL. */
@@ -23,12 +22,5 @@ void member_output_plan(struct output *output, const struct kvapp_change_result 
 
 /* Reports a finished change; `peers` are the new members. */
 void member_output_changed(struct output *output, const struct kvapp_peers *peers);
-
-/* Prints how to start a member. A new one needs an empty directory. If the cluster knows the
- * incarnation of the member's directory (`known`), it accepts no other one. `known_member` is the
- * address of another member. The server needs TLS and a port offset if `client` does. */
-void member_output_start(struct output *output, const struct listed_member *member,
-                         const char *known_member, bool known,
-                         const struct kvapp_client_options *client);
 
 #endif

@@ -659,11 +659,11 @@ static void help_of_one_command_has_its_options(void **state)
     assert_string_equal(run(fixture, "help delete"), "Usage: delete <key>\nDelete a key\n");
     assert_non_null(strstr(run(fixture, "help put"), "--ttl MS"));
     assert_non_null(strstr(run(fixture, "help put"), "\n      --if-absent "));
-    assert_non_null(strstr(run(fixture, "help member add"), "member add ID=HOST:PORT"));
+    assert_non_null(strstr(run(fixture, "help member add"), "member add [ID=]HOST:PORT"));
     assert_string_equal(run(fixture, "delete --help"), "Usage: delete <key>\nDelete a key\n");
     assert_int_equal(fixture->exit_status, EXIT_DONE);
     assert_string_equal(run(fixture, "delete k -h"), "Usage: delete <key>\nDelete a key\n");
-    assert_non_null(strstr(run(fixture, "help member"), "member replace ID NEW=HOST:PORT"));
+    assert_non_null(strstr(run(fixture, "help member"), "member replace ID [NEW=]HOST:PORT"));
     json_t *object = run_json(fixture, "help exit");
     assert_string_equal(text_of(object, "command"), "quit");
     json_decref(object);

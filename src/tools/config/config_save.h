@@ -1,6 +1,6 @@
 /* Writes changed options into the configuration file. */
-#ifndef SERVER_PROCESS_CONFIG_SAVE_H
-#define SERVER_PROCESS_CONFIG_SAVE_H
+#ifndef TOOLS_CONFIG_CONFIG_SAVE_H
+#define TOOLS_CONFIG_CONFIG_SAVE_H
 
 #include "config/config_file.h"
 
@@ -12,5 +12,8 @@
  */
 int config_save(const char *path, const struct config_change *changes, size_t count, char *error,
                 size_t error_size);
+
+/* Replaces the whole file in the same way, or creates it for its owner only. */
+int config_save_text(const char *path, struct slice text, char *error, size_t error_size);
 
 #endif

@@ -1,4 +1,4 @@
-#include "server/process/config_save.h"
+#include "tools/config/config_save.h"
 
 #include "tools/common/destination.h"
 
@@ -25,6 +25,13 @@ int config_save(const char *path, const struct config_change *changes, size_t co
     struct buf text = {0};
     config_edit(buf_slice(&file->text), changes, count, &text);
     config_file_free(file);
+    const int err = config_save_text(path, buf_slice(&text), error, error_size);
+    buf_done(&text);
+    return err;
+}
+
+int config_save_text(const char *path, struct slice text, char *error, size_t error_size)
+{
     const struct destination_options options = {.force = true};
     struct destination destination;
     int err = 0;
@@ -34,7 +41,7 @@ int config_save(const char *path, const struct config_change *changes, size_t co
         if (destination.path == NULL) {
             (void)snprintf(error, error_size, "%s is not a regular file", path);
             err = KV_ERR_INVALID;
-        } else if (!replace(&destination, buf_slice(&text))) {
+        } else if (!replace(&destination, text)) {
             (void)snprintf(error, error_size, "%s cannot be replaced: %s", path,
                            errno == EBUSY ? "it is a mount point; mount its directory instead"
                                           : strerror(errno));
@@ -42,6 +49,5 @@ int config_save(const char *path, const struct config_change *changes, size_t co
         }
         destination_done(&destination);
     }
-    buf_done(&text);
     return err;
 }

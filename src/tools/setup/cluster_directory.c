@@ -1,0 +1,255 @@
+#include "tools/setup/cluster_directory.h"
+
+#include "base/assert.h"
+#include "base/fixed_text.h"
+#include "base/number.h"
+#include "tools/config/config_save.h"
+
+#include <dirent.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <openssl/rand.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { MODE_DIRECTORY = 0700 };
+
+#define REFUSED(owner, ...)                                                                        \
+    EXPLAINED(KV_ERR_IO, (owner)->signer.directory.error, sizeof(owner)->signer.directory.error,   \
+              __VA_ARGS__)
+
+/* ---- finding it ---- */
+
+static bool has_file(const char *directory, const char *name)
+{
+    char path[CLUSTER_FILE_SIZE];
+    return snprintf(path, sizeof path, "%s/%s", directory, name) < (int)sizeof path &&
+           access(path, F_OK) == 0;
+}
+
+bool cluster_directory_exists(const char *path)
+{
+    return strlen(path) < CLUSTER_PATH_SIZE && has_file(path, OPTIONS_ADMIN_FILE) &&
+           has_file(path, CLUSTER_CERTIFICATES "/ca-key.pem");
+}
+
+static bool copy_if_exists(const char *path, char ret_path[CLUSTER_PATH_SIZE])
+{
+    text_copy(ret_path, CLUSTER_PATH_SIZE, slice_of_string(path));
+    return cluster_directory_exists(path);
+}
+
+bool cluster_directory_find(const char *config, char ret_path[CLUSTER_PATH_SIZE])
+{
+    char path[PATH_MAX];
+    if (config == NULL || realpath(config, path) == NULL) {
+        return false;
+    }
+    *strrchr(path, '/') = '\0';
+    return copy_if_exists(path, ret_path);
+}
+
+bool cluster_directory_find_default(char ret_path[CLUSTER_PATH_SIZE])
+{
+    char *path = options_default_directory();
+    const bool exists = copy_if_exists(path, ret_path);
+    free(path);
+    return exists;
+}
+
+/* ---- opening it ---- */
+
+int cluster_directory_init(struct cluster_directory *directory, const char *path, uint32_t days,
+                           const char *names)
+{
+    uint64_t usual_days = 0;
+    const struct option *option = &option_table[OPTION_DAYS];
+    CHECK(option_parse(option, slice_of_string(option->initial), &usual_days));
+    const int err = signer_init(&directory->signer, days != 0 ? days : (uint32_t)usual_days, names);
+    size_t size = strlen(path);
+    while (size > 1 && path[size - 1] == '/') {
+        size--;
+    }
+    text_copy(directory->path, sizeof directory->path, slice_of(path, size));
+    (void)snprintf(directory->certificates, sizeof directory->certificates,
+                   "%s/" CLUSTER_CERTIFICATES, directory->path);
+    return size < sizeof directory->path
+               ? err
+               : REFUSED(directory, "the path %.100s... is too long", path);
+}
+
+int cluster_directory_open(struct cluster_directory *directory)
+{
+    /* If a parent cannot be created, signer_open reports the error. */
+    char path[CLUSTER_FILE_SIZE];
+    memcpy(path, directory->certificates, sizeof path);
+    for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        *slash = '\0';
+        (void)mkdir(path, MODE_DIRECTORY);
+        *slash = '/';
+    }
+    return signer_open(&directory->signer, directory->certificates);
+}
+
+void cluster_directory_done(struct cluster_directory *directory)
+{
+    signer_done(&directory->signer);
+}
+
+void cluster_directory_admin_path(const struct cluster_directory *directory,
+                                  char ret_path[CLUSTER_FILE_SIZE])
+{
+    (void)snprintf(ret_path, CLUSTER_FILE_SIZE, "%s/" OPTIONS_ADMIN_FILE, directory->path);
+}
+
+bool cluster_directory_server_path(const struct cluster_directory *directory, uint64_t id,
+                                   char ret_path[CLUSTER_FILE_SIZE])
+{
+    (void)snprintf(ret_path, CLUSTER_FILE_SIZE, "%s/server-%" PRIu64 ".conf", directory->path, id);
+    return access(ret_path, F_OK) == 0;
+}
+
+/* Returns the id in a name such as server-4.conf, or 0. */
+static uint64_t id_of_file(const char *name)
+{
+    static const char prefix[] = "server-";
+    if (strncmp(name, prefix, strlen(prefix)) != 0) {
+        return 0;
+    }
+    const char *digits = name + strlen(prefix);
+    const size_t size = strcspn(digits, ".");
+    uint64_t id = 0;
+    return strcmp(digits + size, ".conf") == 0 && number_parse_digits(slice_of(digits, size), &id)
+               ? id
+               : 0;
+}
+
+uint64_t cluster_directory_next_server(const struct cluster_directory *directory, uint64_t after)
+{
+    DIR *listing = opendir(directory->path);
+    if (listing == NULL) {
+        return 0;
+    }
+    uint64_t next = 0;
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        const uint64_t id = id_of_file(entry->d_name);
+        next = id > after && (next == 0 || id < next) ? id : next;
+    }
+    (void)closedir(listing);
+    return next;
+}
+
+/* ---- writing ---- */
+
+static int write_file(struct cluster_directory *directory, const char *path, struct slice text)
+{
+    struct certificate_directory *errors = &directory->signer.directory;
+    return config_save_text(path, text, errors->error, sizeof errors->error);
+}
+
+/* Appends the certificates to the text, and writes it. The key comes last and `tls = require`
+ * first, so a truncated copy is refused instead of running without TLS. */
+static int write_with_pair(struct cluster_directory *directory, const char *path,
+                           const struct certificate_pair *pair, struct buf *text)
+{
+    buf_print(text, "\n# The CA, then this file's own certificate and key. `kvapp cert --renew` "
+                    "updates them.\n");
+    const int err = certificate_directory_bundle(&directory->signer.directory, pair, text);
+    return err != 0 ? err : write_file(directory, path, buf_slice(text));
+}
+
+void cluster_directory_format_server(const struct listed_member *member,
+                                     const struct option_set *options, struct buf *out)
+{
+    struct option_set others = *options; /* borrows the values */
+    others.at[OPTION_TLS] = NULL;
+    buf_print(out,
+              "# Server %" PRIu64 " of a kvapp cluster. Keep this file secret: it contains a "
+              "private key.\n"
+              "# `kvapp server --help` lists the options, and `kvapp config check FILE` checks "
+              "them.\n"
+              "tls = %s\n",
+              member->id, options->at[OPTION_TLS] != NULL ? options->at[OPTION_TLS] : "require");
+    option_set_write_lines(&others, out);
+}
+
+int cluster_directory_write_server(struct cluster_directory *directory,
+                                   const struct listed_member *member,
+                                   const struct option_set *options)
+{
+    char host[ADDRESS_SIZE_MAX];
+    char path[CLUSTER_FILE_SIZE];
+    struct certificate_pair pair;
+    struct buf text = {0};
+    address_host(member->address, host);
+    (void)cluster_directory_server_path(directory, member->id, path);
+    cluster_directory_format_server(member, options, &text);
+    int err = signer_add_server(&directory->signer, host, slice_of(NULL, 0), &pair);
+    err = err != 0 ? err : write_with_pair(directory, path, &pair, &text);
+    buf_done(&text);
+    return err;
+}
+
+int cluster_directory_write_admin(struct cluster_directory *directory,
+                                  const struct option_set *options, const char *password)
+{
+    char path[CLUSTER_FILE_SIZE];
+    struct certificate_pair pair;
+    struct buf text = {0};
+    cluster_directory_admin_path(directory, path);
+    buf_print(&text, "# The administrator's login for a kvapp cluster. Keep this file secret.\n"
+                     "tls = require\n");
+    option_set_write_lines(options, &text);
+    buf_print(&text, "%s = %s\n", config_password.name, password);
+    int err = signer_add_client(&directory->signer, options->at[OPTION_USER], &pair);
+    err = err != 0 ? err : write_with_pair(directory, path, &pair, &text);
+    buf_done(&text);
+    return err;
+}
+
+/* Finds or issues the certificate that a file needs. */
+static int add_pair(struct cluster_directory *directory, const struct config_file *file,
+                    struct certificate_pair *ret_pair)
+{
+    const struct slice owner = file->settings[file->is_for_client ? OPTION_USER : OPTION_BIND].text;
+    if (owner.size == 0 || (file->is_for_client && !signer_accepts_user(owner))) {
+        return REFUSED(directory, "%s needs a valid `%s` line, which names its certificate",
+                       file->path, file->is_for_client ? "user" : "bind");
+    }
+    if (file->is_for_client) {
+        return signer_add_client(&directory->signer, (const char *)owner.data, ret_pair);
+    }
+    char host[ADDRESS_SIZE_MAX];
+    address_host((const char *)owner.data, host);
+    return signer_add_server(&directory->signer, host, buf_slice(&file->text), ret_pair);
+}
+
+int cluster_directory_refresh(struct cluster_directory *directory, const struct config_file *file,
+                              bool *ret_has_changed)
+{
+    struct certificate_pair pair;
+    struct buf blocks = {0};
+    struct buf text = {0};
+    int err = add_pair(directory, file, &pair);
+    err =
+        err != 0 ? err : certificate_directory_bundle(&directory->signer.directory, &pair, &blocks);
+    config_edit_blocks(buf_slice(&file->text), buf_slice(&blocks), &text);
+    *ret_has_changed = err == 0 && !slice_equal(buf_slice(&text), buf_slice(&file->text));
+    if (*ret_has_changed) {
+        err = write_file(directory, file->path, buf_slice(&text));
+    }
+    buf_done(&blocks);
+    buf_done(&text);
+    return err;
+}
+
+void cluster_password_new(char ret_password[CLUSTER_PASSWORD_SIZE])
+{
+    uint8_t bytes[CLUSTER_PASSWORD_SIZE / 2];
+    const int is_random = RAND_priv_bytes(bytes, sizeof bytes);
+    CHECK(is_random == 1);
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        (void)snprintf(ret_password + 2 * i, 3, "%02x", bytes[i]);
+    }
+}

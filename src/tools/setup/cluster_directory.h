@@ -1,0 +1,91 @@
+/*
+ * The directory that `kvapp init` creates on the administrator's machine:
+ *
+ *     admin.conf       the members, the administrator's login, and certificates
+ *     server-ID.conf   everything that server ID needs
+ *     certs/           the CA, and the certificates that the files above embed (tools/cert)
+ *
+ * The file of a removed server stays, so that its id is not used again. Functions return 0, or a
+ * KV_ERR_* with a message in cluster_directory_error.
+ */
+#ifndef TOOLS_SETUP_CLUSTER_DIRECTORY_H
+#define TOOLS_SETUP_CLUSTER_DIRECTORY_H
+
+#include "config/config_file.h"
+#include "tools/cert/signer.h"
+#include "tools/setup/option_set.h"
+
+#define CLUSTER_CERTIFICATES "certs"
+
+enum {
+    CLUSTER_PATH_SIZE = CERTIFICATE_PATH_SIZE - 32,
+    CLUSTER_FILE_SIZE = CLUSTER_PATH_SIZE + 40,
+    CLUSTER_PASSWORD_SIZE = 49, /* 24 random bytes in hexadecimal, and a zero byte */
+};
+
+struct cluster_directory {
+    char path[CLUSTER_PATH_SIZE];
+    char certificates[CLUSTER_FILE_SIZE];
+    struct signer signer;
+};
+
+/* ---- finding it ---- */
+
+/* Whether `path` has an administrator's file and the CA's key. */
+bool cluster_directory_exists(const char *path);
+
+/* Finds the directory that contains the file `config`, which may be NULL. */
+bool cluster_directory_find(const char *config, char ret_path[CLUSTER_PATH_SIZE]);
+
+/* Finds ~/.config/kvapp. */
+bool cluster_directory_find_default(char ret_path[CLUSTER_PATH_SIZE]);
+
+/* ---- using it ---- */
+
+/* Checks the path and --names, and touches no file. `days` may be 0 for the default of --days. Call
+ * cluster_directory_done also after an error. */
+int cluster_directory_init(struct cluster_directory *directory, const char *path, uint32_t days,
+                           const char *names);
+
+/* Creates the directory and the CA, unless they exist. */
+int cluster_directory_open(struct cluster_directory *directory);
+
+void cluster_directory_done(struct cluster_directory *directory);
+
+static inline const char *cluster_directory_error(const struct cluster_directory *directory)
+{
+    return directory->signer.directory.error;
+}
+
+void cluster_directory_admin_path(const struct cluster_directory *directory,
+                                  char ret_path[CLUSTER_FILE_SIZE]);
+
+/* Returns whether the file exists. */
+bool cluster_directory_server_path(const struct cluster_directory *directory, uint64_t id,
+                                   char ret_path[CLUSTER_FILE_SIZE]);
+
+/* Returns the lowest id above `after` that has a server file, or 0. */
+uint64_t cluster_directory_next_server(const struct cluster_directory *directory, uint64_t after);
+
+/* Appends the text of a server's file up to its certificates. */
+void cluster_directory_format_server(const struct listed_member *member,
+                                     const struct option_set *options, struct buf *out);
+
+/* Issues a certificate, and creates or replaces the server's file. */
+int cluster_directory_write_server(struct cluster_directory *directory,
+                                   const struct listed_member *member,
+                                   const struct option_set *options);
+
+/* The same for the administrator's file. `options` include the user. */
+int cluster_directory_write_admin(struct cluster_directory *directory,
+                                  const struct option_set *options, const char *password);
+
+/* Makes a server's or the administrator's file embed the current certificates, and issues missing
+ * ones. */
+int cluster_directory_refresh(struct cluster_directory *directory, const struct config_file *file,
+                              bool *ret_has_changed);
+
+/* Creates a random password that needs no quoting in a shell, a URL or a file. */
+void cluster_password_new(char ret_password[CLUSTER_PASSWORD_SIZE]);
+
+#endif

@@ -1,0 +1,24 @@
+/* Parses the servers that a user names: db1, db1:8081, fd00::7, [fd00::7]:8081 or 4=db1. */
+#ifndef TOOLS_SETUP_HOST_LIST_H
+#define TOOLS_SETUP_HOST_LIST_H
+
+#include "base/address_list.h"
+#include "kvapp/client.h"
+
+/* Each word has one server, or several with commas or spaces between them. The default port is
+ * 8080. Returns 0, or KV_ERR_INVALID with a message if a certificate cannot name a host. */
+int host_list_parse(const struct slice *words, size_t count, struct address_list *ret_members,
+                    char *error, size_t error_size);
+
+void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *ret_members);
+
+/* Appends the members as --cluster takes them, with their ids, and a zero byte. */
+void host_list_write(const struct address_list *members, struct buf *out);
+
+/* Whether the host of the address is this machine's loopback interface. */
+bool host_is_loopback(const char *address);
+
+/* Whether two addresses have the same host. */
+bool host_is_same(const char *address, const char *other);
+
+#endif

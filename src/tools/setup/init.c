@@ -1,0 +1,287 @@
+#include "tools/setup/init.h"
+
+#include "base/assert.h"
+#include "base/escape.h"
+#include "server/process/server_check.h"
+#include "tools/common/exit_status.h"
+#include "tools/setup/host_list.h"
+#include "tools/setup/instructions.h"
+
+#include <limits.h>
+#include <openssl/sha.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+static const char admin_name[] = "admin";
+
+struct init {
+    struct cluster_directory directory;
+    struct address_list members;
+    struct option_set server; /* the options for the servers' files */
+    struct option_set admin;
+    char password[CLUSTER_PASSWORD_SIZE];
+};
+
+/* ---- options ---- */
+
+/* Returns why init does not accept an option of the server, or NULL. */
+static const char *refusal_of(enum option_id id)
+{
+    switch (id) {
+    case OPTION_NODE_ID:
+    case OPTION_BIND:
+    case OPTION_CLUSTER:
+    case OPTION_JOIN:
+        return "list the servers as arguments, as in `kvapp init db1 db2 db3`";
+    case OPTION_TLS:
+    case OPTION_TLS_CERT:
+    case OPTION_TLS_KEY:
+    case OPTION_TLS_CA:
+        return "the cluster requires TLS, with certificates from the CA in the directory";
+    case OPTION_REQUIREPASS:
+    case OPTION_REQUIREPASS_FILE:
+    case OPTION_INITIAL_ADMIN:
+        return "the administrator gets a random password, and `kvapp client user add` creates "
+               "more users";
+    case OPTION_CONFIG:
+        return "--dir sets where the new files go";
+    default:
+        return config_file_has(&option_table[id]) ? NULL : "it cannot be stored in a file";
+    }
+}
+
+static int take_server_options(struct init *init, const struct options *options)
+{
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        const struct option *option = &option_table[id];
+        if (!options_typed(options, id) || (option->owners & OWNER_INIT) != 0) {
+            continue;
+        }
+        if (refusal_of(id) != NULL) {
+            return tool_error("init", EXIT_USAGE, "--%s cannot be used: %s", option->name,
+                              refusal_of(id));
+        }
+        option_set_put(&init->server, id, options_string(options, id));
+    }
+    const struct option *unwritable = option_set_find_unwritable(&init->server);
+    if (unwritable != NULL) {
+        return tool_error("init", EXIT_USAGE,
+                          "--%s: a value cannot contain a line break or both kinds of quotes",
+                          unwritable->name);
+    }
+    static const enum option_id of_one_server[] = {OPTION_DATA_DIR, OPTION_LISTEN, OPTION_ETCD_PORT,
+                                                   OPTION_HTTP_PORT};
+    for (size_t i = 0; i < sizeof of_one_server / sizeof of_one_server[0]; i++) {
+        const char *value = init->server.at[of_one_server[i]];
+        if (value != NULL && strcmp(value, "0") != 0 &&
+            instructions_find_shared_machine(&init->members)) {
+            return tool_error("init", EXIT_USAGE,
+                              "servers on the same host cannot share --%s; pass it to each `kvapp "
+                              "server` instead",
+                              option_table[of_one_server[i]].name);
+        }
+    }
+    return EXIT_DONE;
+}
+
+static void add_own_options(struct init *init)
+{
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    struct buf text = {0};
+    cluster_password_new(init->password);
+    (void)SHA256((const uint8_t *)init->password, strlen(init->password), hash);
+    buf_print(&text, "%s:", admin_name);
+    for (size_t i = 0; i < sizeof hash; i++) {
+        buf_print(&text, "%02x", hash[i]);
+    }
+    buf_put_u8(&text, 0);
+    option_set_put(&init->server, OPTION_INITIAL_ADMIN, (const char *)text.data);
+    buf_clear(&text);
+    host_list_write(&init->members, &text);
+    option_set_put(&init->server, OPTION_CLUSTER, (const char *)text.data);
+    option_set_put(&init->admin, OPTION_CLUSTER, (const char *)text.data);
+    option_set_put(&init->admin, OPTION_CLIENT_PORT_OFFSET,
+                   init->server.at[OPTION_CLIENT_PORT_OFFSET]);
+    option_set_put(&init->admin, OPTION_USER, admin_name);
+    buf_done(&text);
+}
+
+/* Checks the options together, as each server will, before any file is written. */
+static int check_servers(const struct init *init, const struct options *given)
+{
+    const struct slice word = slice_of_string("server");
+    char error[OPTIONS_ERROR_SIZE];
+    struct options options;
+    const int err = options_parse_words(OWNER_SERVER, &word, 0, &options, error, sizeof error);
+    CHECK(err == 0);
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        options.values[id] = options_typed(given, id) ? given->values[id] : options.values[id];
+    }
+    const struct option_value typed = {.source = OPTION_FROM_COMMAND_LINE};
+    options.values[OPTION_CLUSTER] = options.values[OPTION_BIND] = typed;
+    options.values[OPTION_TLS_CERT] = typed;
+    options.values[OPTION_TLS_CERT].text = word; /* The file is not read. */
+    options.values[OPTION_CLUSTER].text = slice_of_string(init->server.at[OPTION_CLUSTER]);
+    bool is_valid = true;
+    for (size_t i = 0; i < init->members.count && is_valid; i++) {
+        options.values[OPTION_BIND].text = slice_of_string(init->members.at[i].address);
+        is_valid = server_check_first(&options, error, sizeof error);
+    }
+    options_done(&options);
+    return is_valid ? EXIT_DONE : tool_error("init", EXIT_USAGE, "%s", error);
+}
+
+/* ---- files ---- */
+
+static int refuse_existing(const struct cluster_directory *directory)
+{
+    char path[CLUSTER_FILE_SIZE];
+    cluster_directory_admin_path(directory, path);
+    if (access(path, F_OK) == 0) {
+        return tool_error("init", EXIT_FAILED,
+                          "%s already exists, so nothing was changed. To add a server to that "
+                          "cluster, run `kvapp client member add HOST`. To create another cluster, "
+                          "specify another --dir",
+                          path);
+    }
+    const uint64_t id = cluster_directory_next_server(directory, 0);
+    if (id != 0 && cluster_directory_server_path(directory, id, path)) {
+        return tool_error("init", EXIT_FAILED,
+                          "%s already exists, so nothing was changed. If no server uses the files "
+                          "in this directory, delete them. Otherwise specify another --dir",
+                          path);
+    }
+    return EXIT_DONE;
+}
+
+/* The administrator's file comes last, because tools use the directory as soon as it exists. */
+static int write_files(struct init *init)
+{
+    int err = cluster_directory_open(&init->directory);
+    for (size_t i = 0; i < init->members.count && err == 0; i++) {
+        option_set_put_member(&init->server, &init->members.at[i]);
+        err = cluster_directory_write_server(&init->directory, &init->members.at[i], &init->server);
+    }
+    err = err != 0 ? err
+                   : cluster_directory_write_admin(&init->directory, &init->admin, init->password);
+    for (size_t i = 0; i < init->members.count && err != 0; i++) {
+        char path[CLUSTER_FILE_SIZE];
+        if (cluster_directory_server_path(&init->directory, init->members.at[i].id, path)) {
+            (void)unlink(path); /* so that init can run again */
+        }
+    }
+    return err == 0
+               ? EXIT_DONE
+               : tool_error("init", EXIT_FAILED, "%s", cluster_directory_error(&init->directory));
+}
+
+/* ---- output ---- */
+
+/* Whether tools find the administrator's file in the present environment. */
+static bool is_found(const char *admin_path)
+{
+    const char *variable = getenv(option_table[OPTION_CONFIG].environment);
+    char found[CLUSTER_PATH_SIZE];
+    char paths[2][PATH_MAX];
+    const bool exists = variable != NULL && variable[0] != '\0'
+                            ? cluster_directory_find(variable, found)
+                            : cluster_directory_find_default(found);
+    return exists && realpath(found, paths[0]) != NULL &&
+           cluster_directory_find(admin_path, paths[1]) && strcmp(paths[0], paths[1]) == 0;
+}
+
+static void print_result(const struct init *init)
+{
+    (void)printf("Created the files of a new cluster in %s. Keep them secret, and back them "
+                 "up.\n\n",
+                 init->directory.path);
+    for (size_t i = 0; i < init->members.count; i++) {
+        char path[CLUSTER_FILE_SIZE];
+        (void)cluster_directory_server_path(&init->directory, init->members.at[i].id, path);
+        (void)printf("    %-16s options and certificate of %s\n", strrchr(path, '/') + 1,
+                     init->members.at[i].address);
+    }
+    (void)printf("    %-16s the password of the user %s\n"
+                 "    %-16s the CA, which stays on this machine\n",
+                 OPTIONS_ADMIN_FILE, admin_name, CLUSTER_CERTIFICATES "/");
+    const struct instructions instructions = {
+        .out = stdout,
+        .directory = &init->directory,
+        .servers = init->members,
+        .share_machines = instructions_find_shared_machine(&init->members),
+        .have_data_dir = init->server.at[OPTION_DATA_DIR] != NULL,
+    };
+    instructions_print_start(&instructions);
+    (void)printf("\nThen, on this machine, create a user for your application:\n\n");
+    char path[CLUSTER_FILE_SIZE];
+    char absolute[PATH_MAX];
+    cluster_directory_admin_path(&init->directory, path);
+    if (!is_found(path) && realpath(path, absolute) != NULL) {
+        struct buf word = {0};
+        escape_shell_word(absolute, &word);
+        (void)printf("    export KVAPP_CONFIG=%.*s\n", (int)word.size, (const char *)word.data);
+        buf_done(&word);
+    }
+    (void)printf("    kvapp client user add app\n");
+}
+
+static void print_warnings(const struct init *init)
+{
+    const size_t count = init->members.count;
+    if (count % 2 == 0) {
+        (void)fprintf(stderr,
+                      "kvapp init: %zu servers tolerate no more failures than %zu; a cluster "
+                      "usually has 3 or 5\n",
+                      count, count - 1);
+    }
+    if (getenv(option_table[OPTION_CLUSTER].environment) != NULL) {
+        (void)fputs("kvapp init: KVAPP_CLUSTER is set and overrides the new files; unset it\n",
+                    stderr);
+    }
+}
+
+static int run(struct init *init, const struct options *options, const char *path)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    if (cluster_directory_init(&init->directory, path,
+                               (uint32_t)options_number(options, OPTION_DAYS),
+                               options_string(options, OPTION_NAMES)) != 0) {
+        return tool_error("init", EXIT_USAGE, "%s", cluster_directory_error(&init->directory));
+    }
+    if (options->argument_count == 0) {
+        return tool_error("init", EXIT_USAGE, "%s", refusal_of(OPTION_CLUSTER));
+    }
+    if (host_list_parse(options->arguments, options->argument_count, &init->members, error,
+                        sizeof error) != 0) {
+        return tool_error("init", EXIT_USAGE, "%s", error);
+    }
+    int exit_status = take_server_options(init, options);
+    add_own_options(init);
+    exit_status = exit_status != EXIT_DONE ? exit_status : check_servers(init, options);
+    exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);
+    exit_status = exit_status != EXIT_DONE ? exit_status : write_files(init);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    print_warnings(init);
+    print_result(init);
+    return fflush(stdout) == 0 ? EXIT_DONE
+                               : tool_error("init", EXIT_FAILED, "cannot write the output");
+}
+
+int init_main(const struct options *options)
+{
+    for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
+        (void)fprintf(stderr, "kvapp init: %s\n", at->text);
+    }
+    struct init init = {0};
+    char *usual = options_default_directory();
+    const int exit_status =
+        run(&init, options,
+            options_given(options, OPTION_DIR) ? options_string(options, OPTION_DIR) : usual);
+    free(usual);
+    cluster_directory_done(&init.directory);
+    option_set_done(&init.server);
+    option_set_done(&init.admin);
+    return exit_status;
+}

@@ -1,0 +1,133 @@
+#include "tools/setup/instructions.h"
+
+#include "base/version.h"
+#include "tools/common/shell_quote.h"
+#include "tools/setup/host_list.h"
+
+#include <inttypes.h>
+
+static const char install_for_package[] = "sudo install -o kvapp -m 600 kvapp.conf /etc/kvapp/";
+static const char install_for_container[] =
+    "sudo install -D -o 65532 -m 600 kvapp.conf /etc/kvapp/kvapp.conf";
+
+bool instructions_find_shared_machine(const struct address_list *members)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        for (size_t j = 0; j < i; j++) {
+            if (host_is_same(members->at[i].address, members->at[j].address)) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+static size_t count_remote(const struct address_list *servers)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < servers->count; i++) {
+        count += !host_is_loopback(servers->at[i].address);
+    }
+    return count;
+}
+
+static bool have_own_machines(const struct instructions *instructions)
+{
+    return !instructions->share_machines &&
+           count_remote(&instructions->servers) == instructions->servers.count;
+}
+
+static void print_copies(const struct instructions *instructions)
+{
+    const struct address_list *servers = &instructions->servers;
+    if (count_remote(servers) == 0) {
+        return;
+    }
+    (void)fprintf(instructions->out, "\nCopy %s:\n\n",
+                  servers->count == 1 ? "the file to the server" : "each file to its server");
+    for (size_t i = 0; i < servers->count; i++) {
+        const char *address = servers->at[i].address;
+        char path[CLUSTER_FILE_SIZE];
+        char target[ADDRESS_SIZE_MAX + 16];
+        if (host_is_loopback(address)) {
+            continue;
+        }
+        (void)cluster_directory_server_path(instructions->directory, servers->at[i].id, path);
+        (void)snprintf(target, sizeof target, "%.*s:%s", (int)(strrchr(address, ':') - address),
+                       address, have_own_machines(instructions) ? "kvapp.conf" : "");
+        (void)fputs("    scp -p", instructions->out);
+        shell_quote_print_path(instructions->out, path);
+        shell_quote_print(instructions->out, target);
+        (void)fputc('\n', instructions->out);
+    }
+}
+
+/* Servers that share a machine each need their own data directory. */
+static void print_start_of_each(const struct instructions *instructions)
+{
+    const struct address_list *servers = &instructions->servers;
+    (void)fprintf(instructions->out, "\nStart %s:\n\n",
+                  servers->count == 1 ? "the server" : "each server");
+    for (size_t i = 0; i < servers->count; i++) {
+        char path[CLUSTER_FILE_SIZE];
+        (void)cluster_directory_server_path(instructions->directory, servers->at[i].id, path);
+        (void)fputs("    kvapp server --config", instructions->out);
+        shell_quote_print(instructions->out,
+                          host_is_loopback(servers->at[i].address) ? path : strrchr(path, '/') + 1);
+        if (!instructions->have_data_dir) {
+            (void)fprintf(instructions->out, " --data-dir data%" PRIu64, servers->at[i].id);
+        }
+        (void)fputc('\n', instructions->out);
+    }
+}
+
+/* The image listens on port 8080 unless this variable is cleared. */
+static const char *container_listen_option(const struct address_list *servers)
+{
+    for (size_t i = 0; i < servers->count; i++) {
+        if (strcmp(strrchr(servers->at[i].address, ':'), ":8080") != 0) {
+            return " --env KVAPP_LISTEN=";
+        }
+    }
+    return "";
+}
+
+void instructions_print_start(const struct instructions *instructions)
+{
+    print_copies(instructions);
+    if (!have_own_machines(instructions)) {
+        print_start_of_each(instructions);
+        return;
+    }
+    (void)fprintf(
+        instructions->out,
+        "\nStart kvapp on %s in one of three ways.\n"
+        "With the binary%s:\n\n"
+        "    kvapp server --config kvapp.conf\n\n"
+        "With the Debian package:\n\n"
+        "    %s\n"
+        "    sudo systemctl enable --now kvapp\n\n"
+        "In a container:\n\n"
+        "    %s\n"
+        "    docker run --detach --name kvapp --restart unless-stopped --network host \\\n"
+        "        --volume /etc/kvapp:/etc/kvapp --volume kvapp:/data%s \\\n"
+        "        --env KVAPP_CONFIG=/etc/kvapp/kvapp.conf kvapp:%s\n",
+        instructions->servers.count == 1 ? "that machine" : "each machine",
+        instructions->have_data_dir ? "" : ", which keeps its data in ./data", install_for_package,
+        install_for_container, container_listen_option(&instructions->servers), KVAPP_VERSION);
+}
+
+void instructions_print_update(const struct instructions *instructions)
+{
+    print_copies(instructions);
+    if (have_own_machines(instructions)) {
+        (void)fprintf(instructions->out,
+                      "\nWith the Debian package or a container, also install it there:\n\n"
+                      "    %s\n"
+                      "    %s\n",
+                      install_for_package, install_for_container);
+    }
+    (void)fputs("\nA server switches within seconds after its configuration file changes. It "
+                "needs no restart.\n",
+                instructions->out);
+}

@@ -1,0 +1,67 @@
+#include "tools/setup/option_set.h"
+
+#include "base/escape.h"
+#include "base/memory.h"
+#include "config/config_file.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+void option_set_put(struct option_set *set, enum option_id id, const char *value)
+{
+    char *copy = value == NULL ? NULL : memory_copy_string(value);
+    free(set->at[id]);
+    set->at[id] = copy;
+}
+
+void option_set_put_member(struct option_set *set, const struct listed_member *member)
+{
+    char id[24];
+    (void)snprintf(id, sizeof id, "%" PRIu64, member->id);
+    option_set_put(set, OPTION_NODE_ID, id);
+    option_set_put(set, OPTION_BIND, member->address);
+}
+
+void option_set_done(struct option_set *set)
+{
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        option_set_put(set, id, NULL);
+    }
+}
+
+const struct option *option_set_find_unwritable(const struct option_set *set)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        if (set->at[i] != NULL && !config_edit_can_write(slice_of_string(set->at[i]))) {
+            return &option_table[i];
+        }
+    }
+    return NULL;
+}
+
+void option_set_write_lines(const struct option_set *set, struct buf *out)
+{
+    struct config_change changes[OPTION_COUNT];
+    size_t count = 0;
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        if (set->at[i] != NULL) {
+            changes[count++] = (struct config_change){.option = &option_table[i],
+                                                      .value = slice_of_string(set->at[i])};
+        }
+    }
+    config_edit(slice_of_string(""), changes, count, out);
+}
+
+void option_set_write_flags(const struct option_set *set, struct buf *out)
+{
+    for (size_t i = 0; i < OPTION_COUNT; i++) {
+        if (set->at[i] == NULL) {
+            continue;
+        }
+        buf_print(out, " --%s", option_table[i].name);
+        if (option_table[i].type != OPTION_FLAG) {
+            buf_put_u8(out, ' ');
+            escape_shell_word(set->at[i], out);
+        }
+    }
+}

@@ -1,0 +1,29 @@
+/* The options for a server's file. Options that are not set keep their defaults. */
+#ifndef TOOLS_SETUP_OPTION_SET_H
+#define TOOLS_SETUP_OPTION_SET_H
+
+#include "base/address_list.h"
+#include "config/option_table.h"
+
+struct option_set {
+    char *at[OPTION_COUNT]; /* owned; NULL: not set */
+};
+
+/* Copies the value. NULL removes the option. */
+void option_set_put(struct option_set *set, enum option_id id, const char *value);
+
+/* Sets node-id and bind. */
+void option_set_put_member(struct option_set *set, const struct listed_member *member);
+
+void option_set_done(struct option_set *set);
+
+/* Returns an option whose value a configuration file cannot store, or NULL. */
+const struct option *option_set_find_unwritable(const struct option_set *set);
+
+/* Appends a line of a configuration file for each option. */
+void option_set_write_lines(const struct option_set *set, struct buf *out);
+
+/* Appends the options as words of a shell command, each after a space. */
+void option_set_write_flags(const struct option_set *set, struct buf *out);
+
+#endif

@@ -1,0 +1,332 @@
+#include "tools/setup/renew.h"
+
+#include "base/escape.h"
+#include "tools/common/cli.h"
+#include "tools/common/exit_status.h"
+#include "tools/setup/host_list.h"
+#include "tools/setup/instructions.h"
+#include "tools/setup/running_options.h"
+#include "tools/shell/status/info.h"
+
+#include <inttypes.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { DAY_S = 24 * 60 * 60 };
+
+/* ---- certificates ---- */
+
+struct printer {
+    const struct signer *signer;
+    size_t count;
+};
+
+static void on_renewed(void *context, const struct certificate_pair *pair, const char *subject)
+{
+    struct printer *printer = context;
+    if (pair == NULL) {
+        (void)fflush(stdout);
+        (void)tool_error("cert", EXIT_FAILED, "not renewed: %s", printer->signer->directory.error);
+        return;
+    }
+    struct buf shown = {0};
+    escape_text(slice_of_string(subject), &shown);
+    (void)printf("%-34s  renewed  %.*s, valid until %s\n", pair->certificate, (int)shown.size,
+                 (const char *)shown.data, pair->end);
+    buf_done(&shown);
+    printer->count++;
+}
+
+struct renewed renew_certificates(struct signer *signer, bool adds_names)
+{
+    struct printer printer = {.signer = signer};
+    const size_t error_count = signer_renew_all(signer, adds_names, on_renewed, &printer);
+    return (struct renewed){.count = printer.count, .error_count = error_count};
+}
+
+void renew_print_copy_step(void)
+{
+    (void)printf("\nCopy each renewed certificate over the old one, on its server or client. The "
+                 "keys are\nunchanged. Servers switch within seconds, and need no restart.\n");
+}
+
+void renew_print_nothing(void)
+{
+    (void)printf("\nNothing to do: no certificate expires within %d days.\n",
+                 CERTIFICATE_RENEW_DAYS);
+}
+
+static int renew_plain(const struct options *options, const char *path)
+{
+    char authority[CERTIFICATE_PATH_SIZE + 16];
+    (void)snprintf(authority, sizeof authority, "%s/ca.pem", path);
+    if (access(authority, F_OK) != 0) {
+        return tool_error("cert", EXIT_FAILED,
+                          "there is nothing to renew, because %s does not exist; specify the "
+                          "directory of `kvapp init` or `kvapp cert` with --dir",
+                          authority);
+    }
+    struct signer signer;
+    int exit_status = EXIT_USAGE;
+    if (signer_init(&signer, (uint32_t)options_number(options, OPTION_DAYS),
+                    options_string(options, OPTION_NAMES)) == 0) {
+        exit_status = signer_open(&signer, path) == 0 ? EXIT_DONE : EXIT_FAILED;
+    }
+    if (exit_status != EXIT_DONE) {
+        (void)tool_error("cert", exit_status, "%s", signer.directory.error);
+    } else {
+        const struct renewed renewed = renew_certificates(&signer, true);
+        if (renewed.count > 0) {
+            renew_print_copy_step();
+        } else if (renewed.error_count == 0) {
+            renew_print_nothing();
+        }
+        exit_status = renewed.error_count == 0 ? EXIT_DONE : EXIT_FAILED;
+    }
+    signer_done(&signer);
+    return exit_status;
+}
+
+/* ---- the files of `kvapp init` ---- */
+
+struct renewal {
+    struct cluster_directory directory;
+    struct kvapp_client *client; /* NULL: no server replies */
+    struct instructions remaining;
+    size_t error_count;
+    bool has_new_admin;
+};
+
+/* Updates a file's certificates. Returns the file as it was before, or NULL after an error. */
+static struct config_file *refresh(struct renewal *renewal, const char *path, bool *ret_has_changed)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    const char *failure =
+        config_file_read_first(path, error, sizeof error, &file) > 0 ? error : NULL;
+    *ret_has_changed = false;
+    if (failure == NULL &&
+        cluster_directory_refresh(&renewal->directory, file, ret_has_changed) != 0) {
+        failure = cluster_directory_error(&renewal->directory);
+    }
+    if (failure != NULL) {
+        (void)fflush(stdout);
+        (void)tool_error("cert", EXIT_FAILED, "not updated: %s", failure);
+        renewal->error_count++;
+        config_file_free(file);
+        return NULL;
+    }
+    if (*ret_has_changed) {
+        (void)printf("%-34s  updated\n", path);
+    }
+    return file;
+}
+
+/* Returns whether a running server's certificate expires soon. */
+static bool serves_old_certificate(struct kvapp_client *client, const struct listed_member *member)
+{
+    static const char field[] = "certificate_remaining_seconds";
+    struct redis_link *link = redis_link_new(client, member->address, 0);
+    struct kvapp_reply info;
+    const bool is_old = info_ask(link, "everything", &info) && info_text(&info, field).size > 0 &&
+                        info_number(&info, field) < (uint64_t)CERTIFICATE_RENEW_DAYS * DAY_S;
+    if (is_old) {
+        (void)printf("The certificate that node %" PRIu64 " uses now expires in %" PRIu64
+                     " days.\n",
+                     member->id, info_number(&info, field) / DAY_S);
+    }
+    redis_link_free(link);
+    return is_old;
+}
+
+/* Whether the file sets the option to this value, possibly in other units. */
+static bool file_agrees(const struct config_file *file, enum option_id id, const char *value)
+{
+    const struct config_setting *setting = &file->settings[id];
+    const enum option_type type = option_table[id].type;
+    uint64_t number;
+    return setting->line != 0 &&
+           (slice_equal(setting->text, slice_of_string(value)) ||
+            ((type == OPTION_MS || type == OPTION_BYTES || type == OPTION_FLAG) &&
+             option_parse(&option_table[id], slice_of_string(value), &number) &&
+             number == setting->number));
+}
+
+/* Names the options that the server would lose if this file replaced its own. */
+static void warn_of_lost_options(struct option_set *running, const struct config_file *file,
+                                 uint64_t node_id)
+{
+    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+        /* The service and the container image set these three. */
+        const bool is_external =
+            id == OPTION_DATA_DIR || id == OPTION_LISTEN || id == OPTION_HTTP_HOST;
+        if (running->at[id] != NULL && (is_external || file_agrees(file, id, running->at[id]))) {
+            option_set_put(running, id, NULL);
+        }
+    }
+    struct buf flags = {0};
+    struct buf shown = {0};
+    option_set_write_flags(running, &flags);
+    escape_text(buf_slice(&flags), &shown);
+    if (shown.size > 0) {
+        (void)printf("Warning: node %" PRIu64 " runs with%.*s, but %s does not say so. If that "
+                     "was set in the server's copy, add it to this file before you copy it.\n",
+                     node_id, (int)shown.size, (const char *)shown.data, file->path);
+    }
+    buf_done(&flags);
+    buf_done(&shown);
+}
+
+static void renew_member(struct renewal *renewal, const struct listed_member *member)
+{
+    char path[CLUSTER_FILE_SIZE];
+    struct option_set running = {0};
+    const bool replies = renewal->client != NULL &&
+                         running_options_read(renewal->client, member->address, &running) == 0;
+    const bool is_old = replies && serves_old_certificate(renewal->client, member);
+    bool has_changed = false;
+    struct config_file *file = NULL;
+    if (cluster_directory_server_path(&renewal->directory, member->id, path)) {
+        file = refresh(renewal, path, &has_changed);
+    } else if (is_old || !replies) {
+        (void)printf("Node %" PRIu64 " has no file in %s: renew its certificate where it was "
+                     "issued.\n",
+                     member->id, renewal->directory.path);
+        renewal->error_count += is_old;
+    }
+    if (file != NULL && !replies) {
+        (void)printf("Node %" PRIu64 " does not reply, so its certificate and options were not "
+                     "checked.\n",
+                     member->id);
+    }
+    if (file != NULL && (has_changed || is_old)) {
+        warn_of_lost_options(&running, file, member->id);
+        renewal->remaining.servers.at[renewal->remaining.servers.count++] = *member;
+    }
+    config_file_free(file);
+    option_set_done(&running);
+}
+
+static const char *no_environment(void *context, const char *name)
+{
+    (void)context;
+    (void)name;
+    return NULL;
+}
+
+/* Finds the members. Those in the administrator's file may be outdated, so it asks the cluster. */
+static void find_members(struct renewal *renewal, struct cli_connection *connection,
+                         struct address_list *ret_members)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct kvapp_peers peers;
+    if (address_list_parse(connection->options.cluster, ret_members, error, sizeof error) != 0) {
+        ret_members->count = 0;
+    }
+    connection->options.no_session = true;
+    if (kvapp_client_new(&connection->options, &renewal->client) != 0) {
+        (void)printf("The cluster cannot be checked: %s\n", connection->reason);
+        return;
+    }
+    if (kvapp_members(renewal->client, &peers) != 0) {
+        (void)printf("The cluster cannot be checked: %s\n", kvapp_client_error(renewal->client));
+        kvapp_client_free(renewal->client);
+        renewal->client = NULL;
+        return;
+    }
+    host_list_of_peers(&peers, ret_members);
+}
+
+static void renew_members(struct renewal *renewal, const char *admin_path)
+{
+    const struct slice words[] = {slice_of_string("client"), slice_of_string("--config"),
+                                  slice_of_string(admin_path)};
+    char error[OPTIONS_ERROR_SIZE];
+    struct options options;
+    struct cli_connection connection;
+    struct address_list members = {0};
+    if (options_parse(words, 3, no_environment, NULL, &options, error, sizeof error) != 0) {
+        renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", error) != 0;
+        return;
+    }
+    if (cli_connection_init(&connection, &options)) {
+        find_members(renewal, &connection, &members);
+    } else {
+        renewal->error_count += tool_error("cert", EXIT_FAILED, "%s", connection.reason) != 0;
+    }
+    for (size_t i = 0; i < members.count; i++) {
+        renew_member(renewal, &members.at[i]);
+    }
+    renewal->remaining.share_machines = instructions_find_shared_machine(&members);
+    kvapp_client_free(renewal->client);
+    options_done(&options);
+}
+
+static int renew_cluster(struct renewal *renewal, const struct options *options, const char *path)
+{
+    struct cluster_directory *directory = &renewal->directory;
+    if (cluster_directory_init(directory, path, (uint32_t)options_number(options, OPTION_DAYS),
+                               options_string(options, OPTION_NAMES)) != 0) {
+        return tool_error("cert", EXIT_USAGE, "%s", cluster_directory_error(directory));
+    }
+    if (cluster_directory_open(directory) != 0) {
+        return tool_error("cert", EXIT_FAILED, "%s", cluster_directory_error(directory));
+    }
+    const struct renewed renewed = renew_certificates(&directory->signer, true);
+    char admin_path[CLUSTER_FILE_SIZE];
+    cluster_directory_admin_path(directory, admin_path);
+    renewal->remaining = (struct instructions){.out = stdout, .directory = directory};
+    struct config_file *admin = refresh(renewal, admin_path, &renewal->has_new_admin);
+    if (admin != NULL) {
+        renew_members(renewal, admin_path);
+    }
+    config_file_free(admin);
+    if (renewal->remaining.servers.count > 0) {
+        instructions_print_update(&renewal->remaining);
+    }
+    if (renewed.count > 0 || renewal->has_new_admin) {
+        (void)printf("\nAlso update the copies of %s and of renewed client certificates, if there "
+                     "are any.\n",
+                     OPTIONS_ADMIN_FILE);
+    } else if (renewal->remaining.servers.count + renewal->error_count + renewed.error_count == 0) {
+        renew_print_nothing();
+    }
+    return renewal->error_count + renewed.error_count == 0 ? EXIT_DONE : EXIT_FAILED;
+}
+
+/* Finds the directory of `kvapp init` that the user means. Returns false if it is a plain directory
+ * of certificates. */
+static bool find_cluster(const struct options *options, char ret_path[CLUSTER_PATH_SIZE])
+{
+    const char *path = options_string(options, OPTION_DIR);
+    if (!options_given(options, OPTION_DIR) &&
+        (cluster_directory_find(getenv(option_table[OPTION_CONFIG].environment), ret_path) ||
+         (access(path, F_OK) != 0 && cluster_directory_find_default(ret_path)))) {
+        return true;
+    }
+    (void)snprintf(ret_path, CLUSTER_PATH_SIZE, "%s", path);
+    if (cluster_directory_exists(path)) {
+        return true;
+    }
+    char resolved[PATH_MAX];
+    return realpath(path, resolved) != NULL &&
+           strcmp(strrchr(resolved, '/') + 1, CLUSTER_CERTIFICATES) == 0 &&
+           cluster_directory_find(resolved, ret_path);
+}
+
+int renew_main(const struct options *options)
+{
+    if (options->argument_count > 0 || options_typed(options, OPTION_CLUSTER)) {
+        return tool_error("cert", EXIT_USAGE,
+                          "--renew covers all certificates; omit --cluster and --user");
+    }
+    char path[CLUSTER_PATH_SIZE];
+    if (!find_cluster(options, path)) {
+        return renew_plain(options, options_string(options, OPTION_DIR));
+    }
+    struct renewal renewal = {0};
+    const int exit_status = renew_cluster(&renewal, options, path);
+    cluster_directory_done(&renewal.directory);
+    return exit_status;
+}

@@ -1,0 +1,29 @@
+/*
+ * `kvapp cert --renew`: renews the certificates of a directory, and says what remains to be done.
+ *
+ * In the directory of `kvapp init`, it also updates the files that embed them. It then asks each
+ * member whether it still has an old certificate, and whether copying its file would undo a change
+ * that was made on the server. Renewal itself needs no running server.
+ */
+#ifndef TOOLS_SETUP_RENEW_H
+#define TOOLS_SETUP_RENEW_H
+
+#include "config/options.h"
+#include "tools/cert/signer.h"
+
+/* Returns the program's exit status. */
+int renew_main(const struct options *options);
+
+struct renewed {
+    size_t count;
+    size_t error_count;
+};
+
+/* Runs signer_renew_all, and prints each renewal and each error. */
+struct renewed renew_certificates(struct signer *signer, bool adds_names);
+
+/* Print the last lines after some certificates were renewed, and after none. */
+void renew_print_copy_step(void);
+void renew_print_nothing(void);
+
+#endif

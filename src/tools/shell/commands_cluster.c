@@ -1,0 +1,100 @@
+#include "tools/shell/commands_cluster.h"
+
+#include "tools/shell/commands_member.h"
+#include "tools/shell/member_output.h"
+
+#include <stdio.h>
+
+enum exit_status commands_cluster_leader(struct cli *cli, const struct cli_call *call)
+{
+    uint64_t to = 0;
+    uint64_t leader = 0;
+    if (!slice_is_word(call->arguments[0], "transfer")) {
+        return cli_show_usage(cli, call->command);
+    }
+    if (call->count == 2 && !commands_member_parse_id(cli, call->arguments[1], &to)) {
+        return EXIT_USAGE;
+    }
+    int status = kvapp_transfer(cli->client, to, &leader);
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    if (cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b, s:I}", "ok", 1, "leader", (json_int_t)leader));
+    } else {
+        (void)fprintf(cli->output.out, "OK, node %llu leads\n", (unsigned long long)leader);
+    }
+    return EXIT_DONE;
+}
+
+/* Makes one member take a snapshot, and prints a line or adds an element for it. */
+static int take_snapshot(struct cli *cli, const struct kvapp_peer *peer, json_t *array)
+{
+    uint64_t index = 0;
+    int status = kvapp_snapshot(cli->client, peer->address, &index);
+    json_int_t id = (json_int_t)peer->id;
+    if (cli->output.json && status == 0) {
+        output_add(array, json_pack("{s:I, s:I}", "id", id, "index", (json_int_t)index));
+    } else if (cli->output.json) {
+        output_add(array, json_pack("{s:I, s:o}", "id", id, "error",
+                                    output_json_text(kvapp_client_error(cli->client))));
+    } else if (status == 0 && index == 0) {
+        (void)fprintf(
+            cli->output.out,
+            "node %llu: no snapshot, because it has just started and applied nothing yet\n",
+            (unsigned long long)peer->id);
+    } else if (status == 0) {
+        (void)fprintf(cli->output.out, "node %llu: a snapshot up to entry %llu is on the disk\n",
+                      (unsigned long long)peer->id, (unsigned long long)index);
+    } else {
+        (void)fprintf(cli->output.complaints, "Error: node %llu could not take a snapshot: %s\n",
+                      (unsigned long long)peer->id, kvapp_client_error(cli->client));
+    }
+    return status;
+}
+
+enum exit_status commands_cluster_snapshot(struct cli *cli, const struct cli_call *call)
+{
+    (void)call;
+    struct kvapp_peers peers;
+    int status = kvapp_members(cli->client, &peers);
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    json_t *array = json_array();
+    enum exit_status exit_status = EXIT_DONE;
+    for (size_t i = 0; i < peers.count; i++) {
+        enum exit_status one = output_exit_status(take_snapshot(cli, &peers.at[i], array));
+        exit_status = one > exit_status ? one : exit_status;
+    }
+    if (cli->output.json) {
+        output_json(&cli->output,
+                    json_pack("{s:b, s:O}", "ok", exit_status == EXIT_DONE, "snapshots", array));
+    }
+    json_decref(array);
+    return exit_status;
+}
+
+enum exit_status commands_cluster_upgrade(struct cli *cli, const struct cli_call *call)
+{
+    struct kvapp_levels levels;
+    bool raise = call->count == 1;
+    if (raise && !slice_is_word(call->arguments[0], "finish")) {
+        return cli_show_usage(cli, call->command);
+    }
+    int status = kvapp_upgrade(cli->client, raise, &levels);
+    if (status == KV_ERR_REFUSED || status == KV_ERR_VERSION) {
+        /* The message names the server to upgrade. The usual advice (--force) would not help. */
+        (void)output_usage(&cli->output, "Error: %s", kvapp_client_error(cli->client));
+        return output_exit_status(status);
+    }
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    if (raise && !cli->output.json) {
+        member_output_finished(&cli->output, &levels);
+    } else {
+        member_output_levels(&cli->output, &levels);
+    }
+    return EXIT_DONE;
+}

@@ -1,0 +1,329 @@
+#include "tools/shell/commands_login.h"
+
+#include "base/memory.h"
+#include "tools/common/shell_quote.h"
+#include "tools/config/config_save.h"
+#include "tools/setup/cluster_directory.h"
+#include "tools/setup/running_options.h"
+#include "tools/shell/commands_users.h"
+
+#include <stdlib.h>
+
+/* What a client needs in order to connect as the user. */
+struct login {
+    const char *user;
+    char password[CLUSTER_PASSWORD_SIZE];
+    struct address_list servers; /* their client ports; the first one is connected */
+    bool has_tls;
+    bool needs_certificate;
+    bool lacks_etcd;                       /* The user has no permission for the etcd API. */
+    char authority[CERTIFICATE_PATH_SIZE]; /* "": the system's CAs */
+    struct certificate_pair certificate;   /* The paths are empty without one. */
+    const char *embedding_file;            /* the only place that has the CA; NULL: it is not */
+};
+
+/* ---- before the change ---- */
+
+/* Such a name needs no escapes in a URL, and etcdctl can split it from the password. */
+static bool is_plain_name(struct slice name)
+{
+    static const char allowed[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
+                                  "0123456789._-";
+    return signer_accepts_user(name) && name.data[0] != '-' &&
+           strspn((const char *)name.data, allowed) == name.size;
+}
+
+static int find_servers(struct cli *cli, struct login *login)
+{
+    struct kvapp_peers peers;
+    const int status = kvapp_members(cli->client, &peers);
+    const uint32_t offset = cli->connection->options.client_port_offset;
+    for (size_t i = 0; status == 0 && i < peers.count; i++) {
+        struct listed_member *servers = login->servers.at;
+        (void)address_add_port(peers.at[i].address, offset, servers[i].address);
+        if (peers.at[i].id == peers.answered) {
+            const struct listed_member first = servers[0];
+            servers[0] = servers[i];
+            servers[i] = first;
+            struct option_set options = {0};
+            (void)running_options_read(cli->client, peers.at[i].address, &options);
+            const char *rule = options.at[OPTION_TLS_CLIENTS];
+            login->needs_certificate = rule != NULL && strcmp(rule, "required") == 0;
+            option_set_done(&options);
+        }
+        login->servers.count++;
+    }
+    return status;
+}
+
+/* Finds the CA certificate, and issues the user's certificate if the servers require one. */
+static enum exit_status find_certificates(struct cli *cli, struct login *login)
+{
+    const struct kvapp_client_options *client = &cli->connection->options;
+    char path[CLUSTER_PATH_SIZE];
+    login->has_tls = client->tls;
+    if (!client->tls) {
+        return EXIT_DONE;
+    }
+    if (!cluster_directory_find(cli_config_path(cli), path)) {
+        const struct config_file *file = cli->connection->given->file;
+        const bool is_embedded =
+            file != NULL && client->tls_ca != NULL && strcmp(client->tls_ca, file->path) == 0;
+        login->embedding_file = is_embedded ? file->path : NULL;
+        (void)snprintf(login->authority, sizeof login->authority, "%s",
+                       is_embedded              ? "ca.pem"
+                       : client->tls_ca == NULL ? ""
+                                                : client->tls_ca);
+        return EXIT_DONE;
+    }
+    (void)snprintf(login->authority, sizeof login->authority, "%s/" CLUSTER_CERTIFICATES "/ca.pem",
+                   path);
+    struct cluster_directory directory = {0};
+    enum exit_status exit_status = EXIT_DONE;
+    if (login->needs_certificate &&
+        (cluster_directory_init(&directory, path, 0, NULL) != 0 ||
+         cluster_directory_open(&directory) != 0 ||
+         signer_add_client(&directory.signer, login->user, &login->certificate) != 0)) {
+        exit_status = output_refusal(&cli->output, "file", cluster_directory_error(&directory));
+    }
+    cluster_directory_done(&directory);
+    return exit_status;
+}
+
+/* ---- output ---- */
+
+static void print_file_option(FILE *out, const char *name, const char *path)
+{
+    if (path[0] != '\0') {
+        (void)fprintf(out, " %s", name);
+        shell_quote_print(out, path);
+    }
+}
+
+static void print_tls_options(FILE *out, const struct login *login)
+{
+    print_file_option(out, "--cacert", login->authority);
+    print_file_option(out, "--cert", login->certificate.certificate);
+    print_file_option(out, "--key", login->certificate.key);
+}
+
+static void print_commands(FILE *out, const struct login *login)
+{
+    char host[ADDRESS_SIZE_MAX];
+    const char *first = login->servers.at[0].address;
+    address_host(first, host);
+    (void)fputs("    redis-cli -h", out);
+    shell_quote_print(out, host);
+    (void)fprintf(out, " -p %s --user %s --pass %s%s", strrchr(first, ':') + 1, login->user,
+                  login->password, login->has_tls ? " --tls" : "");
+    print_tls_options(out, login);
+    if (login->lacks_etcd) {
+        (void)fputs("\n\netcd clients would also need the rule +kv.etcd.\n", out);
+        return;
+    }
+    struct buf endpoints = {0};
+    for (size_t i = 0; i < login->servers.count; i++) {
+        buf_print(&endpoints, "%s%s://%s", i == 0 ? "" : ",", login->has_tls ? "https" : "http",
+                  login->servers.at[i].address);
+    }
+    buf_put_u8(&endpoints, 0);
+    (void)fputs("\n    etcdctl --endpoints", out);
+    shell_quote_print(out, (const char *)endpoints.data);
+    (void)fprintf(out, " --user %s:%s", login->user, login->password);
+    print_tls_options(out, login);
+    (void)fputc('\n', out);
+    buf_done(&endpoints);
+}
+
+static void print_needs(FILE *out, const struct login *login)
+{
+    if (login->embedding_file != NULL) {
+        (void)fputs("\nThe application needs the CA certificate, but not the rest of your file:\n\n"
+                    "    openssl x509 -out ca.pem -in",
+                    out);
+        shell_quote_print(out, login->embedding_file);
+        (void)fputc('\n', out);
+    } else if (login->authority[0] != '\0') {
+        (void)fprintf(out, "\nThe application also needs the file%s in these commands.\n",
+                      login->certificate.key[0] != '\0' ? "s" : "");
+    }
+    if (login->needs_certificate && login->certificate.key[0] == '\0') {
+        (void)fprintf(out,
+                      "\nThe servers also require a client certificate: `kvapp cert --user %s` "
+                      "issues it where the CA is.\n",
+                      login->user);
+    }
+}
+
+static void set_path(json_t *object, const char *name, const char *path)
+{
+    if (path[0] != '\0') {
+        output_set(object, name, output_json_text(path));
+    }
+}
+
+/* The leader has applied the user's rules by now. */
+static bool lacks_etcd(struct cli *cli, const char *user)
+{
+    const struct slice words[] = {slice_of_string("acl"), slice_of_string("dryrun"),
+                                  slice_of_string(user), slice_of_string("kv.etcd")};
+    struct redis_link *link = redis_link_new(cli->client, NULL, 0);
+    struct kvapp_reply reply;
+    struct kvapp_value value;
+    size_t cursor = 0;
+    const bool is_denied = redis_link_call_at(link, REDIS_TO_LEADER, 0, words, 4, &reply) == 0 &&
+                           kvapp_reply_value(&reply, &cursor, &value) &&
+                           !slice_is_word(slice_of(value.bytes, value.size), "ok");
+    redis_link_free(link);
+    return is_denied;
+}
+
+static void print_login(struct cli *cli, struct login *login, const char *result)
+{
+    struct output *output = &cli->output;
+    struct buf url = {0};
+    buf_print(&url, "%s://%s:%s@%s", login->has_tls ? "rediss" : "redis", login->user,
+              login->password, login->servers.at[0].address);
+    buf_put_u8(&url, 0);
+    if (output->json) {
+        json_t *servers = json_array();
+        for (size_t i = 0; i < login->servers.count; i++) {
+            output_add(servers, output_json_text(login->servers.at[i].address));
+        }
+        json_t *object = json_pack("{s:b, s:s, s:s, s:o, s:o}", "ok", 1, "user", login->user,
+                                   "password", login->password, "url",
+                                   output_json_text((const char *)url.data), "servers", servers);
+        set_path(object, "ca", login->embedding_file != NULL ? "" : login->authority);
+        set_path(object, "cert", login->certificate.certificate);
+        set_path(object, "key", login->certificate.key);
+        output_json(output, object);
+    } else {
+        (void)fprintf(output->out, "%s %s. The password is shown only once:\n\n    %s\n\n", result,
+                      login->user, (const char *)url.data);
+        login->lacks_etcd = lacks_etcd(cli, login->user);
+        print_commands(output->out, login);
+        print_needs(output->out, login);
+    }
+    buf_done(&url);
+}
+
+/* ---- the change ---- */
+
+/* Runs ACL SETUSER with `first`, the password, and more rules. */
+static enum exit_status set_user(struct cli *cli, const struct login *login, const char *first,
+                                 const struct slice *rules, size_t count)
+{
+    enum { FIXED = 5 };
+    char password_rule[CLUSTER_PASSWORD_SIZE + 1];
+    (void)snprintf(password_rule, sizeof password_rule, ">%s", login->password);
+    const char *const fixed[FIXED] = {"acl", "setuser", login->user, first, password_rule};
+    struct kvapp_word *words = memory_new(FIXED + count, sizeof *words);
+    for (size_t i = 0; i < FIXED + count; i++) {
+        const struct slice word = i < FIXED ? slice_of_string(fixed[i]) : rules[i - FIXED];
+        words[i] = (struct kvapp_word){word.data, word.size};
+    }
+    struct kvapp_reply reply = {0};
+    reply.status = kvapp_call(cli->client, words, FIXED + count, &reply);
+    free(words);
+    return reply.status == 0 ? EXIT_DONE
+                             : cli_show_failure(cli, "server", slice_of(NULL, 0), &reply);
+}
+
+static enum exit_status add_user(struct cli *cli, const struct cli_call *call, struct login *login)
+{
+    /* Sentinel clients send ROLE. Both it and etcd's API are in the category @admin. */
+    const struct slice usual[] = {slice_of_string("~*"),    slice_of_string("&*"),
+                                  slice_of_string("+@all"), slice_of_string("-@admin"),
+                                  slice_of_string("+role"), slice_of_string("+kv.etcd")};
+    const enum exit_status exit_status =
+        call->count > 2 ? set_user(cli, login, "on", call->arguments + 2, call->count - 2)
+                        : set_user(cli, login, "on", usual, sizeof usual / sizeof usual[0]);
+    if (exit_status == EXIT_DONE) {
+        print_login(cli, login, "Created the user");
+    }
+    return exit_status;
+}
+
+/* Both passwords are valid while the file changes, so an interruption cannot lock its owner out. */
+static enum exit_status replace_own_password(struct cli *cli, const struct login *login,
+                                             const char *path)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    const struct config_change change = {.option = &config_password,
+                                         .value = slice_of_string(login->password)};
+    enum exit_status exit_status = set_user(cli, login, "on", NULL, 0);
+    if (exit_status == EXIT_DONE && config_save(path, &change, 1, error, sizeof error) != 0) {
+        return output_refusal(&cli->output, "file", error);
+    }
+    if (exit_status == EXIT_DONE) {
+        exit_status = cli_use_password(cli, change.value);
+    }
+    exit_status =
+        exit_status != EXIT_DONE ? exit_status : set_user(cli, login, "resetpass", NULL, 0);
+    if (exit_status == EXIT_DONE && cli->output.json) {
+        output_json(&cli->output, json_pack("{s:b, s:s, s:o}", "ok", 1, "user", login->user, "file",
+                                            output_json_text(path)));
+    } else if (exit_status == EXIT_DONE) {
+        (void)fprintf(cli->output.out, "Replaced the password of %s, and saved it in %s.\n",
+                      login->user, path);
+    }
+    return exit_status;
+}
+
+static enum exit_status replace_password(struct cli *cli, struct login *login)
+{
+    const enum exit_status exit_status = set_user(cli, login, "resetpass", NULL, 0);
+    if (exit_status == EXIT_DONE) {
+        print_login(cli, login, "Replaced the password of");
+    }
+    return exit_status;
+}
+
+/* Returns the client's file if it stores the password of this user, or NULL. */
+static const char *find_own_file(const struct cli *cli, struct slice user)
+{
+    const struct config_file *file = cli->connection->given->file;
+    return cli_config_path(cli) != NULL && file->password.line != 0 &&
+                   slice_equal(file->settings[OPTION_USER].text, user)
+               ? file->path
+               : NULL;
+}
+
+enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call)
+{
+    const struct slice name = call->arguments[1];
+    const bool adds = slice_is_word(call->arguments[0], "add");
+    if (!adds && !(slice_is_word(call->arguments[0], "password") && call->count == 2)) {
+        return cli_show_usage_with(cli, call->command, call->command->details);
+    }
+    if (!is_plain_name(name)) {
+        return output_usage(&cli->output,
+                            "Error: a name has 1 to 64 letters, digits, dots, dashes and "
+                            "underscores; '%sacl setuser' accepts other names",
+                            output_program(&cli->output));
+    }
+    bool exists = false;
+    struct login login = {.user = (const char *)name.data};
+    enum exit_status exit_status = commands_users_find(cli, name, &exists);
+    if (exit_status == EXIT_DONE && exists == adds) {
+        char message[256];
+        (void)snprintf(message, sizeof message, "the user %s %s; '%suser %s %s' %s", login.user,
+                       exists ? "already exists" : "does not exist", output_program(&cli->output),
+                       exists ? "password" : "add", login.user,
+                       exists ? "replaces its password" : "creates it");
+        return output_refusal(&cli->output, exists ? "exists" : "not_found", message);
+    }
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    cluster_password_new(login.password);
+    if (!adds && find_own_file(cli, name) != NULL) {
+        return replace_own_password(cli, &login, find_own_file(cli, name));
+    }
+    const int status = find_servers(cli, &login);
+    exit_status = status != 0 ? cli_show_error(cli, status) : find_certificates(cli, &login);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    return adds ? add_user(cli, call, &login) : replace_password(cli, &login);
+}

@@ -1,0 +1,336 @@
+#include "tools/shell/new_member.h"
+
+#include "base/memory.h"
+#include "tools/common/clock.h"
+#include "tools/common/shell_quote.h"
+#include "tools/config/config_save.h"
+#include "tools/setup/host_list.h"
+#include "tools/setup/instructions.h"
+#include "tools/setup/running_options.h"
+#include "tools/shell/member_output.h"
+
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum {
+    CHOSEN_ID_MAX = 999, /* --replace-lost uses the ids above 1000. */
+    POLL_MS = 100,
+};
+
+/* ---- before the change ---- */
+
+bool new_member_has_directory(const struct cli *cli)
+{
+    char path[CLUSTER_PATH_SIZE];
+    return cluster_directory_find(cli_config_path(cli), path);
+}
+
+static void choose_id(struct new_member *new)
+{
+    uint64_t highest = new->leaving <= CHOSEN_ID_MAX ? new->leaving : 0;
+    new->has_chosen_id = true;
+    for (size_t i = 0; i < new->peers.count; i++) {
+        const struct kvapp_peer *peer = &new->peers.at[i];
+        /* `member add` for a server that has started before is a mistake, not a repetition. */
+        if (strcmp(peer->address, new->member.address) == 0 && peer->id != new->leaving &&
+            (new->leaving != 0 ? peer->id > new->leaving : peer->incarnation == 0)) {
+            new->member.id = peer->id;
+            new->is_added = true;
+            return;
+        }
+        highest = peer->id > highest && peer->id <= CHOSEN_ID_MAX ? peer->id : highest;
+    }
+    for (uint64_t id = highest; id != 0 && id <= CHOSEN_ID_MAX;
+         id = cluster_directory_next_server(&new->directory, id)) {
+        highest = id;
+    }
+    new->member.id = highest + 1;
+}
+
+static enum exit_status open_directory(struct cli *cli, struct new_member *new, const char *path)
+{
+    char host[ADDRESS_SIZE_MAX];
+    char file[CLUSTER_FILE_SIZE];
+    if (cluster_directory_init(&new->directory, path, 0, NULL) != 0 ||
+        cluster_directory_open(&new->directory) != 0) {
+        return output_refusal(&cli->output, "file", cluster_directory_error(&new->directory));
+    }
+    address_host(new->member.address, host);
+    if (!signer_accepts_host(host)) {
+        return output_usage(&cli->output, "Error: \"%s\" is not a host name or IP address", host);
+    }
+    if (new->member.id == 0) {
+        choose_id(new);
+    } else if (member_output_find(&new->peers, new->member.id) == NULL &&
+               cluster_directory_server_path(&new->directory, new->member.id, file)) {
+        return output_usage(&cli->output,
+                            "Error: the id %" PRIu64 " was used before, as %s shows, and ids are "
+                            "never reused; omit it to get a new one",
+                            new->member.id, file);
+    }
+    return EXIT_DONE;
+}
+
+/* Only the leader knows which members are dead, so `needs_leader` waits for an election. */
+static int get_members(struct cli *cli, bool needs_leader, struct kvapp_peers *ret_peers)
+{
+    const uint64_t deadline_ns = clock_now_ns() + cli->timeout_ms * 1000000ULL;
+    int status = kvapp_members(cli->client, ret_peers);
+    while (status == 0 && needs_leader && ret_peers->answered != ret_peers->leader &&
+           clock_now_ns() < deadline_ns && !cli_is_interrupted(cli)) {
+        (void)kvapp_client_run(cli->client, POLL_MS);
+        status = kvapp_members(cli->client, ret_peers);
+    }
+    return status;
+}
+
+enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
+{
+    char path[CLUSTER_PATH_SIZE];
+    int status = get_members(cli, new->member.id == 0, &new->peers);
+    if (status != 0) {
+        return cli_show_error(cli, status);
+    }
+    new->has_directory = cluster_directory_find(cli_config_path(cli), path);
+    const enum exit_status exit_status =
+        new->has_directory ? open_directory(cli, new, path) : EXIT_DONE;
+    if (exit_status != EXIT_DONE || (cli->output.json && !new->has_directory)) {
+        return exit_status;
+    }
+    status = running_options_inherit(cli->client, &new->peers, new->member.address, &new->options,
+                                     &new->notes);
+    if (status != 0 && new->has_directory) {
+        return cli_show_error(cli, status);
+    }
+    if (status != 0) {
+        buf_print(&new->notes,
+                  "Note: the members' options cannot be read (%s). Give the new server the same "
+                  "ones, especially tls-clients and audit\n",
+                  kvapp_client_error(cli->client));
+    }
+    return EXIT_DONE;
+}
+
+void new_member_done(struct new_member *new)
+{
+    cluster_directory_done(&new->directory);
+    option_set_done(&new->options);
+    buf_done(&new->notes);
+}
+
+/* ---- with the directory of `kvapp init` ---- */
+
+/* Whether an earlier run has written the file, which the user may have edited since. */
+static bool has_file(const struct new_member *new, const char *path)
+{
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    (void)config_file_read_first(path, error, sizeof error, &file);
+    const bool is_same = file != NULL && slice_equal(file->settings[OPTION_BIND].text,
+                                                     slice_of_string(new->member.address));
+    config_file_free(file);
+    return is_same;
+}
+
+static enum exit_status write_file(struct cli *cli, struct new_member *new,
+                                   const struct kvapp_peers *peers, bool has_data)
+{
+    char path[CLUSTER_FILE_SIZE];
+    (void)cluster_directory_server_path(&new->directory, new->member.id, path);
+    const bool is_kept = has_file(new, path);
+    if (!is_kept &&
+        cluster_directory_write_server(&new->directory, &new->member, &new->options) != 0) {
+        (void)output_refusal(&cli->output, "file", cluster_directory_error(&new->directory));
+        (void)fputs("The membership has changed; fix this, and run the same command again\n",
+                    stderr);
+        return EXIT_FAILED;
+    }
+    if (cli->output.json) {
+        return EXIT_DONE;
+    }
+    (void)fprintf(cli->output.out, "%s %s for node %" PRIu64 ", which needs %s.\n",
+                  is_kept ? "Kept" : "Created", path, new->member.id,
+                  has_data ? "its own data directory" : "an empty data directory");
+    struct address_list members;
+    host_list_of_peers(peers, &members);
+    const struct instructions instructions = {
+        .out = cli->output.out,
+        .directory = &new->directory,
+        .servers = {.count = 1, .at = {new->member}},
+        .share_machines = instructions_find_shared_machine(&members),
+        .have_data_dir = new->options.at[OPTION_DATA_DIR] != NULL,
+    };
+    instructions_print_start(&instructions);
+    return EXIT_DONE;
+}
+
+void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *peers)
+{
+    const char *path = cli_config_path(cli);
+    /* Only files that `kvapp init` has written embed a key. */
+    if (path == NULL || cli->connection->given->file->key_line == 0 || peers->count == 0) {
+        return;
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    struct address_list members;
+    struct buf list = {0};
+    host_list_of_peers(peers, &members);
+    host_list_write(&members, &list);
+    const struct config_change change = {.option = &option_table[OPTION_CLUSTER],
+                                         .value = slice_of(list.data, list.size - 1)};
+    if (config_save(path, &change, 1, error, sizeof error) != 0) {
+        (void)fprintf(stderr, "Note: the administrator's file still lists the old members: %s\n",
+                      error);
+    }
+    buf_done(&list);
+}
+
+/* ---- without it ---- */
+
+/* Returns the directory of `kvapp cert`: that of the client's CA certificate if the CA's key is
+ * there, else the default. The caller frees it. */
+static char *find_certificates(const char *ca)
+{
+    char *copy = memory_copy_string(ca == NULL ? "certs/ca.pem" : ca);
+    const char *directory = dirname(copy);
+    struct buf key = {0};
+    buf_print(&key, "%s/ca-key.pem", directory);
+    buf_put_u8(&key, '\0');
+    char *found =
+        memory_copy_string(access((const char *)key.data, F_OK) == 0 ? directory : "certs");
+    buf_done(&key);
+    free(copy);
+    return found;
+}
+
+/* Sets the TLS options to the files that `kvapp cert` creates for the member. */
+static void put_certificate_files(struct new_member *new, const char *directory)
+{
+    static const enum option_id ids[] = {OPTION_TLS_CA, OPTION_TLS_CERT, OPTION_TLS_KEY};
+    char host[ADDRESS_SIZE_MAX];
+    char name[SIGNER_NAME_SIZE];
+    address_host(new->member.address, host);
+    signer_name_server(host, name);
+    for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
+        struct buf path = {0};
+        buf_print(&path, "%s/%s%s.pem", directory, ids[i] == OPTION_TLS_CA ? "ca" : name,
+                  ids[i] == OPTION_TLS_KEY ? "-key" : "");
+        buf_put_u8(&path, '\0');
+        option_set_put(&new->options, ids[i], (const char *)path.data);
+        buf_done(&path);
+    }
+}
+
+static void print_command(FILE *out, struct new_member *new, bool has_data)
+{
+    char data[32] = "DIR";
+    if (!has_data) {
+        (void)snprintf(data, sizeof data, "data%" PRIu64, new->member.id);
+    }
+    struct option_set options = new->options; /* borrows the values */
+    struct buf flags = {0};
+    options.at[OPTION_DATA_DIR] = data;
+    option_set_write_flags(&options, &flags);
+    (void)fprintf(out, "    kvapp server%.*s\n", (int)flags.size, (const char *)flags.data);
+    buf_done(&flags);
+}
+
+static void print_service_lines(FILE *out, const struct new_member *new)
+{
+    struct buf text = {0};
+    option_set_write_lines(&new->options, &text);
+    buf_put_u8(&text, '\0');
+    (void)fputs("As a service, it needs these lines in /etc/kvapp/kvapp.conf instead:\n", out);
+    for (const char *at = (const char *)text.data; *at != '\0'; at += strcspn(at, "\n") + 1) {
+        (void)fprintf(out, "    %.*s\n", (int)strcspn(at, "\n"), at);
+    }
+    buf_done(&text);
+}
+
+/* If the cluster knows the member's data directory (`has_data`), it accepts no other one. */
+static void print_suggestion(struct cli *cli, struct new_member *new, bool has_data)
+{
+    static const struct kvapp_client_options plain = {0};
+    const struct kvapp_client_options *client =
+        cli->connection == NULL ? &plain : &cli->connection->options;
+    const bool has_tls = client->tls || new->options.at[OPTION_TLS] != NULL;
+    FILE *out = cli->output.out;
+    char *certificates = find_certificates(client->tls_ca);
+    (void)fprintf(out, "node %" PRIu64 " is not connected%s%s:\n", new->member.id,
+                  has_data ? "; start it with its own data directory"
+                           : " yet; start it with an empty directory",
+                  has_tls && !has_data ? " and a certificate from the cluster's CA" : "");
+    if (has_tls && !has_data) {
+        (void)fputs("    kvapp cert --dir", out);
+        shell_quote_print(out, certificates);
+        (void)fputs(" --cluster", out);
+        shell_quote_print(out, new->member.address);
+        (void)fputc('\n', out);
+    }
+    if (has_tls) {
+        put_certificate_files(new, certificates);
+    }
+    print_command(out, new, has_data);
+    if (has_tls) {
+        put_certificate_files(new, "/etc/kvapp");
+    }
+    print_service_lines(out, new);
+    if (has_data) {
+        (void)fputs(
+            "If it is already running, the cluster rejects it because its data directory is "
+            "a different one. If the original is lost, add a server with a new id.\n",
+            out);
+    }
+    free(certificates);
+}
+
+/* ---- after the change ---- */
+
+/* Returns the member that the new one should ask to join: the leader, or a connected voter if the
+ * leader leaves. Its address stays in the configuration of the new member. */
+static const struct kvapp_peer *find_guide(const struct kvapp_peers *peers,
+                                           const struct new_member *new)
+{
+    const struct kvapp_peer *guide = NULL;
+    for (size_t i = 0; i < peers->count; i++) {
+        const struct kvapp_peer *peer = &peers->at[i];
+        const bool stays = peer->id != new->leaving && peer->id != new->member.id;
+        if (stays &&
+            (peer->id == peers->leader || (guide == NULL && peer->voter && peer->connected))) {
+            guide = peer;
+        }
+    }
+    return guide != NULL ? guide : member_output_find(peers, peers->answered);
+}
+
+enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
+{
+    struct kvapp_peers peers;
+    if (new->is_advised || (cli->output.json && !new->has_directory)) {
+        return EXIT_DONE;
+    }
+    new->is_advised = true;
+    if (kvapp_members(cli->client, &peers) != 0) {
+        peers = new->peers;
+    }
+    const struct kvapp_peer *guide = find_guide(&peers, new);
+    const struct kvapp_peer *self = member_output_find(&peers, new->member.id);
+    const struct kvapp_peer *before = member_output_find(&new->peers, new->member.id);
+    const bool has_moved = before != NULL && strcmp(before->address, new->member.address) != 0;
+    const bool has_data = self != NULL && self->incarnation != 0;
+    if (guide == NULL || (self != NULL && self->connected && !has_moved)) {
+        return EXIT_DONE;
+    }
+    option_set_put_member(&new->options, &new->member);
+    option_set_put(&new->options, OPTION_JOIN, guide->address);
+    (void)fflush(cli->output.out);
+    (void)fprintf(stderr, "%.*s", (int)new->notes.size,
+                  new->notes.size == 0 ? "" : (const char *)new->notes.data);
+    if (new->has_directory) {
+        return write_file(cli, new, &peers, has_data);
+    }
+    print_suggestion(cli, new, has_data);
+    return EXIT_DONE;
+}

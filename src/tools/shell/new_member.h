@@ -1,0 +1,44 @@
+/*
+ * What `member add`, `replace` and `move` do besides changing the membership. They give the server
+ * the options of the running members: in a file if the client uses the directory of `kvapp init`,
+ * and otherwise in a suggested command.
+ */
+#ifndef TOOLS_SHELL_NEW_MEMBER_H
+#define TOOLS_SHELL_NEW_MEMBER_H
+
+#include "tools/setup/cluster_directory.h"
+#include "tools/shell/commands.h"
+
+/* The caller sets the first two fields, and leaves the others zero. */
+struct new_member {
+    struct listed_member member; /* An id of 0 asks for an unused one, and needs the directory. */
+    uint64_t leaving;            /* the member that it replaces, or 0 */
+    struct kvapp_peers peers;    /* before the change */
+    bool has_chosen_id;
+    bool is_added; /* The chosen id is that of a member at this address: the command has run before.
+                    */
+    bool has_directory;
+    bool is_advised;
+    struct cluster_directory directory;
+    struct option_set options;
+    struct buf notes;
+};
+
+/* Whether the client's configuration file is in a directory of `kvapp init` with the CA's key. */
+bool new_member_has_directory(const struct cli *cli);
+
+/* Does everything that can fail before the membership changes, and prints an error if it does. Call
+ * new_member_done in any case. */
+enum exit_status new_member_prepare(struct cli *cli, struct new_member *new);
+
+/* After the change, writes the member's file and prints how to start it, unless it is connected.
+ * Only the first call has an effect. */
+enum exit_status new_member_advise(struct cli *cli, struct new_member *new);
+
+void new_member_done(struct new_member *new);
+
+/* Stores the members in the administrator's file, if the client uses one, so that it still finds
+ * the cluster after all first servers have been replaced. */
+void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *peers);
+
+#endif
