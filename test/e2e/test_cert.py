@@ -113,8 +113,8 @@ def a_second_run_adds_what_is_missing_and_changes_nothing_else(env):
 
 @case()
 def a_certificate_that_ends_soon_is_renewed_with_the_same_key(env):
-    cert(env, "--cluster", "db1:8080", "--days", "59")
     cert(env, "--cluster", "db2:8080", "--days", "90")
+    cert(env, "--cluster", "db1:8080", "--days", "59")
     before = contents(env)
     output = cert(env, "--cluster", "db1:8080,db2:8080")
     after = contents(env)
@@ -142,6 +142,45 @@ def more_names_are_added_to_a_certificate_and_outlast_its_renewal(env):
     expect_equal(names(), wanted, "names after the renewal")
     expect("Nothing to do" in cert(env, *more), "names that it has change nothing")
     expect("without a port" in cert(env, "--names", "db:6379", status=2), "an address")
+
+
+@case()
+def every_run_renews_all_certificates_that_expire_soon(env):
+    cert(env, "--cluster", "db1:8080,[fd00::2]:8080", "--user", "alice", "--user", "api-key",
+         "--names", "lb", "--days", "20")
+    cert(env, "--user", "bob", "--days", "20")
+    names = ["server-db1", "server-fd00__2", "client-alice", "client-api-key", "client-bob"]
+    alternative = [shown(env, name + ".pem", "-ext", "subjectAltName") for name in names]
+    keys = {name: text for name, text in contents(env).items() if b"PRIVATE" in text}
+    for words in (("--renew", "--days", "30"), ()):
+        output = cert(env, *words)
+        expect_equal(sorted(re.findall(r"([\w-]+)\.pem +renewed", output)), sorted(names), output)
+        expect("Copy each renewed certificate" in output, "what remains", output)
+    for name, before in zip(names, alternative):
+        shown(env, name + ".pem", "-checkend", str(360 * 86400))
+        expect_equal(shown(env, name + ".pem", "-ext", "subjectAltName"), before, name)
+    expect(keys.items() <= contents(env).items(), "the keys stay")
+    expect("Nothing to do" in cert(env, "--renew"), "the next run")
+
+
+@case()
+def renewal_names_what_it_cannot_renew_and_creates_no_ca(env):
+    expect("nothing to renew" in cert(env, "--renew", status=1), "without a CA")
+    expect(not os.path.exists(folder(env)), "no directory is created")
+    cert(env, "--user", "alice", "--user", "bob", "--days", "20")
+    os.remove(path(env, "client-alice-key.pem"))
+    expect("client-alice.pem" in cert(env, "--renew", status=1), "the problem")
+    shown(env, "client-bob.pem", "-checkend", str(360 * 86400))
+
+
+@case()
+def a_new_server_gets_the_names_that_the_others_share(env):
+    cert(env, "--cluster", "db1:8080", "--names", "10.0.0.1")
+    cert(env, "--cluster", "db2:8080", "--names", "10.0.0.2")
+    cert(env, "--cluster", "db1:8080,db2:8080,db3:8080", "--names", "store.example")
+    expect("store.example" in cert(env, "--cluster", "db4:8080"), "it says so")
+    found = shown(env, "server-db4.pem", "-ext", "subjectAltName").splitlines()[1].strip()
+    expect_equal(set(found.split(", ")), LOCAL | {"DNS:db4", "DNS:store.example"}, "its names")
 
 
 @case()

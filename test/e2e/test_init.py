@@ -1,0 +1,332 @@
+"""
+`kvapp init`, the administrator's file, `user add`, and the options of new members, on loopback.
+test_init_hosts.py runs the manual's procedures on separate hosts.
+"""
+
+import json
+import os
+import re
+import shlex
+import shutil
+import stat
+import subprocess
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
+
+from cluster import ELECTIONS, HOST, SMALL_SEGMENTS, Environment, Server
+from tap import case, expect, expect_equal, run, wait_until
+
+WAIT_S = 40
+
+
+class Terminal:
+    """The administrator's machine, with its configuration directory in the test's."""
+
+    def __init__(self, env: Environment) -> None:
+        self.env = env
+        self.directory = Path(env.folder, "config/kvapp")
+        self.variables = {"XDG_CONFIG_HOME": str(self.directory.parent), "KVAPP_TIMEOUT": "30s"}
+        self.servers: dict[int, Server] = {}
+
+    def run(self, *words: str | Path, status: int = 0, **variables: str) -> str:
+        done = self.env.run(*map(str, words), timeout=2 * WAIT_S,
+                            environment=self.variables | variables)
+        expect_equal(done.returncode, status, done)
+        return str((done.stdout + done.stderr).decode())
+
+    def address(self) -> str:
+        return f"{HOST}:{self.env.ports.take()}"
+
+    def init(self, size: int, *options: str) -> list[str]:
+        """Creates and starts a cluster. Returns its addresses."""
+        addresses = [self.address() for _ in range(size)]
+        self.start_printed(self.run("init", *addresses, "--io", self.env.io, *self.env.threads,
+                                    *ELECTIONS, *SMALL_SEGMENTS, *options))
+        self.run("client", "put", "planet", "earth")
+        self.wait_for_voters(list(range(1, size + 1)))
+        return addresses
+
+    def start_printed(self, output: str) -> None:
+        for command in re.findall(r"^    kvapp server (.*) --data-dir data(\d+)$", output,
+                                  re.MULTILINE):
+            self.start(int(command[1]), *shlex.split(command[0]))
+
+    def start(self, number: int, *words: str) -> Server:
+        server = Server(self.env.binary, number, 0, self.env.folder, list(words))
+        server.start("--data-dir", server.data)
+        self.env.servers.append(server)
+        self.servers[number] = server
+        return server
+
+    def wait_for_voters(self, ids: list[int]) -> None:
+        def voters() -> list[int]:
+            members = json.loads(self.run("client", "--json", "member", "list"))["members"]
+            return [one["id"] for one in members if one["voter"] and one["connected"]]
+        wait_until(lambda: voters() == ids, WAIT_S, f"the connected voters are {ids}")
+
+    def text(self, name: str) -> str:
+        return (self.directory / name).read_text(encoding="utf-8")
+
+    def contents(self) -> dict[Path, bytes]:
+        return {path: path.read_bytes() for path in self.directory.rglob("*") if path.is_file()}
+
+
+@case()
+def secrets_are_private_and_never_overwritten(env: Environment) -> None:
+    terminal = Terminal(env)
+    output = terminal.run("init", "db1,db2", "fd00::3")
+    expect("export" not in output and "'[fd00::3]:kvapp.conf'" in output, "instructions", output)
+    password = re.findall(r"^password = (\w{48})$", terminal.text("admin.conf"), re.MULTILINE)[0]
+    authority_key = terminal.text("certs/ca-key.pem").splitlines()[1]
+    before = terminal.contents()
+    expect_equal(stat.S_IMODE(terminal.directory.stat().st_mode), 0o700, "the directory's mode")
+    for path, content in before.items():
+        if b"PRIVATE KEY" in content:
+            expect_equal(stat.S_IMODE(path.stat().st_mode), 0o600, f"the mode of {path}")
+        if path.suffix == ".conf":
+            expect("no errors" in terminal.run("config", "check", path), "the check", path)
+            expect(authority_key.encode() not in content, "the CA's key stays here", path)
+            expect((password.encode() in content) == (path.name == "admin.conf"), "password", path)
+    expect(password not in output, "the password is not printed")
+    expect("already exists" in terminal.run("init", "db1", "db2", "db3", status=1), "a second run")
+    expect_equal(terminal.contents(), before, "the files")
+    (terminal.directory / "admin.conf").unlink()
+    expect("server-1.conf already exists" in terminal.run("init", "db9", status=1), "a third run")
+    other = Path(env.folder, "it's another")
+    expect("export KVAPP_CONFIG='" in terminal.run("init", "db1", "--dir", other), "the variable")
+    expect(password not in (other / "admin.conf").read_text(encoding="utf-8"), "a new password")
+    (other / "server-1.conf").chmod(0o644)
+    expect("chmod 600" in terminal.run("config", "check", other / "server-1.conf"), "a warning")
+
+
+@case()
+def wrong_arguments_are_refused_before_any_file_is_written(env: Environment) -> None:
+    terminal = Terminal(env)
+    for words, cause in (((), "list the servers"),
+                         (("db1", "db1"), "twice"),
+                         (("0.0.0.0",), "wildcard"),
+                         (("10.0.0.010",), "leading zeros"),
+                         (("db1;reboot",), "not a host name"),
+                         (("db1:65000",), "65535"),
+                         (tuple(f"db{number}" for number in range(10)), "9"),
+                         (("db1", "--names", "lb:443"), "without a port"),
+                         (("db1", "--tls", "off"), "requires TLS"),
+                         (("db1", "--requirepass", "x"), "random password"),
+                         (("db1", "--cluster", "a:1"), "as arguments"),
+                         (("db1", "--etcd-port", "9080"), "choose another"),
+                         (("db1", "--heartbeat-interval", "5s"), "must be less"),
+                         (("db1", "--audit-keys", "a\ntls = off"), "line break"),
+                         (("db1:1", "db1:2", "--etcd-port", "2379"), "same host")):
+        output = terminal.run("init", *words, status=2)
+        expect(cause in output, "the cause", words, output)
+    expect(not terminal.directory.exists(), "nothing was created")
+
+
+@case(timeout=60)
+def tools_use_the_administrators_file_only_for_its_cluster(env: Environment) -> None:
+    terminal = Terminal(env)
+    address, = terminal.init(1)
+    other = env.cluster(size=1).servers[0]
+    expect_equal(terminal.run("client", "--cluster", address, "acl", "whoami"), "admin\n", "own")
+    expect_equal(terminal.run("client", "--cluster", other.address, "acl", "whoami"), "default\n",
+                 "the user at another cluster")
+    terminal.run("bench", "get", "--requests", "10", "--key-space", "10")
+    password = json.loads(terminal.run("client", "--json", "user", "add", "app"))["password"]
+    expect_equal(terminal.run("client", "--user", "app", "acl", "whoami", KVAPP_PASSWORD=password),
+                 "app\n", "another user")
+    moved = Path(env.folder, "moved.conf")
+    (terminal.directory / "admin.conf").rename(moved)
+    expect_equal(terminal.run("client", "get", "planet", KVAPP_CONFIG=str(moved)), "earth\n", "key")
+    expect("openssl x509" in terminal.run("client", "--config", moved, "user", "add", "second"),
+           "applications must not get the administrator's file as their CA")
+    expect("client's file" in terminal.run("server", KVAPP_CONFIG=str(moved), status=2), "server")
+    (terminal.directory / "admin.conf").write_text("clutser = x:1\n", encoding="ascii")
+    expect("admin.conf:1" in terminal.run("client", "get", "planet", status=2), "a broken file")
+    terminal.run("client", "--cluster", other.address, "put", "a", "b")
+    (terminal.directory / "admin.conf").write_bytes(b"")
+    expect("no `cluster`" in terminal.run("client", "get", "planet", status=2), "an empty file")
+
+
+SAVED_FORMS: dict[str, Callable[[str], bytes]] = {
+    "CRLF": lambda text: text.replace("\n", "\r\n").encode(),
+    "CR": lambda text: text.replace("\n", "\r").encode(),
+    "byte order mark": lambda text: text.encode("utf-8-sig"),
+    "UTF-16": lambda text: text.replace("\n", "\r\n").encode("utf-16"),
+    "indented": lambda text: ("  " + text.replace("\n", " \n\n  ")).encode(),
+    "no final line break": lambda text: text.rstrip().encode(),
+}
+
+
+@case(timeout=90)
+def files_work_as_editors_save_them(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(1, "--tls-clients", "required")
+    texts = {name: terminal.text(name) for name in ("admin.conf", "server-1.conf")}
+    for form, save in SAVED_FORMS.items():
+        terminal.servers[1].terminate()
+        for name, text in texts.items():
+            (terminal.directory / name).write_bytes(save(text))
+        terminal.start(1, "--config", str(terminal.directory / "server-1.conf"))
+        expect_equal(terminal.run("client", "get", "planet"), "earth\n", form)
+    terminal.run("client", "config", "set", "memory-max", "2G")
+    terminal.run("client", "config", "save")
+    expect("no errors" in terminal.run("config", "check", terminal.directory / "server-1.conf"),
+           "a saved file keeps its certificates")
+    options = terminal.run("client", "config", "get")
+    expect(texts["server-1.conf"].splitlines()[-2] not in options, "the key is not an option")
+
+
+@case(timeout=60)
+def a_truncated_file_never_starts_a_server(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.run("init", terminal.address())
+    lines = terminal.text("server-1.conf").splitlines(keepends=True)
+    path = Path(env.folder, "cut.conf")
+    first = lines.index("tls = require\n") + 1
+    for count in range(first, len(lines)):
+        path.write_text("".join(lines[:count]), encoding="ascii")
+        terminal.run("config", "check", path, status=1)
+    path.write_text("".join(lines[:-1]) + "tls-clients = required\n" + lines[-1], encoding="ascii")
+    expect("END line" in terminal.run("config", "check", path, status=1), "a hidden option")
+
+
+@case(timeout=60)
+def users_get_random_passwords_and_the_administrators_file_follows(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(1)
+    output = terminal.run("client", "user", "add", "shop", "~orders:*", "+@all", "-@dangerous")
+    expect("etcdctl" not in output and "+kv.etcd" in output, "no command that would fail", output)
+    first = re.findall(r"rediss://shop:(\w+)@", output)[0]
+    terminal.run("client", "--user", "shop", "put", "orders:1", "x", KVAPP_PASSWORD=first)
+    terminal.run("client", "--user", "shop", "put", "other", "x", KVAPP_PASSWORD=first, status=3)
+    expect("already exists" in terminal.run("client", "user", "add", "shop", status=1), "again")
+    expect("does not exist" in terminal.run("client", "user", "password", "x", status=1), "unknown")
+    terminal.run("client", "user", "add", "a:b@c", status=2)
+    second = json.loads(terminal.run("client", "--json", "user", "password", "shop"))["password"]
+    terminal.run("client", "--user", "shop", "get", "orders:1", KVAPP_PASSWORD=first, status=3)
+    terminal.run("client", "--user", "shop", "get", "orders:1", KVAPP_PASSWORD=second)
+
+    leaked = shutil.copy(terminal.directory / "admin.conf", env.folder)
+    terminal.run("client", "user", "password", "admin")
+    terminal.servers[1].terminate()
+    terminal.start(1, "--config", str(terminal.directory / "server-1.conf"))
+    expect_equal(terminal.run("client", "acl", "whoami"), "admin\n", "the updated file")
+    terminal.run("client", "--config", leaked, "get", "planet", status=3)
+
+
+@case(timeout=120)
+def a_running_server_is_replaced_by_one_command(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(3, "--audit-keys", "it's #1")
+    terminal.run("client", "config", "set", "memory-max", "2G")
+    terminal.run("client", "config", "set", "--node-id", "3", "tls-clients", "required")
+    terminal.run("client", "config", "set", "--node-id", "3", "priority", "5")
+    address = terminal.address()
+    before = terminal.contents()
+    terminal.run("client", "member", "replace", "1", address, "--dry-run")
+    expect_equal(terminal.contents(), before, "the files after a dry run")
+    log = Path(env.folder, "replace.log")
+    with log.open("wb") as output, subprocess.Popen(
+            [env.binary, "client", "--config", terminal.directory / "admin.conf", "member",
+             "replace", "1", address], stdout=output, stderr=output) as command:
+        try:
+            wait_until(lambda: b"Waiting" in log.read_bytes(), WAIT_S, "the instructions")
+            terminal.wait_for_voters([1, 2, 3])
+            terminal.start_printed(log.read_text(encoding="utf-8"))
+            expect_equal(command.wait(WAIT_S), 0, log.read_bytes())
+        finally:
+            command.kill()
+    terminal.servers[1].wait(WAIT_S)
+    terminal.wait_for_voters([2, 3, 4])
+    text = terminal.text("server-4.conf")
+    for line in ("tls-clients = required", "memory-max = 2G", 'audit-keys = "it\'s #1"'):
+        expect(f"\n{line}\n" in text, "an inherited option", line, text)
+    expect("priority" not in text and "heartbeat" not in text, "other options", text)
+    expect(b"the members differ in tls-clients" in log.read_bytes(), "a note", log.read_bytes())
+    expect(f",4={address}\n" in terminal.text("admin.conf"), "the administrator's file")
+
+
+@case(timeout=120)
+def ids_are_never_reused_and_commands_can_be_repeated(env: Environment) -> None:
+    terminal = Terminal(env)
+    addresses = terminal.init(3)
+    address = terminal.address()
+    expect("Created" in terminal.run("client", "member", "add", address), "the first run")
+    expect("Kept" in terminal.run("client", "member", "add", address), "the second run")
+    terminal.run("client", "member", "remove", "4")
+    expect("used before" in terminal.run("client", "member", "add", "4=" + address, status=2), "id")
+    expect("replace" in terminal.run("client", "member", "add", addresses[0], status=2), "address")
+
+    terminal.servers[3].kill()  # Only its disk is replaced.
+    terminal.wait_for_voters([1, 2])
+    terminal.run("client", "member", "replace", "3", addresses[2])
+    terminal.start_printed(terminal.run("client", "member", "replace", "3", addresses[2]))
+    terminal.wait_for_voters([1, 2, 5])
+
+    terminal.servers[2].terminate()
+    terminal.start_printed(terminal.run("client", "member", "move", "2", terminal.address()))
+    terminal.wait_for_voters([1, 2, 5])
+
+
+@case(timeout=90)
+def a_backup_is_restored_with_the_same_files(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(1)
+    backup = Path(env.folder, "backup")
+    config = str(terminal.directory / "server-1.conf")
+    terminal.run("client", "backup", backup)
+    terminal.servers[1].terminate()
+    shutil.rmtree(terminal.servers[1].data)
+    terminal.run("restore", backup, "--config", config, "--data-dir", terminal.servers[1].data)
+    terminal.start(1, "--config", config)
+    expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
+
+
+@case(timeout=90)
+def renewal_works_offline_and_names_options_that_a_copy_would_undo(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(1, "--days", "1", "--memory-max", "1024M")
+    terminal.run("client", "config", "set", "tls-clients", "required")
+    terminal.run("client", "config", "set", "memory-max", "1G")
+    output = terminal.run("cert", "--renew", "--days", "2")
+    expect("runs with --tls-clients required, but" in output, "the warning", output)
+    terminal.servers[1].terminate()
+    before = terminal.text("server-1.conf")
+    output = terminal.run("cert", "--renew", "--dir", terminal.directory / "certs", "--names", "lb")
+    expect("does not reply" in output and "server-1.conf  updated" in output, "offline", output)
+    after = terminal.text("server-1.conf")
+    expect(before != after and before.split("-----")[0] == after.split("-----")[0], "options stay")
+    terminal.start(1, "--config", str(terminal.directory / "server-1.conf"))
+    terminal.run("client", "get", "planet")
+    expect("Nothing to do" in terminal.run("cert", "--renew"), "the next run")
+
+
+@case(timeout=90)
+def the_suggested_command_has_the_protections_of_the_members(env: Environment) -> None:
+    terminal = Terminal(env)
+    certificates = Path(env.folder, "certs")
+    terminal.run("cert", "--dir", certificates, "--cluster", f"{HOST}:1", "--user", "default")
+
+    def pair(name: str) -> list[str]:
+        return ["--tls-ca", f"{certificates}/ca.pem", "--tls-cert", f"{certificates}/{name}.pem",
+                "--tls-key", f"{certificates}/{name}-key.pem"]
+
+    address = terminal.address()
+    terminal.start(1, "--bind", address, *pair(f"server-{HOST}"), "--tls-clients", "required",
+                   "--audit", "-", "--hold-feature-level", "--etcd-port", str(env.ports.take()))
+    client = ["client", "--cluster", address, *pair("client-default")]
+    output = terminal.run(*client, "member", "add", "2=" + terminal.address())
+    command = re.findall(r"^    kvapp server (.*)", output, re.MULTILINE)[0]
+    for words in ("--tls-clients required", "--audit -", "--hold-feature-level --"):
+        expect(words in command, "an option", words, output)
+    expect("    tls-clients = required\n" in output, "the lines for a service", output)
+    expect("etcd-port" in output and "etcd-port" not in command, "a port in use is named", output)
+    terminal.start(2, *shlex.split(command))
+    wait_until(lambda: terminal.run(*client, "member", "list").count(" yes ") == 2, WAIT_S, "joins")
+    expect("ID=HOST:PORT" in terminal.run(*client, "member", "add", "db3", status=2), "needs an id")
+
+
+run()
