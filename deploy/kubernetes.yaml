@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 8f7401566c1dd12ccd94f348e4b90fefe9d9141c5d43af14b92d0cfa50730c17
+# Checksum of the chart: c9e7a4cffbb99f4ef6c3d94e83a20fa851883f1ae5fb5f01fc9cafa3f851021c
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -11,6 +11,7 @@
 #include "tools/inspect/inspect.h"
 #include "tools/migrate/migrate.h"
 #include "tools/recovery/recover.h"
+#include "tools/recovery/reset_admin.h"
 #include "tools/recovery/restore.h"
 #include "tools/rewind/rewind.h"
 #include "tools/shell/command_help.h"
@@ -93,6 +94,8 @@ static int run_subcommand(const struct options *options)
         return rewind_main(options);
     case OWNER_RECOVER:
         return recover_main(options);
+    case OWNER_RESET_ADMIN:
+        return reset_admin_main(options);
     default:
         return EXIT_NO_SUBCOMMAND;
     }

@@ -39,6 +39,7 @@ enum option_owner {
     OWNER_BACKUP = 1 << 9, /* the client's backup */
     OWNER_RESTORE = 1 << 10,
     OWNER_RECOVER = 1 << 11,
+    OWNER_RESET_ADMIN = 1 << 30,
     OWNER_PUT = 1 << 12,    /* the client's put */
     OWNER_PUT_IF = 1 << 13, /* the client's put-if */
     OWNER_CONFIG = 1 << 14,

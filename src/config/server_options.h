@@ -24,7 +24,8 @@
 /* The formatter would run the name, the properties and the help of a row together. */
 /* clang-format off */
 
-SHARED_OPTION(CONFIG, "config", OPTION_PATH, "FILE", GROUP_COMMON, OWNER_RESTORE | OWNERS_CONNECTED,
+SHARED_OPTION(CONFIG, "config", OPTION_PATH, "FILE", GROUP_COMMON,
+    OWNER_RESTORE | OWNER_RESET_ADMIN | OWNERS_CONNECTED,
     .help = "A configuration file with one server option per line, such as data-dir = "
             "/var/lib/kvapp. The environment and the command line override it. Check it with "
             "`kvapp config check FILE`.",
@@ -76,7 +77,7 @@ SERVER_OPTION(REPLACE_LOST, "replace-lost", OPTION_FLAG, NULL, GROUP_CLUSTER,
             "if no server in --cluster has data.")
 
 SHARED_OPTION(DATA_DIR, "data-dir", OPTION_PATH, "PATH", GROUP_COMMON,
-    OWNER_RESTORE | OWNER_RECOVER,
+    OWNER_RESTORE | OWNER_RECOVER | OWNER_RESET_ADMIN,
     FIELD(data_dir), .gathered = OWNER_RECOVER, .initial = "./data",
     .help = "The directory for the server's log, snapshots, term and vote.",
     .other_owners = OWNER_RECOVER,

@@ -314,6 +314,28 @@ const struct subcommand subcommand_table[] = {
             "Exit status: 0 success; 1 a directory cannot be used; 2 usage error.\n",
         .takes_arguments = true,
     },
+    {
+        .owner = OWNER_RESET_ADMIN,
+        .name = "reset-admin",
+        .usage = " [NAME]",
+        .summary = "restore an administrator when none can log in",
+        .about =
+            "Gives the user NAME, by default admin, all permissions and a new password, and "
+            "prints\n"
+            "the password. The user is created or replaced, and its connections are closed. Keys\n"
+            "and other users are unchanged.\n"
+            "\n"
+            "It needs no login, but write access to the data directory of a running server. Run "
+            "it\n"
+            "on any one member, as the server's user or as root. The cluster must have a leader.\n"
+            "That server records the reset in its log and its audit log.\n"
+            "\n"
+            "    sudo kvapp reset-admin --config /etc/kvapp/kvapp.conf\n"
+            "    kubectl exec kvapp-0 -- kvapp reset-admin\n"
+            "\n"
+            "Exit status: 0 success; 1 failure; 2 usage error; 3 no reply.\n",
+        .takes_arguments = true,
+    },
     {0},
 };
 

@@ -12,7 +12,7 @@
 /* The formatter would run the name, the properties and the help of a row together. */
 /* clang-format off */
 
-OPTION(TIMEOUT, "timeout", OPTION_MS, "MS", OWNERS_CONNECTED,
+OPTION(TIMEOUT, "timeout", OPTION_MS, "MS", OWNERS_CONNECTED | OWNER_RESET_ADMIN,
     .environment = "KVAPP_TIMEOUT", RANGE(1, MS_MAX), .initial = "5000", .tells_default = true,
     .help = "The request timeout, including retries. Defaults to 5000.",
     .other_owners = OWNER_IMPORT | OWNER_UNDO,
@@ -143,6 +143,9 @@ OPTION(USER, "user", OPTION_TEXT, "NAME", OWNERS_CONNECTED | OWNER_CERT,
 OPTION(PASSWORD_FILE, "password-file", OPTION_PATH, "FILE", OWNERS_CONNECTED,
     .environment = "KVAPP_PASSWORD_FILE",
     .help = "Read the password from the first non-empty line of this file.")
+
+OPTION(NEW_PASSWORD_FILE, "new-password-file", OPTION_PATH, "FILE", OWNER_RESET_ADMIN,
+    .help = "Use the first non-empty line of this file as the password, instead of a random one.")
 
 OPTION(REPLACE_KEYS, "replace", OPTION_FLAG, NULL, OWNER_IMPORT | OWNER_MIGRATE | OWNER_UNDO,
     .help = "Overwrite existing keys, even newer ones. Import also overwrites function libraries. "

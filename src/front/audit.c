@@ -36,9 +36,8 @@ static void put_time(const struct front *front, struct buf *record)
     buf_print(record, "{\"time\": \"%s.%03uZ\"", text, (unsigned)(now_ms % 1000));
 }
 
-struct buf *audit_begin(const struct client_connection *connection, const char *event)
+struct buf *audit_begin_own(const struct front *front, const char *event)
 {
-    const struct front *front = connection->front;
     if (front->options->audit == NULL) {
         return NULL;
     }
@@ -47,6 +46,15 @@ struct buf *audit_begin(const struct client_connection *connection, const char *
     put_time(front, record);
     audit_number(record, "node", front->config->id);
     audit_text(record, "event", slice_of_string(event));
+    return record;
+}
+
+struct buf *audit_begin(const struct client_connection *connection, const char *event)
+{
+    struct buf *record = audit_begin_own(connection->front, event);
+    if (record == NULL) {
+        return NULL;
+    }
     audit_text(record, "address", slice_of_string(connection_peer(connection).text));
     if (connection->user != NULL) {
         audit_text(record, "user", slice_of_string(connection->user));
@@ -71,8 +79,13 @@ void audit_number(struct buf *record, const char *name, uint64_t number)
 
 void audit_end(const struct client_connection *connection, struct buf *record)
 {
+    audit_end_own(connection->front, record);
+}
+
+void audit_end_own(const struct front *front, struct buf *record)
+{
     if (record != NULL) {
-        const struct kvapp_node_options *options = connection->front->options;
+        const struct kvapp_node_options *options = front->options;
         buf_append(record, "}", 2); /* with the NUL */
         options->audit(options->audit_context, (const char *)record->data);
         buf_done(record);

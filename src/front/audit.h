@@ -23,6 +23,10 @@ void audit_number(struct buf *record, const char *name, uint64_t number);
 /* Hands the record over, and frees it. */
 void audit_end(const struct client_connection *connection, struct buf *record);
 
+/* The same for an event of the server itself, which has no client. */
+struct buf *audit_begin_own(const struct front *front, const char *event);
+void audit_end_own(const struct front *front, struct buf *record);
+
 /* Records that a client's user may not use something: a "command", "key" or "channel". */
 void audit_refusal(const struct client_connection *connection, const char *kind, struct slice name);
 

@@ -16,6 +16,7 @@ io_lib = static_library(
     'posix_groups.c',
     'posix_memory.c',
     'posix_process.c',
+    'request_file.c',
     'resolver.c',
     'send_buffer.c',
     'tls.c',

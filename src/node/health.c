@@ -425,6 +425,9 @@ static void check_serving(struct kvapp_node *node, struct health *health)
         check_archive(node, health);
         check_migration(node, health);
     }
+    if (node->core.role == RAFT_LEADER && node->user_changes.lacks_admin) {
+        add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
+    }
     char text[NODE_TLS_TEXT_SIZE];
     if (node_tls_explain(&node->tls, text, sizeof text)) {
         add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);

@@ -24,6 +24,7 @@ struct user_changes {
      * forwarded requests with KV_ERR_BUSY if its users are newer. */
     const uint64_t *checked;
     bool has_initial_admin; /* This server has that option; set by src/server. */
+    bool lacks_admin;       /* No user can manage users; set by src/server. */
     struct held_replies held;
     /* Leader: the newest change that each follower has applied. */
     struct {

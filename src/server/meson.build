@@ -1,8 +1,10 @@
 server_lib = static_library(
     'server',
+    'admin_reset.c',
     'change_options.c',
     'configured_settings.c',
     'defragment.c',
+    'last_admin.c',
     'observers.c',
     'options.c',
     'own_name.c',

@@ -121,6 +121,7 @@ static const struct part parts[] = {
     {.step = take_snapshot},
     {.step = etcd_duties_step, .wake_us = etcd_duties_next_us},
     {.step = configured_settings_step},
+    {.step = admin_reset_step},
     {.step = activity_step, .wake_us = activity_next_us},
     {.step = history_step},
     {.step = free_deleted},
@@ -145,6 +146,7 @@ static const struct part parts[] = {
     {.step = front_resume, .wake_us = front_next_us, .is_drained = front_is_drained},
     {.step = inbound_resume},
     {.step = server_check_http_port},
+    {.step = last_admin_step},
     {.step = readiness_step},
     {.step = peers_update},
 };

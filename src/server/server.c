@@ -307,6 +307,7 @@ static void free_parts(struct kvapp_node *node)
     buf_done(&node->proposer.scripts.records);
     buf_done(&node->proposer.scratch);
     raft_free(node->core.raft);
+    admin_reset_done(&node->server->admin_reset);
     defragment_done(&node->server->defragment);
     snapshot_done(node);
     snapshot_load_done(&node->load);
@@ -389,6 +390,7 @@ int node_new_on(struct io *io, const struct kvapp_node_options *options, char *e
     }
     init_rooms(node);
     configured_settings_init(node, options);
+    admin_reset_init(node);
     err = node_tls_change(&node->tls, options, error, error_size);
     if (err == 0) {
         err = bind_ports(node, error, error_size);

@@ -6,6 +6,7 @@
 
 #include "io/io.h"
 #include "node/request.h"
+#include "server/admin_reset.h"
 #include "server/configured_settings.h"
 #include "server/defragment.h"
 #include "server/readiness.h"
@@ -32,6 +33,7 @@ struct server_state {
                                demonstrations */
     struct caller embedder; /* the program that embeds this server: kvapp_node_propose */
     struct configured_settings configured;
+    struct admin_reset admin_reset;
     struct defragment defragment;
     struct readiness readiness;
 };
@@ -40,6 +42,9 @@ struct server_state {
  * its own. */
 int node_new_on(struct io *io, const struct kvapp_node_options *options, char *error,
                 size_t error_size, struct kvapp_node **ret_node);
+
+/* ---- last_admin.c ---- */
+void last_admin_step(struct kvapp_node *node);
 
 /* ---- observers.c ---- */
 void observers_add_all(struct kvapp_node *node);

@@ -14,7 +14,9 @@ import released  # puts test/lib into the path
 import surface
 from released import case_for_each
 
+import administrators
 import resp
+from administrators import can_log_in
 from cluster import HOST, Server
 from tap import Skip, expect, expect_equal, run, wait_until
 
@@ -147,6 +149,35 @@ def no_request_ends_the_rollback_while_the_level_is_held(env: Any, release: str)
         expect(not isinstance(ask(server, *words), resp.Error), words[0] + " after the upgrade")
     wait_until(lambda: ask(server, "CONFIG", "GET", "lfu-log-factor")[1] == b"7", 10,
                "the cluster has the setting of the option")
+
+
+@case_for_each(timeout=60, since="4b95f18")
+def an_administrator_is_restored_without_ending_the_rollback(env: Any, release: str) -> None:
+    old = old_binary(release)
+    server = env.cluster(size=1, binary=old).servers[0]
+    expect_equal(ask(server, "ACL", "SETUSER", "default", "off"), b"OK", "the mistake")
+    for binary in (env.binary, old):
+        server.terminate()
+        server.binary = binary
+        server.start()
+        if binary != old:
+            done = env.run("reset-admin", "--data-dir", server.data, "--timeout", "15s")
+            expect_equal(done.returncode, 0, done)
+        wait_until(lambda: can_log_in(server, "admin", done.stdout.decode().strip()), 20, "a login")
+
+
+@case_for_each(timeout=60, since=released.RELEASES[-1])
+def the_initial_administrator_waits_for_the_end_of_the_upgrade(env: Any, release: str) -> None:
+    server = env.cluster(size=1, binary=old_binary(release)).servers[0]
+    server.terminate()
+    server.binary = env.binary
+    administrators.restart(server, *administrators.initial_admin())
+    expect(b"NOAUTH" in ask(server, "GET", "key"), "a login is required")
+    refusal = administrators.client(env, server, "acl", "setuser", "app")
+    expect(b"upgrade finish" in refusal.stderr, "the remedy", refusal)
+    for words in (("upgrade", "finish"), ("acl", "setuser", "app")):
+        administrators.succeed(env, server, *words)
+    expect("user default off" in administrators.succeed(env, server, "acl", "list"), "the users")
 
 
 run()

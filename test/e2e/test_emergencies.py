@@ -302,7 +302,8 @@ def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
         expect_equal(site.servers[1].terminate(), 0, "exit status")
         preview, recover, export, start, health = site.procedure(
             "RECOVERY.md", "Permanent loss of quorum")
-        expect(f"    {recover}\n" in site.paste(preview), "the recommended command")
+        site.paste("mkdir copies; cp -a data1 copies")
+        expect("    kvapp recover --yes copies/data1\n" in site.paste(preview), "the advice")
         expect(f"--cluster 1={HOSTS[0]}:{site.port}" in site.paste(recover), "how to start")
         site.paste(export)
         site.paste(start)
@@ -313,6 +314,18 @@ def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
         with site.redis("127.0.0.14", "app", LEAKED) as app:
             expect_equal(app.ask("GET", "planet"), b"earth", "the key")
             expect_equal(app.ask("SET", "planet", "mars"), b"OK", "a write")
+
+
+@case(timeout=120)
+def an_administrator_is_restored(env: Environment) -> None:
+    with site_of(env) as site:
+        site.paste("kvapp client put planet earth")
+        site.paste("kvapp client acl deluser app admin")
+        site.paste("kvapp client get planet", 3)
+        reset, users = site.procedure("RECOVERY.md", "No administrator can log in")
+        site.paste(reset)
+        expect("user admin on" in site.paste(users), "the administrator")
+        expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
 
 
 @case(timeout=120)

@@ -17,12 +17,12 @@ def initial_admin(password: str = PASSWORD, name: str = "admin") -> list[str]:
 
 
 def client(env: Environment, server: Server, *words: str, user: str = "admin",
-           password: str = PASSWORD) -> "subprocess.CompletedProcess[bytes]":
+           password: str = PASSWORD, stdin: str = "") -> "subprocess.CompletedProcess[bytes]":
     """Runs `kvapp client`. An empty user does not log in."""
     login = {"KVAPP_USER": user, "KVAPP_PASSWORD": password} if user else {}
     done: subprocess.CompletedProcess[bytes] = env.run(
         "client", "--cluster", server.address, "--timeout", f"{WAIT_S}s", *words,
-        environment=login, timeout=2 * WAIT_S)
+        stdin=stdin, environment=login, timeout=2 * WAIT_S)
     return done
 
 
@@ -34,7 +34,7 @@ def succeed(env: Environment, server: Server, *words: str, user: str = "admin",
 
 
 def can_log_in(server: Server, user: str, password: str) -> bool:
-    with contextlib.suppress(resp.Closed, resp.NoAnswer):
+    with contextlib.suppress(ConnectionError, resp.Closed, resp.NoAnswer):
         return bool(resp.ask(server.client_address, "AUTH", user, password) == b"OK")
     return False
 

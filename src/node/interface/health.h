@@ -11,7 +11,8 @@
 
 struct kvapp_node;
 
-enum { HEALTH_FINDINGS_MAX = HEALTH_PROBLEM_COUNT + MEMBERS_MAX, HEALTH_SENTENCE_SIZE = 640 };
+/* Released clients accept no more than 32 findings. */
+enum { HEALTH_FINDINGS_MAX = 32, HEALTH_SENTENCE_SIZE = 640 };
 
 struct health_finding {
     enum health_problem problem;

@@ -15,6 +15,7 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_LOG] = "log_waits",
     [HEALTH_CERTIFICATE] = "certificate",
     [HEALTH_OPEN] = "open",
+    [HEALTH_NO_ADMIN] = "no_admin",
     [HEALTH_OTHER_CLUSTER] = "other_cluster",
     [HEALTH_BACKUP] = "backup_overdue",
     [HEALTH_HELD] = "held",

@@ -17,6 +17,7 @@ enum health_problem {
     HEALTH_LOG,           /* The log of the program is not written. */
     HEALTH_CERTIFICATE,   /* Others refuse a server because of its certificate, or soon will. */
     HEALTH_OPEN,          /* Other machines reach the server without TLS or a password. */
+    HEALTH_NO_ADMIN,      /* leader: no user can manage users. Everything is still served. */
     HEALTH_OTHER_CLUSTER, /* Servers that are meant to be one cluster are not. */
     HEALTH_BACKUP,        /* leader: regular backups are overdue. Everything is still served. */
     HEALTH_HELD,          /* The server does not apply an entry that crashes servers. */

@@ -1,6 +1,25 @@
 #include "state/access/administrator.h"
 
+#include "state/access/check.h"
+
 #include <stdio.h>
+
+const char no_admin_sentence[] =
+    "the cluster has no administrator: no user who can log in may run ACL SETUSER. To restore one, "
+    "run `kvapp reset-admin` on one of the servers";
+
+enum admin_kind administrator_kind(const struct user *user, const struct access_commands *commands)
+{
+    static const struct command_row setuser = {.name = "acl|setuser"};
+    const struct slice word = slice_of_string(setuser.name);
+    const struct access_request request = {.row = &setuser, .arguments = &word, .count = 1};
+    size_t place;
+    if ((user->flags & USER_ON) == 0 || user_check(user, commands, &request, &place) != USER_MAY) {
+        return ADMIN_KIND_NONE;
+    }
+    return user_is_open(user) || user->passwords.size > 0 ? ADMIN_KIND_PASSWORD
+                                                          : ADMIN_KIND_CERTIFICATE;
+}
 
 static bool is_hash(struct slice text)
 {

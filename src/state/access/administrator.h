@@ -1,11 +1,26 @@
 /*
- * An administrator that the owner of a server names, as NAME:HASH. HASH is the SHA-256 of the
- * password in hexadecimal digits, so the text can be stored in a file without the password.
+ * An administrator is a user who can log in and run ACL SETUSER, and so can get every permission.
+ *
+ * The owner of a server names one as NAME:HASH. HASH is the SHA-256 of the password in hexadecimal
+ * digits, so the text can be stored in a file without the password.
  */
 #ifndef STATE_ACCESS_ADMINISTRATOR_H
 #define STATE_ACCESS_ADMINISTRATOR_H
 
 #include "state/access/user.h"
+
+enum admin_kind {
+    ADMIN_KIND_NONE,
+    ADMIN_KIND_CERTIFICATE, /* The user has no password, and can only log in with a certificate. */
+    ADMIN_KIND_PASSWORD,    /* The user has a password, or needs none. */
+    ADMIN_KINDS,
+};
+
+/* The user must have been compiled for these commands. */
+enum admin_kind administrator_kind(const struct user *user, const struct access_commands *commands);
+
+extern const char
+    no_admin_sentence[]; /* the warning if there is no administrator, and the remedy */
 
 struct administrator {
     char name[USER_NAME_SIZE_MAX + 1];

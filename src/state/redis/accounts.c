@@ -11,8 +11,7 @@
 
 /* ---- one account ---- */
 
-static struct account *account_new(const struct accounts *accounts,
-                                   const struct stored_user *stored)
+static struct account *account_new(struct accounts *accounts, const struct stored_user *stored)
 {
     const struct access_commands *commands = &accounts->commands;
     struct account *account = memory_new(1, sizeof *account);
@@ -28,6 +27,8 @@ static struct account *account_new(const struct accounts *accounts,
     }
     user_compile(account->user, commands);
     account->is_unlimited = user_may_do_everything(account->user, commands);
+    account->admin_kind = administrator_kind(account->user, commands);
+    accounts->admins[account->admin_kind]++;
     account->create = stored->create;
     account->modify = stored->modify;
     return account;
@@ -122,6 +123,7 @@ static void read_user(struct accounts *accounts, struct slice name)
     } else {
         return; /* A loaded snapshot has the same rules at another address. */
     }
+    accounts->admins[before->admin_kind]--;
     list_move(&accounts->outdated, &before->connections);
     account_unref(before);
 }

@@ -24,7 +24,8 @@ struct account {
     char *name; /* with a zero byte */
     struct user *user;
     bool is_unlimited; /* The user may do everything. */
-    uint64_t create;   /* revision that created the user; 0 for a `default` that is not stored */
+    enum admin_kind admin_kind;
+    uint64_t create; /* revision that created the user; 0 for a `default` that is not stored */
     uint64_t modify;
     struct list connections; /* those that use this account, while it is current */
 };
@@ -37,10 +38,11 @@ struct accounts {
     struct access_commands commands;
     struct account **all; /* by name; there always is `default` */
     size_t count;
-    struct items stored;  /* a frozen copy of the users from which they were made */
-    struct list outdated; /* connections whose account was replaced or deleted */
-    uint64_t digest;      /* of the users in the state from which they were made */
-    bool is_certain;      /* That state was not older than the server's start. */
+    size_t admins[ADMIN_KINDS]; /* how many accounts have each admin_kind */
+    struct items stored;        /* a frozen copy of the users from which they were made */
+    struct list outdated;       /* connections whose account was replaced or deleted */
+    uint64_t digest;            /* of the users in the state from which they were made */
+    bool is_certain;            /* That state was not older than the server's start. */
     bool is_known; /* The same, or it had all that this server had applied before its start. */
     /* Replaces `nopass` of `default` until the cluster has the password of this server's options:
      * "#" and a hash; empty: nothing does. */

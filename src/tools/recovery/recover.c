@@ -132,6 +132,7 @@ static int finish(struct recovery *recovery, const char *path)
            ", whose log continues after entry %" PRIu64
            ".\nThe old files are in %s/before-recovery.\n",
            path, made.identity.node_id, made.identity.cluster_id, made.last_index, path);
+    printf("If this directory is a copy, first replace the server's data directory with it.\n");
     printf("Start the server with its usual options, including those for TLS, but without --join "
            "and with\n"
            "    --cluster %" PRIu64 "=%s\n"

@@ -1,7 +1,10 @@
 #include "tools/shell/commands_users.h"
 
+#include "tools/shell/lockout.h"
 #include "tools/shell/output_result.h"
 #include "tools/shell/redis/commands_types.h"
+
+#include "state/access/administrator.h"
 
 #include <stdio.h>
 
@@ -80,6 +83,17 @@ static enum exit_status show_own_name(struct cli *cli)
     return EXIT_DONE;
 }
 
+static enum exit_status change_users(struct cli *cli, const struct cli_call *call)
+{
+    const bool locks_out = lockout_follows(cli, call);
+    const enum exit_status exit_status = commands_types_run_subcommand(cli, call);
+    if (locks_out && exit_status == EXIT_DONE) {
+        (void)fflush(cli->output.out);
+        (void)fprintf(cli->remarks, "Warning: %s\n", no_admin_sentence);
+    }
+    return exit_status;
+}
+
 enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call)
 {
     const struct slice subcommand = call->arguments[0];
@@ -99,5 +113,5 @@ enum exit_status commands_users_run(struct cli *cli, const struct cli_call *call
             return commands_types_run(cli, call);
         }
     }
-    return commands_types_run_subcommand(cli, call);
+    return change_users(cli, call);
 }

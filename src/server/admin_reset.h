@@ -1,0 +1,28 @@
+/*
+ * The server's side of `kvapp reset-admin`, the way back in when no administrator can log in. The
+ * tool puts NAME:HASH into the data directory (io/request_file.h), and this server submits what an
+ * administrator would: ACL DELUSER and ACL SETUSER in one transaction. So it works at a follower,
+ * with full memory, and at every feature level that has users. The deletion closes the user's
+ * connections, which must not gain the new permissions.
+ */
+#ifndef SERVER_ADMIN_RESET_H
+#define SERVER_ADMIN_RESET_H
+
+#include "node/request.h"
+#include "state/access/administrator.h"
+
+#define ADMIN_RESET_FILE "reset-admin" /* in the data directory */
+#define ADMIN_RESET_DONE "OK"          /* Every other reply describes an error. */
+
+struct admin_reset {
+    struct caller caller;
+    uint64_t look_ms;          /* when to look for the file again */
+    struct request_file *file; /* of the request in flight, or NULL */
+    struct administrator administrator;
+};
+
+void admin_reset_init(struct kvapp_node *node);
+void admin_reset_done(struct admin_reset *reset);
+void admin_reset_step(struct kvapp_node *node);
+
+#endif

@@ -1,0 +1,146 @@
+#include "tools/recovery/reset_admin.h"
+
+#include "tools/common/exit_status.h"
+#include "tools/common/password.h"
+
+#include "io/request_file.h"
+#include "server/admin_reset.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+enum { PASSWORD_BYTES = 24, POLL_MS = 20 };
+
+static const char tool[] = "reset-admin";
+
+static bool find_password(const struct options *options, char ret_password[PASSWORD_SIZE],
+                          char *error, size_t error_size)
+{
+    const char *path = options_string(options, OPTION_NEW_PASSWORD_FILE);
+    if (path != NULL) {
+        const char *option = option_table[OPTION_NEW_PASSWORD_FILE].name;
+        if (!password_read_file(option, path, ret_password, error, error_size)) {
+            return false;
+        }
+        (void)snprintf(error, error_size, "--%s: the file has only empty lines", option);
+        password_warn("--new-password-file", ret_password);
+        return ret_password[0] != '\0';
+    }
+    uint8_t bytes[PASSWORD_BYTES];
+    if (getentropy(bytes, sizeof bytes) != 0) {
+        (void)snprintf(error, error_size, "cannot generate a password: %s", strerror(errno));
+        return false;
+    }
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        (void)snprintf(ret_password + 2 * i, 3, "%02x", bytes[i]);
+    }
+    return true;
+}
+
+static int explain_failure(const char *directory, int err)
+{
+    switch (-err) {
+    case ENOENT:
+    case ENOTDIR:
+        return tool_error(tool, EXIT_USAGE,
+                          "%s is not a server's data directory; specify it with --data-dir or "
+                          "--config",
+                          directory);
+    case EBUSY:
+        return tool_error(tool, EXIT_FAILED, "another reset-admin is running in %s", directory);
+    case EACCES:
+    case EPERM:
+        return tool_error(
+            tool, EXIT_FAILED,
+            "cannot write to %s: %s; run this command as the server's user or as root", directory,
+            strerror(-err));
+    default:
+        return tool_error(tool, EXIT_FAILED,
+                          "cannot write to %s: %s; fix that, or use another server", directory,
+                          strerror(-err));
+    }
+}
+
+/* Returns EXIT_DONE, or prints an error. */
+static int ask_server(const struct options *options, const char *request)
+{
+    const char *directory = options_string(options, OPTION_DATA_DIR);
+    char path[PATH_MAX];
+    char identity[PATH_MAX];
+    char reply[REQUEST_LINE_SIZE];
+    struct request_file *file = NULL;
+    (void)snprintf(path, sizeof path, "%s/" ADMIN_RESET_FILE, directory);
+    const int err = snprintf(identity, sizeof identity, "%s/IDENTITY", directory) > PATH_MAX - 16
+                        ? -ENAMETOOLONG
+                        : request_file_send(path, identity, request, &file);
+    if (err != 0) {
+        return explain_failure(directory, err);
+    }
+    bool has_reply = false;
+    for (uint64_t ms = 0; !has_reply && ms < options_number(options, OPTION_TIMEOUT);
+         ms += POLL_MS) {
+        (void)nanosleep(&(struct timespec){.tv_nsec = POLL_MS * 1000L * 1000}, NULL);
+        has_reply = request_file_receive(file, reply);
+    }
+    request_file_withdraw(file, path);
+    if (!has_reply) {
+        return tool_error(tool, EXIT_NO_ANSWER,
+                          "no reply from the server of %s. It must be running this version of "
+                          "kvapp, as the same user unless you are root, and its cluster needs a "
+                          "leader. Check the server's log, then run this command again",
+                          directory);
+    }
+    return strcmp(reply, ADMIN_RESET_DONE) == 0
+               ? EXIT_DONE
+               : tool_error(tool, EXIT_FAILED, "the cluster has refused the change: %s", reply);
+}
+
+int reset_admin_main(const struct options *options)
+{
+    if (options->argument_count > 1) {
+        return tool_error(tool, EXIT_USAGE, "specify at most one user: kvapp reset-admin [NAME]");
+    }
+    const struct slice name =
+        options->argument_count == 0 ? slice_of_string("admin") : options->arguments[0];
+    struct stat about;
+    if (options->argument_count == 1 && memchr(name.data, '/', name.size) != NULL &&
+        stat((const char *)name.data, &about) == 0) {
+        return tool_error(tool, EXIT_USAGE,
+                          "the argument is a user name; specify the directory with --data-dir");
+    }
+    char error[OPTIONS_ERROR_SIZE];
+    char password[PASSWORD_SIZE];
+    char hash[PASSWORD_HASH_SIZE + 1];
+    struct administrator administrator;
+    if (!find_password(options, password, error, sizeof error)) {
+        return tool_error(tool, EXIT_USAGE, "%s", error);
+    }
+    password_hash(slice_of_string(password), hash);
+    const char *problem = administrator_of(name, slice_of_string(hash), &administrator);
+    if (problem != NULL) {
+        return tool_error(tool, EXIT_USAGE, "%s", problem);
+    }
+    char request[REQUEST_LINE_SIZE];
+    (void)snprintf(request, sizeof request, "%s:%s", administrator.name, hash);
+    const int exit_status = ask_server(options, request);
+    if (exit_status != EXIT_DONE) {
+        return exit_status;
+    }
+    const char *path = options_string(options, OPTION_NEW_PASSWORD_FILE);
+    if (path != NULL) {
+        (void)fprintf(stderr, "The user %s now has all permissions, and the password in %s.\n",
+                      administrator.name, path);
+        return EXIT_DONE;
+    }
+    (void)fprintf(stderr,
+                  "The user %s now has all permissions. Its new password is on standard output.\n",
+                  administrator.name);
+    return puts(password) >= 0 && fflush(stdout) == 0
+               ? EXIT_DONE
+               : tool_error(tool, EXIT_FAILED, "cannot print the password: %s; run it again",
+                            strerror(errno));
+}
