@@ -1,5 +1,6 @@
 """`--initial-admin`: a cluster requires a login from its start, and the option applies once."""
 
+import base64
 import contextlib
 import http.client
 import os
@@ -15,7 +16,7 @@ import native
 import resp
 from administrators import (PASSWORD, WAIT_S, can_log_in, client, initial_admin, restart, succeed,
                             wait_for_log)
-from cluster import Cluster, Environment, Server
+from cluster import HTTP_OFFSET, Cluster, Environment, Server
 from tap import case, expect, expect_equal, run, wait_until
 
 CREATED = "created the administrator admin"
@@ -34,6 +35,11 @@ def http_status(address: str, method: str, path: str, body: str | None = None) -
     with contextlib.closing(http.client.HTTPConnection(address, timeout=WAIT_S)) as connection:
         connection.request(method, path, body)
         return connection.getresponse().status
+
+
+def metrics_status(server: Server, login: str = "") -> int:
+    basic = "Basic " + base64.b64encode(login.encode()).decode() if login else None
+    return int(browsing.get(server.port + HTTP_OFFSET, "/metrics", {"Authorization": basic})[0])
 
 
 def data_served_anonymously(server: Server) -> list[str]:
@@ -185,6 +191,38 @@ def a_joining_server_gives_no_data_before_it_has_the_users(env: Environment) -> 
         with resp.Connection(joiner.client_address) as admin:
             admin.ask("AUTH", "admin", "second")
             expect_equal(admin.ask("SET", "key", "forwarded"), b"OK", "a forwarded write")
+
+
+@case(timeout=120)
+def a_server_that_receives_a_snapshot_goes_by_the_users_of_the_leader(env: Environment) -> None:
+    cluster = start_cluster(env, 1, "--snapshot-rate", "1M", "--segment-size", "4M")
+    first = cluster.servers[0]
+    change_password(env, first)
+    with resp.Connection(first.client_address) as admin:
+        admin.ask("AUTH", "admin", "second")
+        for _ in range(2):  # The log reaches back to the older snapshot.
+            for number in range(300):
+                admin.ask("SET", f"key{number}", os.urandom(100_000))
+            succeed(env, first, "snapshot", password="second")
+    joiners = [env.joiner(cluster, 2), env.joiner(cluster, 3, *initial_admin())]
+    add_etcd_port(env, *joiners)
+    for joiner in joiners:
+        joiner.start()
+        client(env, first, "--timeout", "1s", "member", "add", f"{joiner.id}={joiner.address}",
+               password="second")
+        wait_for_log(joiner, "is sending a snapshot")
+        wait_until(lambda joiner=joiner: metrics_status(joiner, "admin:second") == 200
+                   and metrics_status(joiner) == 401, WAIT_S, "the leader's users apply")
+        expect_equal(metrics_status(joiner, "admin:" + PASSWORD), 401, "the outdated password")
+        expect_equal(served_anonymously(joiner), [], "requests without a login")
+        expect(b" yes " in client(env, joiner, "status", password="second").stdout, "the status")
+        expect("ready to accept" not in joiner.log(), "the server was still catching up")
+    succeed(env, first, "acl", "setuser", "admin", "resetpass", ">third", password="second")
+    succeed(env, first, "config", "set", "snapshot-rate", "1G", password="third")
+    for joiner in joiners:
+        wait_for_log(joiner, "ready to accept")
+        expect(can_log_in(joiner, "admin", "third"), "the current password")
+        expect(not can_log_in(joiner, "admin", "second"), "the previous password is gone")
 
 
 @case(timeout=120)

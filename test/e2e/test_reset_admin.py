@@ -64,7 +64,8 @@ def a_follower_restores_an_administrator_after_all_users_are_gone(env: Environme
     cluster.stop()
     expect_equal(sorted(event["node"] for event in events(audit, "no-admin")), [1, 2, 3], "events")
     expect_equal([(event["node"], event["name"], "revision" in event)
-                  for event in events(audit, "reset-admin")], [(follower.id, "admin", True)], "reset")
+                  for event in events(audit, "reset-admin")],
+                 [(follower.id, "admin", True)], "the reset")
     expect(password not in follower.log() + Path(audit).read_text(encoding="utf-8"), "a secret")
 
 

@@ -211,7 +211,8 @@ static void renew_outdated(struct accounts *accounts)
  *
  * If the server is far behind, because it receives a snapshot or its disk is full, that takes long.
  * So it also asks the leader for all users. If they equal those in the state here, clients can use
- * the server at once. That ends when a log entry changes the users in the state here.
+ * the server at once. That ends when a log entry changes the users in the state here. If they
+ * differ, a new member refuses the clients that the leader would refuse.
  */
 static struct command read_all_users(void)
 {
@@ -242,6 +243,9 @@ static void on_leader_users(struct caller *caller, const struct request *request
     view_query(front->node, &all_users, &own);
     discovery->has_same_users = own.status == 0 && slice_equal(own.data, result->reply.data);
     discovery->same_digest = users_digest(kv_map(view_keys(front->node)));
+    if (!discovery->has_same_users) {
+        accounts_use_leader_users(&front->users->accounts, result->reply.data);
+    }
     node_wake(front->node);
 }
 
@@ -275,7 +279,8 @@ static void discover(struct front *front)
         discovery->since_ms = discovery->since_ms == 0 ? now_ms : discovery->since_ms;
         submit_barrier(&discovery->caller, 0, false);
     }
-    if (login_discovery_is_late(front) && now_ms >= discovery->leader_ms &&
+    const bool is_new_member = front->config->join[0] != '\0' && front->users->accounts.digest == 0;
+    if ((is_new_member || login_discovery_is_late(front)) && now_ms >= discovery->leader_ms &&
         !view_is_leader(front->node) && ask_leader(front)) {
         discovery->leader_ms = now_ms + DISCOVERY_MS;
     }

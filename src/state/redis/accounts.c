@@ -3,6 +3,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "state/commands/admin/users.h"
+#include "state/commands/reply_value.h"
 #include "state/redis/command_table.h"
 #include "state/tree/elements_diff.h"
 
@@ -95,37 +96,46 @@ static bool find_user(const struct accounts *accounts, struct slice name,
     return true;
 }
 
-/* Adds, replaces or removes the account with this name, according to accounts->stored. */
-static void read_user(struct accounts *accounts, struct slice name)
+/* Adds or replaces the account with this name. Removes it if `stored` is NULL. */
+static void put_account(struct accounts *accounts, struct slice name,
+                        const struct stored_user *stored)
 {
-    struct stored_user stored;
-    char room[INITIAL_RULES_SIZE];
     struct account *before = accounts_find(accounts, name);
-    const bool exists = find_user(accounts, name, room, &stored);
     const size_t place = place_of(accounts, name);
-    if (before == NULL && !exists) {
-        return;
-    }
     if (before == NULL) {
         accounts->all =
             memory_grow(accounts->all, (accounts->count + 1) * sizeof(struct account *));
         memmove(accounts->all + place + 1, accounts->all + place,
                 (accounts->count++ - place) * sizeof(struct account *));
-        accounts->all[place] = account_new(accounts, &stored);
+        accounts->all[place] = account_new(accounts, stored);
         return;
     }
-    if (!exists) {
+    if (stored == NULL) {
         memmove(accounts->all + place, accounts->all + place + 1,
                 (--accounts->count - place) * sizeof(struct account *));
-    } else if (before->create != stored.create || before->modify != stored.modify ||
-               (accounts->is_stale && before == accounts_default(accounts))) {
-        accounts->all[place] = account_new(accounts, &stored);
     } else {
-        return; /* A loaded snapshot has the same rules at another address. */
+        accounts->all[place] = account_new(accounts, stored);
     }
     accounts->admins[before->admin_kind]--;
     list_move(&accounts->outdated, &before->connections);
     account_unref(before);
+}
+
+/* Adds, replaces or removes the account with this name, according to accounts->stored. */
+static void read_user(struct accounts *accounts, struct slice name)
+{
+    struct stored_user stored;
+    char room[INITIAL_RULES_SIZE];
+    const struct account *before = accounts_find(accounts, name);
+    const bool exists = find_user(accounts, name, room, &stored);
+    /* A loaded snapshot has the same rules at another address. */
+    const bool is_same = before != NULL && exists && before->create == stored.create &&
+                         before->modify == stored.modify &&
+                         !(accounts->is_stale &&
+                           (before == accounts_default(accounts) || accounts->has_leader_users));
+    if (!is_same && (before != NULL || exists)) {
+        put_account(accounts, name, exists ? &stored : NULL);
+    }
 }
 
 static void release(const struct items *frozen)
@@ -144,9 +154,19 @@ static void read_changed_users(struct accounts *accounts, const struct map *map)
                   diff.after.has_element ? diff.after.element.key : diff.before.element.key);
     }
     release(&before);
-    if (accounts->initial_admin.name[0] != '\0') {
-        read_user(accounts, slice_of_string(accounts->initial_admin.name));
+}
+
+/* Makes the accounts follow the state again after accounts_use_leader_users. */
+static void drop_leader_users(struct accounts *accounts)
+{
+    for (size_t i = accounts->count; i > 0; i--) {
+        struct account *account = account_ref(accounts->all[i - 1]);
+        if (account->modify == 0) {
+            read_user(accounts, slice_of_string(account->name));
+        }
+        account_unref(account);
     }
+    accounts->has_leader_users = false;
 }
 
 void accounts_init(struct accounts *accounts, const struct redis_index *index)
@@ -172,10 +192,16 @@ void accounts_done(struct accounts *accounts)
 
 bool accounts_update(struct accounts *accounts, const struct map *map)
 {
+    if (accounts->has_leader_users && !accounts->is_known) {
+        const bool has_changed = accounts->is_stale;
+        accounts->is_stale = false;
+        return has_changed;
+    }
     const uint64_t digest = users_digest(map);
     const bool disables_default =
         accounts->initial_admin.name[0] != '\0' && (digest == 0 || !accounts->is_known);
-    accounts->is_stale |= disables_default != accounts->disables_default;
+    accounts->is_stale |=
+        disables_default != accounts->disables_default || accounts->has_leader_users;
     accounts->disables_default = disables_default;
     if (digest == accounts->digest && users_have_moved(map, &accounts->stored)) {
         release(&accounts->stored); /* A loaded snapshot has its own copy of the same users. */
@@ -187,8 +213,14 @@ bool accounts_update(struct accounts *accounts, const struct map *map)
     if (digest != accounts->digest) {
         read_changed_users(accounts, map);
     }
+    if (accounts->has_leader_users) {
+        drop_leader_users(accounts);
+    }
     if (accounts->is_stale) {
         read_user(accounts, slice_of_string(user_default_name));
+    }
+    if (accounts->initial_admin.name[0] != '\0') {
+        read_user(accounts, slice_of_string(accounts->initial_admin.name));
     }
     accounts->digest = digest;
     accounts->is_stale = false;
@@ -211,6 +243,35 @@ void accounts_set_initial_admin(struct accounts *accounts, const struct administ
     accounts->is_stale = true;
     read_user(accounts, slice_of_string(user_default_name));
     read_user(accounts, slice_of_string(admin->name));
+}
+
+void accounts_use_leader_users(struct accounts *accounts, struct slice reply)
+{
+    if (accounts->is_known || accounts->has_leader_users ||
+        (accounts->digest != 0 && !user_is_open(accounts_default(accounts)->user))) {
+        return;
+    }
+    struct reader values = reader_of(reply);
+    struct reply_value name;
+    struct reply_value rules;
+    if (!reply_value_next(&values, &name) || name.kind != VALUE_MAP) {
+        return;
+    }
+    if (accounts->digest == 0 && accounts->initial_admin.name[0] != '\0') {
+        put_account(accounts, slice_of_string(accounts->initial_admin.name), NULL);
+    }
+    while (values.left > 0 && reply_value_next(&values, &name) &&
+           reply_value_next(&values, &rules)) {
+        const struct account *before = accounts_find(accounts, name.bytes);
+        const struct stored_user user = {
+            .name = name.bytes,
+            .rules = rules.bytes,
+            .create = before == NULL ? 0 : before->create, /* Its connections stay open. */
+        };
+        put_account(accounts, user.name, &user);
+    }
+    accounts->has_leader_users = true;
+    accounts->is_stale = true;
 }
 
 bool accounts_accept(const struct accounts *accounts, struct slice name, struct slice password)

@@ -51,7 +51,8 @@ struct accounts {
      * state has no users. `default` is disabled then, and also until the users are known. */
     struct administrator initial_admin;
     bool disables_default;
-    bool is_stale; /* `interim_password` or `disables_default` has changed since the last update. */
+    bool has_leader_users; /* see accounts_use_leader_users; their `modify` is 0 */
+    bool is_stale;         /* One of the above has changed since the last update. */
     bool is_waiting; /* Clients wait for the cluster-wide settings of this server's options. */
 };
 
@@ -67,6 +68,13 @@ void accounts_set_interim_password(struct accounts *accounts, const char *rule);
 
 /* Sets `initial_admin` with immediate effect. Call it before the first accounts_update. */
 void accounts_set_initial_admin(struct accounts *accounts, const struct administrator *admin);
+
+/*
+ * Takes the leader's reply to KV.USERS, if it differs from the users in the state. A new member's
+ * state has no users, or an open `default`, for as long as it catches up. In that case the leader's
+ * users decide who may diagnose the server until `is_known`. Otherwise this does nothing.
+ */
+void accounts_use_leader_users(struct accounts *accounts, struct slice reply);
 
 struct account *accounts_find(const struct accounts *accounts, struct slice name); /* or NULL */
 struct account *accounts_default(const struct accounts *accounts);
