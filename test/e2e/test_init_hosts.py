@@ -34,7 +34,7 @@ SCP = '#!/bin/sh\nexec cp -p "$2" "$HOSTS/${3%%:*}/${3#*:}"\n'
 ON_HOST = '#!/bin/sh\ncd "{home}" && exec ip netns exec {host} "{binary}" "$@"\n'
 
 
-def ip(words: str) -> None:
+def run_ip(words: str) -> None:
     subprocess.run(["ip", *words.split()], check=True)
 
 
@@ -51,21 +51,21 @@ def network(folder: Path) -> Iterator[None]:
     (folder / "hosts.txt").write_text("127.0.0.1 localhost\n" + names, encoding="ascii")
     subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)
     subprocess.run(["mount", "--bind", folder / "hosts.txt", "/etc/hosts"], check=True)
-    ip("link add site address 02:00:00:00:00:01 type bridge")
-    ip("address add 10.77.0.254/24 dev site")
-    ip("link set site up")
+    run_ip("link add site address 02:00:00:00:00:01 type bridge")
+    run_ip("address add 10.77.0.254/24 dev site")
+    run_ip("link set site up")
     for number, host in enumerate(HOSTS, 1):
-        ip(f"netns add {host}")
-        ip(f"link add {host} type veth peer name eth0 netns {host}")
-        ip(f"link set {host} master site up")
-        ip(f"-n {host} address add 10.77.0.{number}/24 dev eth0")
-        ip(f"-n {host} link set eth0 up")
-        ip(f"-n {host} link set lo up")
+        run_ip(f"netns add {host}")
+        run_ip(f"link add {host} type veth peer name eth0 netns {host}")
+        run_ip(f"link set {host} master site up")
+        run_ip(f"-n {host} address add 10.77.0.{number}/24 dev eth0")
+        run_ip(f"-n {host} link set eth0 up")
+        run_ip(f"-n {host} link set lo up")
     try:
         yield
     finally:
         for link in HOSTS + ["site"]:
-            ip(f"link delete {link}")
+            run_ip(f"link delete {link}")
         subprocess.run(["umount", "--lazy", "/etc/hosts", "/run"], check=True)
 
 
@@ -212,10 +212,10 @@ def refusals(site: Site, host: str) -> dict[str, str]:
         for port, path in ((2379, "/v3/kv/range"), (10080, "/metrics"), (11080, "/cluster")):
             found[f"{port}, {name}"] = http_status(host, port, path, tls)
         expect(tls is None or not peer_accepts(host, tls), "the members' port", host, name)
-    ca = "--tls-ca ~/.config/kvapp/certs/ca.pem"
+    trust = "--tls-ca ~/.config/kvapp/certs/ca.pem"
     stranger = "~/.config/kvapp/certs/client-stranger"
-    for name, options in (("plaintext", ""), ("no certificate", ca),
-                          ("no login", f"{ca} --tls-cert {stranger}.pem "
+    for name, options in (("plaintext", ""), ("no certificate", trust),
+                          ("no login", f"{trust} --tls-cert {stranger}.pem "
                                        f"--tls-key {stranger}-key.pem")):
         found[f"native, {name}"] = "exit %d" % site.attempt(
             f"kvapp client --config /dev/null --cluster {host}:8080 --timeout 1s {options} "

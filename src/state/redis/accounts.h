@@ -24,7 +24,8 @@ struct account {
     char *name; /* with a zero byte */
     struct user *user;
     bool is_unlimited; /* The user may do everything. */
-    uint64_t create;   /* revision that created the user; 0 for a `default` that is not stored */
+    enum admin_kind admin_kind;
+    uint64_t create; /* revision that created the user; 0 for a `default` that is not stored */
     uint64_t modify;
     struct list connections; /* those that use this account, while it is current */
 };
@@ -37,10 +38,11 @@ struct accounts {
     struct access_commands commands;
     struct account **all; /* by name; there always is `default` */
     size_t count;
-    struct items stored;  /* a frozen copy of the users from which they were made */
-    struct list outdated; /* connections whose account was replaced or deleted */
-    uint64_t digest;      /* of the users in the state from which they were made */
-    bool is_certain;      /* That state was not older than the server's start. */
+    size_t admins[ADMIN_KINDS]; /* how many accounts have each admin_kind */
+    struct items stored;        /* a frozen copy of the users from which they were made */
+    struct list outdated;       /* connections whose account was replaced or deleted */
+    uint64_t digest;            /* of the users in the state from which they were made */
+    bool is_certain;            /* That state was not older than the server's start. */
     bool is_known; /* The same, or it had all that this server had applied before its start. */
     /* Replaces `nopass` of `default` until the cluster has the password of this server's options:
      * "#" and a hash; empty: nothing does. */
@@ -49,7 +51,8 @@ struct accounts {
      * state has no users. `default` is disabled then, and also until the users are known. */
     struct administrator initial_admin;
     bool disables_default;
-    bool is_stale; /* `interim_password` or `disables_default` has changed since the last update. */
+    bool has_leader_users; /* see accounts_use_leader_users; their `modify` is 0 */
+    bool is_stale;         /* One of the above has changed since the last update. */
     bool is_waiting; /* Clients wait for the cluster-wide settings of this server's options. */
 };
 
@@ -65,6 +68,13 @@ void accounts_set_interim_password(struct accounts *accounts, const char *rule);
 
 /* Sets `initial_admin` with immediate effect. Call it before the first accounts_update. */
 void accounts_set_initial_admin(struct accounts *accounts, const struct administrator *admin);
+
+/*
+ * Takes the leader's reply to KV.USERS, if it differs from the users in the state. A new member's
+ * state has no users, or an open `default`, for as long as it catches up. In that case the leader's
+ * users decide who may diagnose the server until `is_known`. Otherwise this does nothing.
+ */
+void accounts_use_leader_users(struct accounts *accounts, struct slice reply);
 
 struct account *accounts_find(const struct accounts *accounts, struct slice name); /* or NULL */
 struct account *accounts_default(const struct accounts *accounts);

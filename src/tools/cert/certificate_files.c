@@ -292,7 +292,7 @@ int certificate_directory_add(struct certificate_directory *directory, const cha
 int certificate_directory_read(struct certificate_directory *directory, const char *name,
                                X509 **ret_certificate)
 {
-    struct certificate_pair pair;
+    struct certificate_pair pair = {0};
     *ret_certificate = NULL;
     const int err = name_files(directory, name, &pair);
     return err != 0 ? err : read_certificate(directory, pair.certificate, ret_certificate);
@@ -360,7 +360,7 @@ static int copy_certificates(struct certificate_directory *directory, const char
 int certificate_directory_bundle(struct certificate_directory *directory,
                                  const struct certificate_pair *pair, struct buf *out)
 {
-    struct certificate_pair authority;
+    struct certificate_pair authority = {0};
     EVP_PKEY *key = NULL;
     BIO *text = BIO_new(BIO_s_mem());
     int err = name_files(directory, "ca", &authority);

@@ -68,7 +68,7 @@ static int renew_plain(const struct options *options, const char *path)
                           authority);
     }
     struct signer signer;
-    int exit_status = EXIT_USAGE;
+    enum exit_status exit_status = EXIT_USAGE;
     if (signer_init(&signer, (uint32_t)options_number(options, OPTION_DAYS),
                     options_string(options, OPTION_NAMES)) == 0) {
         exit_status = signer_open(&signer, path) == 0 ? EXIT_DONE : EXIT_FAILED;
@@ -85,7 +85,7 @@ static int renew_plain(const struct options *options, const char *path)
         exit_status = renewed.error_count == 0 ? EXIT_DONE : EXIT_FAILED;
     }
     signer_done(&signer);
-    return exit_status;
+    return (int)exit_status;
 }
 
 /* ---- the files of `kvapp init` ---- */
