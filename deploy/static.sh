@@ -9,6 +9,7 @@ library_packages=(
 )
 
 # need_for PROCESSOR: what compiles for another processor. apt-get must learn of its packages first.
+# Call it before the native build, because it may also upgrade the native libraries.
 need_for() {
     local architecture=arm64
     [ "$1" = aarch64 ] || architecture=amd64
@@ -49,6 +50,8 @@ static_program() {
         cross_file "$1" >"$dir.ini"
         options=(--cross-file "$dir.ini")
     fi
+    # dpkg gives an upgraded library the time at which it was built, so ninja may not relink.
+    [ ! /var/lib/dpkg/status -nt "$dir/kvapp" ] || rm -f "$dir/kvapp"
     configure_and_build "$dir" kvapp -Dbuildtype=release -Db_ndebug=if-release -Dtests=false \
         -Dprefer_static=true -Db_pie=true "${options[@]}" \
         -Dc_args='-fstack-protector-strong -D_FORTIFY_SOURCE=2' -Dc_link_args=-Wl,-z,now
@@ -69,13 +72,13 @@ cmd_static() {
     case ${1:-} in
     x86_64 | aarch64) static_program "$1" ;;
     '')
-        static_program "$(uname -m)"
         other=$(other_processor)
         if (need_for "$other"); then
             static_program "$other"
         else
             say "skipping $other because these packages are missing"
         fi
+        static_program "$(uname -m)"
         ;;
     *) fail "unsupported architecture $1: choose x86_64 or aarch64" ;;
     esac
@@ -84,6 +87,7 @@ cmd_static() {
 # Everything in the image has the time of the commit, so that the same commit gives the same image.
 cmd_image() {
     need "${packages[@]}" ca-certificates
+    need_for "$(other_processor)"
     local processor programs=()
     for processor in "$(uname -m)" "$(other_processor)"; do
         static_program "$processor"
