@@ -35,7 +35,7 @@ ALONE = ("check", "build", "tests", "accept_large", "accept_pipelines")
 # The steps that write to one directory or package cache.
 RESOURCES = {
     "build-fuzz": r"fuzz_.*",
-    "build-static": r"static|accept_(arm64|image|processors)",
+    "build-static and build-package": r"static|accept_(arm64|image|packages|processors|release)",
     "build-kubernetes": r"accept_(etcd_)?kubernetes",
     "npm and Maven": r"accept_(backlogs|cache|etcd_clients|large_jobs|manual|queues)",
 }
