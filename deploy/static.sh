@@ -47,7 +47,8 @@ static_program() {
     if [ "$1" != "$(uname -m)" ]; then
         need_for "$1"
         mkdir -p build-static
-        cross_file "$1" >"$dir.ini"
+        # Meson reconfigures the build whenever this file is written.
+        cross_file "$1" | cmp --silent - "$dir.ini" || cross_file "$1" >"$dir.ini"
         options=(--cross-file "$dir.ini")
     fi
     # dpkg gives an upgraded library the time at which it was built, so ninja may not relink.
