@@ -92,10 +92,14 @@ void election_timer(struct raft *raft, bool abstains)
     if (raft->now_ms < raft->election_due_ms) {
         return;
     }
-    if (abstains || !self_may_start_election(raft)) {
-        role_stay_follower(raft, abstains ? "elections are suspended on this server"
-                                 : repair_is_pending(raft) ? "it lost its log"
-                                                           : "it is not a voter");
+    if (!self_may_start_election(raft)) {
+        role_stay_follower(raft, TRACE_INFO,
+                           repair_is_pending(raft) ? "it lost its log" : "it is not a voter");
+        return;
+    }
+    if (abstains) {
+        /* Only the caller knows the cause, and whether an operator needs to hear of it. */
+        role_stay_follower(raft, TRACE_DEBUG, "it abstains for now");
         return;
     }
     if (disk_is_stalled(raft, raft->now_ms)) {

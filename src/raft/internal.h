@@ -212,7 +212,7 @@ void role_follow(struct raft *raft, uint64_t term, uint64_t leader);
 void role_support_candidate(struct raft *raft, uint64_t candidate);
 void role_start_pre_vote(struct raft *raft);
 void role_abandon_election(struct raft *raft);
-void role_stay_follower(struct raft *raft, const char *why);
+void role_stay_follower(struct raft *raft, enum trace_level level, const char *why);
 /* `transferred`: the leader requested the election by TimeoutNow. */
 void role_start_election(struct raft *raft, bool transferred);
 void role_become_leader(struct raft *raft);

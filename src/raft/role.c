@@ -181,18 +181,18 @@ void role_start_pre_vote(struct raft *raft)
     election_begin_pre_vote(raft);
 }
 
-void role_stay_follower(struct raft *raft, const char *why)
+void role_stay_follower(struct raft *raft, enum trace_level level, const char *why)
 {
     CHECK(raft->role != RAFT_LEADER);
     if (raft->role != RAFT_FOLLOWER) {
-        TRACE_EVENT(raft, "%s -> follower in term %" PRIu64 ", because %s",
-                    raft_role_name(raft->role), raft->term, why);
+        TRACE(raft->config.trace, level, "%s -> follower in term %" PRIu64 ", because %s",
+              raft_role_name(raft->role), raft->term, why);
         enter(raft, RAFT_FOLLOWER);
     } else if (raft->leader != 0) {
-        TRACE_EVENT(raft,
-                    "leader %" PRIu64 " silent for %" PRIu64 " ms in term %" PRIu64
-                    ": starts no election, because %s",
-                    raft->leader, raft->now_ms - raft->last_contact_ms, raft->term, why);
+        TRACE(raft->config.trace, level,
+              "leader %" PRIu64 " silent for %" PRIu64 " ms in term %" PRIu64
+              ": starts no election, because %s",
+              raft->leader, raft->now_ms - raft->last_contact_ms, raft->term, why);
     }
     raft->leader = 0;
     raft->ack.pending = false;
