@@ -65,7 +65,9 @@ static void close_broken(struct connection *connection, int64_t result)
 {
     char reason[sizeof connection->close_reason];
     const char *tls_error = io_tls_error(connection->stream);
-    connection->was_denied = connection->was_denied || result == IO_ERR_TLS;
+    if (result == IO_ERR_TLS) {
+        connection->denial = DENIAL_CONNECTION;
+    }
     (void)snprintf(reason, sizeof reason, "%s",
                    tls_error[0] != '\0' ? tls_error : io_error_sentence(result));
     connection_close(connection, reason);
@@ -206,7 +208,7 @@ void connection_open(struct connection *connection, const struct io_tls *tls)
     buf_clear(&connection->out);
     connection->state = CONNECTION_CONNECTING;
     connection->tls = tls;
-    connection->was_denied = false;
+    connection->denial = DENIAL_NONE;
     connection->has_received = false;
     connection->dial.on_done = on_connected;
     io_dial_start(connection->io, &connection->dial, connection->address);

@@ -32,6 +32,13 @@ struct connection_events {
     void (*on_idle)(struct connection *connection);
 };
 
+/* Why a server that was reached did not accept the client. A later step has a higher number. */
+enum connection_denial {
+    DENIAL_NONE,
+    DENIAL_CONNECTION, /* TLS failed or is required, or the server refused the connection. */
+    DENIAL_LOGIN,
+};
+
 struct connection {
     struct io *io;
     const struct connection_events *events;
@@ -42,8 +49,8 @@ struct connection {
     uint64_t received_us; /* when the last bytes arrived, or when the connection was opened */
     char address[ADDRESS_SIZE_MAX]; /* "host:port" as configured or as a server named it */
     struct io_address peer; /* the server's address when last connected; size 0: not resolved yet */
-    const struct io_tls *tls; /* NULL: a plain connection */
-    bool was_denied; /* The last attempt reached the server, but TLS or the login failed. */
+    const struct io_tls *tls;      /* NULL: a plain connection */
+    enum connection_denial denial; /* of the last attempt */
     struct io_stream *stream;
     struct io_dial dial;
     struct io_receive receive;

@@ -123,14 +123,19 @@ static const char *reason_of(const struct endpoint *endpoint)
 
 void endpoint_explain_unreachable(struct kvapp_client *client)
 {
+    static const char *const summaries[] = {[DENIAL_NONE] = "no server could be reached",
+                                            [DENIAL_CONNECTION] = "cannot connect",
+                                            [DENIAL_LOGIN] = "cannot log in"};
     char text[sizeof client->error];
     size_t size = 0;
-    bool is_denied = false;
+    enum connection_denial furthest = DENIAL_NONE;
     text[0] = '\0';
     for (size_t i = 0; i < client->endpoint_count && size < sizeof text; i++) {
         const struct endpoint *endpoint = &client->endpoints[i];
         const char *reason = reason_of(endpoint);
-        is_denied |= endpoint->connection.was_denied || endpoint->status_refusal == KV_ERR_LOGIN;
+        const enum connection_denial denial =
+            endpoint->status_refusal == KV_ERR_LOGIN ? DENIAL_LOGIN : endpoint->connection.denial;
+        furthest = denial > furthest ? denial : furthest;
         /* Neighbours in the list with the same reason share the text. */
         const bool is_shared =
             i + 1 < client->endpoint_count && strcmp(reason, reason_of(endpoint + 1)) == 0;
@@ -139,9 +144,9 @@ void endpoint_explain_unreachable(struct kvapp_client *client)
                             is_shared ? "" : reason, is_shared ? "" : ")");
         size += more > 0 ? (size_t)more : 0;
     }
-    const char *user = is_denied ? client->access->user : "";
-    client_explain(client, "%s%s%s: %s", is_denied ? "cannot log in" : "no server could be reached",
-                   user[0] == '\0' ? "" : " as ", user, text);
+    const char *user = furthest == DENIAL_LOGIN ? client->access->user : "";
+    client_explain(client, "%s%s%s: %s", summaries[furthest], user[0] == '\0' ? "" : " as ", user,
+                   text);
 }
 
 /* Returns why the client has no connection to the leader that a server has named last, or NULL. An

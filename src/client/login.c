@@ -55,7 +55,7 @@ void login_describe_denial(const struct access *access, char *text, size_t text_
 /* No other server would accept the login either, so the waiting requests fail at once. */
 static void refused(struct endpoint *endpoint, int status, struct slice text)
 {
-    endpoint->connection.was_denied = true;
+    endpoint->connection.denial = DENIAL_LOGIN;
     endpoint->status_refusal = text.size == 0 ? status : 0;
     struct kvapp_client *client = endpoint->client;
     char reason[sizeof endpoint->connection.close_reason];

@@ -221,7 +221,7 @@ static bool retry_later(struct endpoint *endpoint, struct pending_request *pendi
  * It has executed no request from this connection, so another server may get them. */
 static void leave(struct endpoint *endpoint, struct slice text)
 {
-    endpoint->connection.was_denied = true;
+    endpoint->connection.denial = DENIAL_CONNECTION;
     struct connection *connection = &endpoint->connection;
     char reason[sizeof connection->close_reason];
     text_copy(reason, sizeof reason, text);

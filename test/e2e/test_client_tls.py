@@ -117,6 +117,9 @@ def a_plain_client_learns_that_the_server_requires_tls(env):
     secured = Secured(env).wait()
     for words in (("put", "k", "v"), ("get", "k"), ("snapshot",)):
         expect_error(env.client(secured.cluster, *words), "requires TLS", "add --tls-ca FILE")
+    for done in (env.client(secured.cluster, "health"),
+                 env.client(secured.cluster, "--tls", "status")):
+        expect_error(done, "Error: cannot connect: ", "--tls-ca")
 
 
 @case()
@@ -180,6 +183,8 @@ def a_wrong_login_fails_at_once_and_writes_nothing(env):
     done = env.run("client", "--cluster", cluster.text, "--user", "nobody", "put", "k", "v",
                    environment=secret)
     expect_error(done, "refuses the login as nobody", "$KVAPP_PASSWORD or --password-file")
+    expect_error(env.run("client", "--cluster", cluster.text, "--user", "nobody", "health",
+                         environment=secret), "Error: cannot log in as nobody: ")
     done = env.run("client", "--cluster", cluster.text, "--user", "default", "get", "k",
                    environment=secret)
     expect_equal((done.returncode, done.stderr), (1, b"Key not found\n"), "the only user")
