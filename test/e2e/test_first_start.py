@@ -4,6 +4,7 @@ import os
 import re
 import shlex
 import signal
+import socket
 import sys
 from pathlib import Path
 
@@ -50,6 +51,34 @@ def a_wildcard_address_is_logged_as_loopback(env: Environment) -> None:
     server.start("--bind", f"0.0.0.0:{server.port}", "--listen", server.address, "--data-dir",
                  server.data, "--segment-size", "4M")
     expect_equal(logged(server, "connect with: "), "kvapp client --cluster " + server.address)
+
+
+@case(timeout=60)
+def a_server_that_is_not_ready_tells_clients_the_cause(env: Environment) -> None:
+    cluster = env.cluster(start=False)
+    first = cluster.servers[0]
+    first.start()
+    joiner = env.joiner(cluster, 4)
+    joiner.start()
+    for server, cause in (first, b"waiting for a majority"), (joiner, b"member add"):
+        logged(server, "not ready yet")
+        answer = resp.ask(server.client_address, "CONFIG", "GET", "save")
+        expect(answer.startswith(b"CLUSTERDOWN") and cause in answer, "a Redis client", answer)
+        done = env.run("client", "--cluster", server.address, "--timeout", "1s", "put", "a", "b")
+        expect(cause in done.stderr and b"permission" not in done.stderr, "the shell", done.stderr)
+
+
+@case(timeout=60)
+def a_new_server_that_waits_for_a_slow_member_logs_no_change_of_role(env: Environment) -> None:
+    first, second, _ = env.cluster(start=False).servers
+    first.start()
+    logged(first, "follower -> pre-candidate")
+    # A server with an empty log does not campaign while a member owes it the handshake's reply.
+    host, port = second.address.split(":")
+    with socket.create_server((host, int(port))) as listener:
+        with listener.accept()[0]:
+            wait_until(lambda: first.status().role == "follower", 10, "the end of the campaign")
+    expect("-> follower" not in first.log(), "the log", first.log())
 
 
 @case(timeout=60)

@@ -231,7 +231,7 @@ def a_follower_far_behind_lets_nobody_in_by_old_users(env):
     resp.ask(cluster.wait_leader().client_address, "ACL", "SETUSER", "bob", "on", "nopass", "+get")
     start_again(follower)
     answer = resp.ask(follower.client_address, "GET", "k")
-    expect(isinstance(answer, resp.Error) and b"cannot check permissions until" in answer,
+    expect(isinstance(answer, resp.Error) and b"has not caught up with the leader" in answer,
            "why it refuses", answer)
 
 

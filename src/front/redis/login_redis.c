@@ -94,7 +94,7 @@ static bool is_allowed(struct client_connection *connection, const struct comman
                        const struct resp_request *request, const struct resp_writer *writer)
 {
     if (must_know_users(connection, row, request)) {
-        resp_error(writer, "CLUSTERDOWN %s", login_unlearned_sentence);
+        resp_error(writer, "CLUSTERDOWN %s", login_why_not_ready(connection->front));
         /* Libraries subscribe again after a lost connection, but not after an error. */
         redis_of(connection)->is_ending |= is_about_messages(row);
         return false;
@@ -206,7 +206,7 @@ static bool may_use_batch(struct client_connection *connection)
     login_update(front);
     const bool is_certain = connection->limits == NULL || login_is_certain(connection);
     redis->sent.obstacle =
-        is_certain || view_leader(front->node) == 0 ? NULL : login_unlearned_sentence;
+        is_certain || view_leader(front->node) == 0 ? NULL : login_why_not_ready(front);
     if (!is_certain || (view_is_leader(front->node) &&
                         (redis->batch.traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0 &&
                         !user_changes_are_known(front->node, login_accounts(connection)->digest))) {

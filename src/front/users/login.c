@@ -48,8 +48,19 @@ bool login_is_certain(const struct client_connection *connection)
            (connection->has_logged_in || login_accounts(connection)->is_certain);
 }
 
-const char login_unlearned_sentence[] =
-    "this server cannot check permissions until it has caught up with a leader";
+const char *login_why_not_ready(const struct front *front)
+{
+    if (view_leader(front->node) != 0) {
+        return "this server has not caught up with the leader yet: use another server, or see "
+               "`kvapp client health`";
+    }
+    if (view_of(front->node).is_recovered &&
+        view_of_member(front->node, front->config->id).address == NULL) {
+        return "this server has not joined the cluster yet: add it with `kvapp client member add`";
+    }
+    return "this server has no leader yet: it is waiting for a majority of the servers to start "
+           "and connect";
+}
 
 bool login_discovery_is_late(const struct front *front)
 {

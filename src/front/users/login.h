@@ -66,7 +66,9 @@ bool login_is_certain(const struct client_connection *connection);
 bool login_discovery_is_late(const struct front *front);
 /* Whether a request that needs up-to-date users should wait for them, instead of failing. */
 bool login_awaits_users(const struct front *front);
-extern const char login_unlearned_sentence[]; /* what its clients are told */
+/* Returns a static sentence that tells clients why the server does not know the users yet. It does
+ * not mention users, because the cluster may have none. */
+const char *login_why_not_ready(const struct front *front);
 
 /* Whether the connection has to log in before it can do anything else. */
 bool login_is_missing(const struct client_connection *connection);

@@ -281,7 +281,7 @@ int login_check_frame(struct client_connection *connection, const struct frame *
     if (is_uncertain) {
         ret_refusal->status = KV_ERR_NO_LEADER; /* The client asks another server. */
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
-                       login_unlearned_sentence);
+                       login_why_not_ready(front));
     } else if (login_is_missing(connection)) {
         const char *certified = io_tls_peer(connection->stream);
         ret_refusal->status = KV_ERR_LOGIN;

@@ -136,7 +136,7 @@ static void check_beginning(struct client_connection *connection, const struct c
     struct reply_form form;
     size_t place;
     if (connection->limits != NULL && !login_is_certain(connection)) {
-        redis_error_of(KV_ERR_NO_LEADER, login_unlearned_sentence, writer);
+        redis_error_of(KV_ERR_NO_LEADER, login_why_not_ready(connection->front), writer);
     } else if (connection->limits != NULL &&
                (login_is_missing(connection) ||
                 accounts_check(login_accounts(connection), connection->account, row, request,
