@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: 8f7401566c1dd12ccd94f348e4b90fefe9d9141c5d43af14b92d0cfa50730c17
+# Checksum of the chart: 1f51022dce1e0ba224f9b6ef5bdb25c33d3c16d3b5006657771b3eff59498569
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

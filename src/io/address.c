@@ -134,6 +134,14 @@ bool address_is_loopback(const char *host_port)
     return address_known(host_port, &addresses) && is_loopback(&addresses.at[0]);
 }
 
+bool address_host_is_loopback(const char *host)
+{
+    char address[ADDRESS_SIZE_MAX + 4];
+    const bool needs_brackets = host[0] != '[' && strchr(host, ':') != NULL;
+    (void)snprintf(address, sizeof address, needs_brackets ? "[%s]:1" : "%s:1", host);
+    return address_is_loopback(address);
+}
+
 void address_text(const struct io_address *address, char ret_text[ADDRESS_SIZE_MAX])
 {
     char host[INET6_ADDRSTRLEN] = "?";

@@ -24,6 +24,8 @@ bool address_known(const char *host_port, struct io_addresses *ret_addresses);
  * ::1.
  */
 bool address_is_loopback(const char *host_port);
+/* The same for a host without a port. */
+bool address_host_is_loopback(const char *host);
 
 /* Writes "host:port", with brackets around an IPv6 host. */
 void address_text(const struct io_address *address, char ret_text[ADDRESS_SIZE_MAX]);

@@ -20,6 +20,7 @@ io_lib = static_library(
     'send_buffer.c',
     'tls.c',
     'tls_check.c',
+    'tls_describe.c',
     'tls_error.c',
     'tls_facts.c',
     'tls_files.c',

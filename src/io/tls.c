@@ -448,6 +448,11 @@ bool io_tls_is_old(const struct io_tls *tls, uint64_t *ret_expires_ms, const cha
     return true;
 }
 
+SSL_CTX *tls_context(const struct io_tls *tls)
+{
+    return tls->context;
+}
+
 SSL *tls_session_new(const struct io_tls *tls)
 {
     SSL *session = SSL_new(tls->context);

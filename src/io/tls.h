@@ -46,6 +46,12 @@ unsigned io_tls_flaws(const struct io_tls *tls, char *text, size_t size);
 
 /* Whether this side's certificate is valid for this host name or IP address. */
 bool io_tls_has_name(const struct io_tls *tls, const char *name);
+/* Appends the host names and IP addresses in this side's certificate, which must exist, in lower
+ * case. Each is terminated by a NUL. */
+void io_tls_list_names(const struct io_tls *tls, struct buf *out);
+/* Appends the name and key fingerprint of each CA in options.authorities, which must be set. Each
+ * is terminated by a NUL. A CA is omitted if the file also has its issuer. */
+void io_tls_list_authorities(const struct io_tls *tls, struct buf *out);
 
 /* The other servers of a cluster, which go on with their own files. */
 struct io_tls_members {

@@ -53,5 +53,7 @@ const char *const *tls_stream_protocols(const SSL *session);
 
 /* Returns a new SSL with the settings of `tls`. */
 SSL *tls_session_new(const struct io_tls *tls);
+/* Returns the context of new streams, which is valid until the files are read again. */
+SSL_CTX *tls_context(const struct io_tls *tls);
 
 #endif

@@ -13,6 +13,7 @@
  */
 #include "node/admin.h"
 
+#include "node/health.h"
 #include "node/members/membership_plan.h"
 #include "node/node.h"
 
@@ -89,6 +90,9 @@ static void answer_health(struct kvapp_node *node, struct admin_wait *wait)
         .has_health = true,
     };
     view_health(node, HEALTH_WITH_KEYS, &health);
+    if (!wait->request.may_see_protections) {
+        health_hide_protections(&health, node->config.id);
+    }
     response.text = slice_of_string(health.backup.by);
     response.index = response.text.size > 0 ? health.backup.age_ms : 0;
     response.health.serves_reads = health.serves_reads;

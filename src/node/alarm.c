@@ -6,13 +6,16 @@
  *     a member is away for a minute            the leader     start it, or replace it
  *     --audit is not written for 2 s           every server   why
  *     anybody may do anything (once)           every server   how to set a password, and use TLS
+ *     the members' protections differ          every server   which option to change, and where
  *
  * With long election timeouts, these times are longer.
  */
 #include "node/alarm.h"
 
+#include "base/hash.h"
 #include "node/health.h"
 #include "node/node.h"
+#include "node/protections/differences.h"
 
 #include <inttypes.h>
 
@@ -24,6 +27,8 @@ enum {
     MARK_MS = 2 * 1000,
     MARK_ELECTIONS = 2, /* election timeouts that are added to MARK_MS */
     AGAIN_MS = 3600 * 1000,
+    ROLLOUT_MS = 60 * 1000, /* Operators change an option on one server after the other. */
+    JOINED_MS = 2 * 1000,
 };
 
 static uint64_t limit_ms(const struct kvapp_node *node, uint64_t least_ms)
@@ -175,6 +180,33 @@ static void warn_of_openness(struct kvapp_node *node)
     }
 }
 
+/* ---- protections that differ ---- */
+
+/* A server that has just started warns early, while the operator is still reading its log. */
+static void watch_protections(struct kvapp_node *node, uint64_t now_ms)
+{
+    struct alarm *alarm = &node->alarms.protections;
+    struct differences differences;
+    differences_find(node, &differences);
+    uint64_t hash = 0;
+    for (size_t i = 0; i < differences.count; i++) {
+        hash ^= hash_bytes(differences.at[i].sentence, strlen(differences.at[i].sentence));
+    }
+    if (hash != node->alarms.protections_hash) {
+        if (differences.count == 0 && alarm->is_logged) {
+            TRACE(&node->trace, TRACE_INFO, "the connected members have the same protections");
+        }
+        const bool has_just_started = now_ms < node->serving_us / 1000 + ROLLOUT_MS;
+        node->alarms.protections_hash = hash;
+        begin(alarm, node->config.id, now_ms, has_just_started ? JOINED_MS : ROLLOUT_MS);
+    }
+    if (differences.count > 0 && is_due(alarm, now_ms)) {
+        for (size_t i = 0; i < differences.count; i++) {
+            TRACE(&node->trace, TRACE_WARN, "%s", differences.at[i].sentence);
+        }
+    }
+}
+
 /* Sets the entry that every member should have by now. */
 static void mark_commit(struct kvapp_node *node, uint64_t now_ms)
 {
@@ -196,5 +228,6 @@ void alarm_step(struct kvapp_node *node)
         watch_members(node, now_ms);
         watch_audit(node, now_ms);
         warn_of_openness(node);
+        watch_protections(node, now_ms);
     }
 }

@@ -26,6 +26,8 @@ struct alarms {
     struct alarm leaderless;
     struct alarm audit;     /* The record of who did what is not written. */
     uint64_t audit_missing; /* how many of its missing lines the log has reported */
+    struct alarm protections;
+    uint64_t protections_hash; /* of the differences that this alarm is about; 0: there are none */
     /* leader: unreachable members, in the order of the membership */
     struct alarm silent[MEMBERS_MAX];
 };

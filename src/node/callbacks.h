@@ -27,6 +27,9 @@ struct node_callbacks {
     /* ---- peers ---- */
     /* Returns false and an all-zero view if nothing is known of the server. */
     bool (*find_peer)(const struct peers *peers, uint64_t id, struct peer_view *ret_view);
+    /* Returns the payload of a server's newest Protections message, also for this server's own id.
+     * Empty: there is none. It is valid until the next turn. */
+    struct slice (*protections_of)(const struct peers *peers, uint64_t id);
     /* Connects to the server again, which then shows the certificate that it has now. */
     void (*reconnect)(struct peers *peers, uint64_t id);
     void (*send)(struct kvapp_node *node, const struct raft_message *message);

@@ -5,6 +5,7 @@
 #include "io/address.h"
 #include "node/interface/migration.h"
 #include "node/node.h"
+#include "node/protections/differences.h"
 #include "node/quarantine/explain.h"
 
 #include <inttypes.h>
@@ -21,6 +22,10 @@ enum {
     /* A server asks the leader every 20 heartbeats how new its state is: reads.c. */
     FRESH_HEARTBEATS = 60,
 };
+
+/* Each other member has at most one finding. The three problems that are not counted here are
+ * member_away and member_behind, and the differences, which only get the room that is left. */
+STATIC_CHECK(HEALTH_PROBLEM_COUNT - 3 + MEMBERS_MAX <= HEALTH_FINDINGS_MAX, "all findings fit");
 
 __attribute__((format(printf, 4, 5))) static void
 add(struct health *health, enum health_problem problem, uint64_t member, const char *format, ...)
@@ -122,6 +127,34 @@ static void check_members(const struct kvapp_node *node, struct health *health)
             check_member(node, &membership->members[i], health);
         }
     }
+}
+
+/* A server that has not caught up since its start may lack the users, and then lets anonymous
+ * clients see its health. They must not learn which member is the weakest. */
+static void check_protections(const struct kvapp_node *node, struct health *health)
+{
+    if (node->shared.state != NODE_SERVING || node->reads.fresh_ms == UINT64_MAX) {
+        return;
+    }
+    struct differences differences;
+    differences_find(node, &differences);
+    for (size_t i = 0; i < differences.count && health->count < HEALTH_FINDINGS_MAX; i++) {
+        add(health, HEALTH_PROTECTIONS, differences.at[i].member, "%s", differences.at[i].sentence);
+    }
+}
+
+void health_hide_protections(struct health *health, uint64_t own_id)
+{
+    if (!health->has[HEALTH_PROTECTIONS]) {
+        return;
+    }
+    /* These findings come last. */
+    while (health->count > 0 && health->findings[health->count - 1].problem == HEALTH_PROTECTIONS) {
+        health->count--;
+    }
+    add(health, HEALTH_PROTECTIONS, own_id,
+        "the members differ in their security options: to see how, run `kvapp client health` as a "
+        "user with the permission +info");
 }
 
 /* ---- this server ---- */
@@ -486,6 +519,9 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
         add(health, HEALTH_STOPPING, node->config.id, "node %" PRIu64 " is stopping",
             node->config.id);
     }
+    if (detail != HEALTH_PUBLIC) {
+        check_protections(node, health);
+    }
     const bool leads = node->core.role == RAFT_LEADER;
     health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(node) &&
                            !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
@@ -495,7 +531,7 @@ void view_health(struct kvapp_node *node, enum health_detail detail, struct heal
                             !quarantine_blocks_maintenance(&node->quarantine) &&
                             !(leads && (health->has[HEALTH_DISK_FULL] ||
                                         node->disk_full.quorum != PEER_DISK_HAS_SPACE));
-    for (size_t i = 0; detail == HEALTH_REDACTED && i < health->count; i++) {
+    for (size_t i = 0; detail != HEALTH_WITH_KEYS && i < health->count; i++) {
         struct health_finding *finding = &health->findings[i];
         if (finding->problem == HEALTH_HELD || finding->problem == HEALTH_QUARANTINE) {
             quarantine_remove_key(finding->sentence);

@@ -19,6 +19,9 @@ bool health_is_caught_up(const struct kvapp_node *node);
  * stopped. Otherwise writes why it does not. */
 bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);
 
+/* Replaces the findings about protections with one that names no option and no other member. */
+void health_hide_protections(struct health *health, uint64_t own_id);
+
 /* Whether both servers are connected to each other. */
 bool health_takes_part(const struct shared *shared, uint64_t id);
 /* Writes "node 2 at 10.0.0.2:8080, node 3 at ..." of the voters that do not take part, and returns

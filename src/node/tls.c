@@ -129,6 +129,7 @@ static void read_again(struct node_tls *own, bool is_retry)
     struct io_tls_members members;
     uint64_t ids[MEMBERS_MAX];
     own->retry_us = io_now_us(own->shared->io) + RETRY_US;
+    own->version++; /* Even a refused reload may take over new CAs. */
     if (io_tls_reload(own->tls, find_members(own, &members, ids), reason, sizeof reason) != 0) {
         memcpy(own->refused, reason, sizeof reason);
         own->retry_us = members.lack_authority ? UINT64_MAX : own->retry_us; /* until SIGHUP */
@@ -290,6 +291,7 @@ int node_tls_change(struct node_tls *own, const struct kvapp_node_options *optio
     }
     own->mode = is_on ? options->tls : KVAPP_TLS_OFF;
     own->clients = clients[options->tls_clients];
+    own->version++;
     return 0;
 }
 

@@ -23,6 +23,7 @@ struct node_tls {
     uint64_t retry_us;     /* when to read refused files again */
     struct io_timer check; /* for the next look at the files */
     uint64_t next_warning_ms; /* wall clock: when to warn again that the certificate ends */
+    uint64_t version;         /* incremented whenever the options or the files may have changed */
 };
 
 /* Takes the options over, and reads the files if their names are new. Returns 0; or KV_ERR_INVALID

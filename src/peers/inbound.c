@@ -32,6 +32,7 @@ static void on_closed(struct io_close *close)
     list_remove(&inbound->link);
     frame_reader_done(&inbound->in);
     send_buffer_done(&inbound->out);
+    buf_done(&inbound->protections);
     free(inbound);
 }
 
@@ -131,6 +132,8 @@ static int take_frame(void *context, const struct frame *frame)
         if (frame->type != FRAME_SNAPSHOT_OFFER) {
             return snapshot_receive_frame(inbound, frame);
         }
+    } else if (frame->type == FRAME_PROTECTIONS) {
+        return protections_received(inbound, frame->payload);
     } else if (frame->type > RAFT_APPEND_RESPONSE && !inbox_accepts(frame->type)) {
         return KV_ERR_MALFORMED;
     }

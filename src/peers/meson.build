@@ -16,6 +16,7 @@ peers_lib = static_library(
     'large_responses.c',
     'outbound.c',
     'peers.c',
+    'protections.c',
     'replace_lost.c',
     'replies_ahead.c',
     'reports.c',

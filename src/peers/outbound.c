@@ -145,6 +145,7 @@ static void set_up(struct outbound *outbound, const struct peer_welcome *welcome
         &node->peers->snapshot_sends[outbound - node->peers->outbounds];
     memcpy(transfer->outbound.member_address, outbound->address, sizeof outbound->address);
     snapshot_send_renew(transfer);
+    protections_connected(outbound);
     node->peers->events->on_connected(node->front, outbound->id);
 }
 

@@ -402,6 +402,7 @@ void peers_free(struct peers *peers)
     forwards_done(&peers->forwards);
     reports_forget(&peers->reports);
     reports_forget(&peers->histories);
+    buf_done(&peers->protections);
     inbox_clear(peers, 0);
     free(peers);
 }

@@ -231,6 +231,8 @@ struct inbound {
     uint64_t last_index;       /* of its log */
     uint32_t priority;         /* for leading */
     enum peer_purpose purpose;
+
+    struct buf protections; /* the payload of the newest Protections message; empty: none */
 };
 
 int inbound_listen(struct kvapp_node *node, const struct io_addresses *addresses);
@@ -291,6 +293,16 @@ void inbox_clear(struct peers *peers, size_t capacity_max);
 /* Gives all received messages to their parts of the node. */
 void inbox_step(struct kvapp_node *node);
 void inbox_drop_waits(struct kvapp_node *node, uint64_t from);
+
+/* ---- protections.c: the security options of the servers ---- */
+
+/* Sends this server's protections to all peers if they may have changed. */
+void protections_step(struct kvapp_node *node);
+void protections_connected(struct outbound *outbound);
+/* Returns an error if the message is malformed. */
+int protections_received(struct inbound *inbound, struct slice payload);
+/* See node/callbacks.h. */
+struct slice protections_of(const struct peers *peers, uint64_t id);
 
 /* ---- snapshot_receive.c: a snapshot from the leader ---- */
 
@@ -416,6 +428,8 @@ struct peers {
     struct forwards forwards;
     struct reports reports;
     struct reports histories;
+    struct buf protections;       /* a frame with those of this server */
+    uint64_t protections_version; /* the `tls.version` that the frame describes */
 };
 
 struct peers *peers_new(struct kvapp_node *node);

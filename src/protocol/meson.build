@@ -24,6 +24,7 @@ protocol_lib = static_library(
     'peer/leases.c',
     'peer/membership.c',
     'peer/peer.c',
+    'peer/protections.c',
     'peer/pubsub.c',
     'peer/quarantine.c',
     'peer/report.c',

@@ -93,6 +93,7 @@ static const struct part parts[] = {
     {.step = cluster_clock_step},
     {.step = quarantine_step},
     {.step = apply_stall_check},
+    {.step = protections_step},
     {.step = alarm_step},
     {.step = memory_step},
     {.step = small_disk_step},

@@ -33,7 +33,7 @@ static enum readiness_state find_state(struct kvapp_node *node)
         return READINESS_FOUNDING;
     }
     struct health health;
-    view_health(node, HEALTH_REDACTED, &health);
+    view_health(node, HEALTH_PUBLIC, &health);
     return health.takes_clients ? READINESS_READY : READINESS_UNHEALTHY;
 }
 

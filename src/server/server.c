@@ -184,6 +184,7 @@ static const struct node_callbacks callbacks = {
     .reconnect = peers_reconnect_to,
     .send = peers_send,
     .send_buffer = peers_send_buffer,
+    .protections_of = protections_of,
     .must_abstain = empty_log_abstains,
     .must_ignore = empty_log_ignores,
     .is_receiving_snapshot = peers_receive_snapshot,

@@ -335,6 +335,30 @@ tests:
               job="kvapp", cluster="torn"}
             value: 1
 
+  # A replacement in `main` lacks an option. In `rolling`, an option is changed on one server after
+  # the other within 20 minutes. The members of `equal` never differ.
+  - interval: 1m
+    input_series:
+      - series: kvapp_problem{problem="protections_differ", job="kvapp",
+          cluster="main", instance="a"}
+        values: 1x40
+      - series: kvapp_problem{problem="protections_differ", job="kvapp",
+          cluster="main", instance="b"}
+        values: 1x10 0x2 1x26
+      - series: kvapp_problem{problem="protections_differ", job="kvapp",
+          cluster="rolling", instance="a"}
+        values: 0x14 1x19 0x5
+      - series: kvapp_problem{problem="protections_differ", job="kvapp",
+          cluster="equal", instance="a"}
+        values: 0x40
+    promql_expr_test:
+      - expr: ALERTS{alertstate="firing"}
+        eval_time: 34m
+        exp_samples:
+          - labels: ALERTS{alertname="KvappProtectionsDiffer", alertstate="firing",
+              severity="warning", job="kvapp", cluster="main"}
+            value: 1
+
   # A server was tried alone, and now has a list of members.
   - interval: 1m
     input_series:

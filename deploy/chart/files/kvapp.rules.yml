@@ -260,6 +260,21 @@ groups:
             client health` shows why: a full or hung disk, or a blocked pipe or journal.
           runbook: docs/SECURITY.md#who-did-what
 
+      - alert: KvappProtectionsDiffer
+        # Every server reports the same differences. They are normal while an operator changes an
+        # option on one server after the other.
+        expr: max by (job, namespace, cluster) (kvapp_problem{problem="protections_differ"}) == 1
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: The members of cluster {{ $labels.cluster }} have different security options
+          description: >-
+            A client can avoid a protection, such as client certificates or the audit log, by
+            connecting to the member that lacks it. `kvapp client health` names the option and the
+            members.
+          runbook: docs/MONITORING.md#members-with-different-protections
+
       - alert: KvappBackupOverdue
         # The leader reports the problem after two intervals of `backup --every`, even if there has
         # never been a good backup. Backups from cron have no interval, and get two days.

@@ -295,6 +295,8 @@ static int take_admin(struct client_connection *connection, struct slice payload
             .caller = &connection->caller,
             .id = decoded.request_id,
         };
+        decoded.may_see_protections =
+            decoded.verb == ADMIN_HEALTH && login_may_run_info(connection);
         connection_accept(connection, &request);
         audit_expect_admin(connection, &request, &decoded);
         submit_admin(&request, &decoded, false);

@@ -297,6 +297,15 @@ int login_check_frame(struct client_connection *connection, const struct frame *
     return ret_refusal->status;
 }
 
+bool login_may_run_info(const struct client_connection *connection)
+{
+    const struct slice info = slice_of_string("info");
+    struct tried tried = {.connection = connection, .request = {.arguments = &info, .count = 1}};
+    size_t place;
+    tried.request.row = find_row(&tried, "info");
+    return check_request(&tried, &place) == USER_MAY;
+}
+
 bool login_has_old_rights(struct client_connection *connection, const struct request *request)
 {
     login_update(connection->front);

@@ -31,6 +31,9 @@ bool login_accepts_rules(struct client_connection *connection, const struct comm
 int login_check_frame(struct client_connection *connection, const struct frame *frame,
                       struct login_refusal *ret_refusal);
 
+/* Whether the user has the permission +info. A denial is not logged. */
+bool login_may_run_info(const struct client_connection *connection);
+
 /* Whether the user has changed since the request was checked. */
 bool login_has_old_rights(struct client_connection *connection, const struct request *request);
 

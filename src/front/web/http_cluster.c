@@ -71,11 +71,11 @@ static void put_writes(const struct histogram *writes, struct buf *out)
     buf_put_u8(out, ']');
 }
 
-void http_cluster_write_own(struct front *front, struct buf *out)
+static void put_own(struct front *front, enum health_detail detail, struct buf *out)
 {
     static const char *const clients[] = {"clients", "client_reads", "client_writes", NULL};
     buf_put_u8(out, '{');
-    http_status_put(front, out);
+    http_status_put(front, detail, out);
     put_http(front, out);
     if (front->options->etcd_port != 0) {
         json_put_number(out, "etcd_port",
@@ -89,6 +89,13 @@ void http_cluster_write_own(struct front *front, struct buf *out)
     put_writes(view_stats(front->node).write_durations, out);
     panels_put_own(front, out);
     buf_put_u8(out, '}');
+}
+
+/* Omits differences in protections: the server that asks finds them itself, and decides whether its
+ * client may see them. */
+void http_cluster_write_own(struct front *front, struct buf *out)
+{
+    put_own(front, HEALTH_PUBLIC, out);
 }
 
 /* ---- the others ---- */
@@ -108,7 +115,7 @@ static void put_member(struct front *front, const struct member_view *member, st
 {
     const struct slice report = reports_of(front->reports, member->id);
     if (member->id == front->config->id) {
-        http_cluster_write_own(front, out);
+        put_own(front, HEALTH_REDACTED, out);
     } else if (report.size > 0) {
         buf_append_slice(out, report);
     } else {
@@ -172,7 +179,7 @@ void http_cluster_write(struct front *front, struct buf *out)
     put_voters(&members, out);
     json_begin_array(out, "members");
     if (view_of_member(front->node, front->config->id).address == NULL) {
-        http_cluster_write_own(front, out); /* It still starts, or is no member yet. */
+        put_own(front, HEALTH_REDACTED, out); /* It still starts, or is no member yet. */
     }
     for (size_t i = 0; i < members.count; i++) {
         json_next_element(out);

@@ -39,7 +39,7 @@ static bool passes(const struct health *health, const struct http_page *page)
 static void write_ready(struct front *front, struct http_page *page)
 {
     struct health health;
-    view_health(front->node, HEALTH_REDACTED, &health);
+    view_health(front->node, HEALTH_PUBLIC, &health);
     if (passes(&health, page)) {
         buf_print(&page->body, "ok\n");
     } else {
@@ -50,7 +50,7 @@ static void write_ready(struct front *front, struct http_page *page)
 static void write_leader(struct front *front, struct http_page *page)
 {
     struct health health;
-    view_health(front->node, HEALTH_REDACTED, &health);
+    view_health(front->node, HEALTH_PUBLIC, &health);
     const uint64_t leader = view_leader(front->node);
     const char *address = view_of_member(front->node, leader).address;
     if (view_is_leader(front->node) && passes(&health, page)) {
@@ -67,7 +67,7 @@ static void write_leader(struct front *front, struct http_page *page)
 static void write_voter(struct front *front, struct http_page *page)
 {
     struct health health;
-    view_health(front->node, HEALTH_REDACTED, &health);
+    view_health(front->node, HEALTH_PUBLIC, &health);
     const bool counts = health.not_voting[0] == '\0';
     page->status = counts ? page->status : 503;
     buf_print(&page->body, "%s\n", counts ? "ok" : health.not_voting);

@@ -2,6 +2,8 @@
 #ifndef FRONT_WEB_HTTP_STATUS_H
 #define FRONT_WEB_HTTP_STATUS_H
 
+#include "node/interface/health.h"
+
 struct buf;
 struct front;
 
@@ -10,6 +12,6 @@ struct front;
 void http_status_write(struct front *front, struct buf *out);
 
 /* The same without the braces, for an object that has more members. */
-void http_status_put(struct front *front, struct buf *out);
+void http_status_put(struct front *front, enum health_detail detail, struct buf *out);
 
 #endif

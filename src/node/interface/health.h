@@ -11,7 +11,8 @@
 
 struct kvapp_node;
 
-enum { HEALTH_FINDINGS_MAX = HEALTH_PROBLEM_COUNT + MEMBERS_MAX, HEALTH_SENTENCE_SIZE = 640 };
+/* Released clients accept no more than 32 findings. */
+enum { HEALTH_FINDINGS_MAX = 32, HEALTH_SENTENCE_SIZE = 640 };
 
 struct health_finding {
     enum health_problem problem;
@@ -58,6 +59,7 @@ struct health {
 enum health_detail {
     HEALTH_WITH_KEYS,
     HEALTH_REDACTED, /* Sentences omit key names. For HTTP, whose clients may not read keys. */
+    HEALTH_PUBLIC,   /* Also omits how the members' protections differ. For anonymous clients. */
 };
 
 void view_health(struct kvapp_node *node, enum health_detail detail, struct health *ret_health);

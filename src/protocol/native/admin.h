@@ -48,6 +48,7 @@ struct admin_request {
                         entry; 0, only in a dry run: the held one */
     size_t edit_count;
     struct membership_edit edits[ADMIN_EDITS_MAX]; /* for a change, which has at least one edit */
+    bool may_see_protections; /* for health; not encoded, but set by the server that receives it */
 };
 
 /* One voter set of a membership change. */

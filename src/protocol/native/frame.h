@@ -86,6 +86,7 @@ enum frame_type {
     FRAME_RENEW_REQUEST = 50,
     FRAME_RENEW_RESPONSE = 51,
     FRAME_RENEWAL_SET = 52,
+    FRAME_PROTECTIONS = 53, /* Between servers: protocol/peer/protections.h. */
 };
 
 struct frame {

@@ -24,6 +24,7 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_ARCHIVE] = "archive_overdue",
     [HEALTH_ARCHIVE_GAP] = "archive_gap",
     [HEALTH_ARCHIVE_DAMAGED] = "archive_damaged",
+    [HEALTH_PROTECTIONS] = "protections_differ",
 };
 
 const char *health_problem_name(enum health_problem problem)

@@ -26,6 +26,7 @@ enum health_problem {
     HEALTH_ARCHIVE,     /* leader: the log archive is not keeping up. Everything is still served. */
     HEALTH_ARCHIVE_GAP, /* leader: the same, and the entries that it needs are gone here */
     HEALTH_ARCHIVE_DAMAGED, /* leader: an archiver has found missing or damaged files */
+    HEALTH_PROTECTIONS,     /* The members' security options differ. */
     HEALTH_PROBLEM_COUNT,
 };
 

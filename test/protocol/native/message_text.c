@@ -617,6 +617,15 @@ static void peer_text(const struct message *message, struct buf *out)
     }
 }
 
+static void protections_text(const struct peer_protections *protections, struct buf *out)
+{
+    NUMBER(protections, count);
+    for (size_t i = 0; i < protections->count; i++) {
+        BYTES(&protections->at[i], option);
+        BYTES(&protections->at[i], value);
+    }
+}
+
 void message_text(const struct message *message, struct buf *out)
 {
     switch (message->kind) {
@@ -675,6 +684,9 @@ void message_text(const struct message *message, struct buf *out)
     case MESSAGE_RENEW_RESPONSE:
     case MESSAGE_RENEWAL_SET:
         lease_text(message, out);
+        return;
+    case MESSAGE_PROTECTIONS:
+        protections_text(&message->protections, out);
         return;
     case MESSAGE_LOG_REQUEST:
         log_request_text(&message->log, out);

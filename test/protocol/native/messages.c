@@ -17,7 +17,7 @@ STATIC_CHECK((int)MESSAGE_WAIT_OFFER == (int)FRAME_WAIT_OFFER, "kinds are frame 
 STATIC_CHECK((int)MESSAGE_REPORT_RESPONSE == (int)FRAME_REPORT_RESPONSE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_TIMELINE == (int)FRAME_TIMELINE, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_LOG_RESPONSE == (int)FRAME_LOG_RESPONSE, "kinds are frame types");
-STATIC_CHECK((int)MESSAGE_RENEWAL_SET == (int)FRAME_RENEWAL_SET, "kinds are frame types");
+STATIC_CHECK((int)MESSAGE_PROTECTIONS == (int)FRAME_PROTECTIONS, "kinds are frame types");
 STATIC_CHECK((int)MESSAGE_ADMISSION_RESPONSE == (int)FRAME_ADMISSION_RESPONSE,
              "kinds are frame types");
 
@@ -478,6 +478,16 @@ static void any_pubsub(struct prng *prng, struct buf *arena, struct message *mes
     }
 }
 
+static void any_protections(struct prng *prng, struct buf *arena,
+                            struct peer_protections *protections)
+{
+    protections->count = prng_between(prng, 0, PEER_PROTECTIONS_MAX);
+    for (size_t i = 0; i < protections->count; i++) {
+        protections->at[i].option = any_bytes(prng, arena, 0, 8);
+        protections->at[i].value = any_bytes(prng, arena, 0, 8);
+    }
+}
+
 /* How a server stands: its state, its clock, its memory. */
 static void any_standing(struct prng *prng, struct message *message)
 {
@@ -720,6 +730,9 @@ static void any_newest(struct prng *prng, struct buf *arena, struct message *mes
     case MESSAGE_RENEWAL_SET:
         any_lease_message(prng, arena, message);
         return;
+    case MESSAGE_PROTECTIONS:
+        any_protections(prng, arena, &message->protections);
+        return;
     case MESSAGE_QUARANTINE_REPORT:
         any_quarantine(prng, &message->quarantine);
         return;
@@ -928,6 +941,8 @@ static void encode_newest(const struct message *message, struct buf *out)
         renew_response_encode(&message->renewed, out);
     } else if (message->kind == MESSAGE_RENEWAL_SET) {
         renewal_set_encode(&message->renewals, out);
+    } else if (message->kind == MESSAGE_PROTECTIONS) {
+        peer_protections_encode(&message->protections, out);
     } else if (message->kind == MESSAGE_ADMISSION_REQUEST) {
         admission_request_encode(&message->admission, out);
     } else if (message->kind == MESSAGE_ADMISSION_RESPONSE) {
@@ -1069,6 +1084,8 @@ static int decode_peer_message(const struct frame *frame, struct message *ret_me
         return renew_response_decode(frame->payload, &ret_message->renewed);
     case MESSAGE_RENEWAL_SET:
         return renewal_set_decode(frame->payload, &ret_message->renewals);
+    case MESSAGE_PROTECTIONS:
+        return peer_protections_decode(frame->payload, &ret_message->protections);
     case MESSAGE_REPORT_REQUEST:
         return report_request_decode(frame->payload, &ret_message->report_tag);
     case MESSAGE_QUARANTINE_REPORT:

@@ -17,6 +17,7 @@
 #include "protocol/peer/forward.h"
 #include "protocol/peer/leases.h"
 #include "protocol/peer/peer.h"
+#include "protocol/peer/protections.h"
 #include "protocol/peer/pubsub.h"
 #include "protocol/peer/quarantine.h"
 #include "protocol/peer/report.h"
@@ -76,6 +77,7 @@ enum message_kind {
     MESSAGE_RENEW_REQUEST,
     MESSAGE_RENEW_RESPONSE,
     MESSAGE_RENEWAL_SET,
+    MESSAGE_PROTECTIONS,
     MESSAGE_KIND_COUNT,
 };
 
@@ -119,6 +121,7 @@ struct message {
         struct renew_request renew;
         struct renew_response renewed;
         struct renewal_set renewals;
+        struct peer_protections protections;
         uint64_t report_tag;
         struct report_response report;
         struct peer_key_uses key_uses;

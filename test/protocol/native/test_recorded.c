@@ -538,6 +538,10 @@ static void record_snapshot(struct buf *out)
     record(out, "clock", "a voter's wall clock, late on 14 November 2023", &message);
     message = (struct message){.kind = MESSAGE_USERS_APPLIED, .applied_index = 1000};
     record(out, "users_applied", "a follower has applied the change of a user", &message);
+    message = (struct message){.kind = MESSAGE_PROTECTIONS, .protections.count = 1};
+    message.protections.at[0] =
+        (struct peer_protection){slice_of_string("tls"), slice_of_string("require")};
+    record(out, "protections", "a server requires TLS", &message);
     static const uint8_t use[] = {6, 0x40, 0x42, 0x0f, 0x78, 0x56, 0x34, 0x12};
     message = (struct message){.kind = MESSAGE_KEY_USES};
     message.key_uses = (struct peer_key_uses){77, 4096, slice_of(use, sizeof use)};

@@ -50,7 +50,7 @@ static const char *read_failure(const struct front *front, const struct health *
 static void write_health(struct front *front, struct slice query, struct http_page *page)
 {
     struct health health;
-    view_health(front->node, HEALTH_WITH_KEYS, &health);
+    view_health(front->node, HEALTH_PUBLIC, &health);
     const char *failure =
         has_parameter(query, "serializable", "true") ? NULL : read_failure(front, &health);
     const char *reason = failure == NULL                 ? ""
@@ -72,7 +72,7 @@ static bool write_checks(struct front *front, const struct http_request *request
                          struct http_page *page)
 {
     struct health health;
-    view_health(front->node, HEALTH_WITH_KEYS, &health);
+    view_health(front->node, HEALTH_PUBLIC, &health);
     const bool is_voter = view_of_member(front->node, front->config->id).is_voter;
     const bool is_live = strcmp(base, "/livez") == 0;
     const struct {

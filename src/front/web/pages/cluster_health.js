@@ -34,7 +34,9 @@ export function problemsOf(members) {
         // Only the leader knows that it refuses writes; others say that the memory is low.
         const kind = problem.problem.replace('memory_low', 'memory_full');
         // All members report a quarantined request, but only the one that crashed can name it.
-        const key = kind === 'quarantine' ? kind : `${problem.member} ${kind}`;
+        // One member can differ from the others in several protections.
+        const subject = kind === 'protections_differ' ? problem.message : problem.member;
+        const key = kind === 'quarantine' ? kind : `${subject} ${kind}`;
         const isVague = found.get(key)?.message.startsWith('a request has crashed');
         if (!found.has(key) || isVague || problem.problem === 'memory_full') {
             found.set(key, problem);

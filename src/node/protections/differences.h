@@ -1,0 +1,20 @@
+/*
+ * Compares the protections of this server and of the members that are connected to it. A member
+ * that is down, or whose version does not send its protections, is left out.
+ */
+#ifndef NODE_PROTECTIONS_DIFFERENCES_H
+#define NODE_PROTECTIONS_DIFFERENCES_H
+
+#include "node/interface/health.h"
+#include "node/protections/protections.h"
+
+struct differences {
+    size_t count;
+    /* At most one for each protection. Its member is one that should be changed. Its sentence
+     * begins with "the members differ in OPTION:", by which clients merge the servers' reports. */
+    struct health_finding at[PROTECTION_COUNT];
+};
+
+void differences_find(const struct kvapp_node *node, struct differences *ret_differences);
+
+#endif

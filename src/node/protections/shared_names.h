@@ -1,0 +1,14 @@
+/*
+ * Finds names that the certificates of all members but one have, such as that of a load balancer.
+ * Each certificate also has names of its own host, which the others do not need.
+ */
+#ifndef NODE_PROTECTIONS_SHARED_NAMES_H
+#define NODE_PROTECTIONS_SHARED_NAMES_H
+
+#include "node/protections/protections.h"
+
+/* Each value is a list of names, separated by commas. Appends "the certificate of node 3 lacks
+ * ...", and returns the id of the first such member; 0: there is none. */
+uint64_t shared_names_explain(const struct member_values *values, struct buf *out);
+
+#endif
