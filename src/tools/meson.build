@@ -147,6 +147,7 @@ tools_lib = static_library(
     'shell/status/info.c',
     'shell/status/overview.c',
     'shell/status/status.c',
+    'shell/status/unlisted.c',
     'shell/top/top.c',
     'shell/top/top_output.c',
     'shell/top/top_report.c',

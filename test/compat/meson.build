@@ -16,7 +16,8 @@ compat_program = executable(
 )
 foreach name, suites : {
     'configuration': ['releases'], 'full_replies': ['releases'], 'mixed_leases': ['releases'],
-    'program': [], 'samples': [], 'surface': [], 'upgrade': ['releases'],
+    'mixed_protections': ['releases'], 'program': [], 'samples': [], 'surface': [],
+    'upgrade': ['releases'],
 }
     test(
         'compat-' + name,

@@ -12,6 +12,8 @@ import urllib.request
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
+from certificates import Authority
+from cluster import Environment
 from tap import case, expect, expect_equal, run, wait_until
 
 
@@ -83,6 +85,49 @@ def a_server_with_an_emptied_disk_says_why_it_is_refused(env):
             return ""  # The server does not listen yet.
     wait_until(lambda: "node %d has a different data directory" % wiped.id in reason(), 20,
                "the reason")
+
+
+def report(env: Environment, addresses: str, *options: str) -> tuple[set[tuple[str, int]],
+                                                                     dict[int, bool]]:
+    """Returns {(problem, member)}, and whether each member was checked."""
+    found = json.loads(env.run("client", "--cluster", addresses, *options, "--json",
+                               "health").stdout)
+    return ({(each["problem"], each["member"]) for each in found["problems"]},
+            {each["id"]: each["checked"] for each in found["members"]})
+
+
+@case(timeout=60)
+def all_members_are_asked_from_one_address_or_an_outdated_list(env: Environment) -> None:
+    authority = Authority(env.folder)
+    trust = ("--tls", "allow", "--tls-ca", authority.path)
+    cluster = env.cluster(arguments=[*trust, "--tls-cert", authority.sign("server")])
+    learner = env.joiner(cluster, 4, *trust, "--tls-cert", authority.sign("old", days=3, age=362))
+    removed, follower = cluster.followers()
+    learner.start()
+    for words in ("add", f"4={learner.address}", "--learner"), ("remove", str(removed.id)):
+        done = env.client(cluster, "member", *words)
+        expect_equal(done.returncode, 0, str(done))
+        wait_until(lambda: "ready to accept" in learner.log(), 20, "the learner")
+    removed.kill()
+    expected = ({("certificate", 4)}, {i: True for i in (1, 2, 3, 4) if i != removed.id})
+    for addresses in (follower.address, learner.address, cluster.text,
+                      f"{removed.address},{follower.address}"):
+        wait_until(lambda addresses=addresses: report(env, addresses) == expected, 10, addresses)
+
+
+@case(timeout=60)
+def a_running_member_that_cannot_be_asked_is_reported_with_the_cause(env: Environment) -> None:
+    authority = Authority(env.folder)
+    cluster = env.cluster(arguments=["--tls", "allow", "--tls-ca", authority.path, "--tls-cert",
+                                     authority.sign("server")])
+    strict, other = cluster.followers()
+    env.client(cluster, "config", "set", "tls", "require", "--node-id", str(strict.id))
+    found, checked = report(env, other.address)
+    expect(("member_unchecked", strict.id) in found, "the problem", found)
+    expect_equal(checked, {i: i != strict.id for i in (1, 2, 3)}, "the checked members")
+    done = env.client(cluster, "health")
+    expect(done.returncode == 0 and b"could not be asked" in done.stdout
+           and b"add --tls-ca FILE" in done.stdout, "the cause and the remedy", done.stdout)
 
 
 @case()

@@ -345,6 +345,8 @@ static const struct cli_command own_commands[] = {
         .name = "health",
         .arguments = "",
         .help = "Report whether the cluster serves reads and writes, and any problems",
+        .details = "All members are asked, even if --cluster lists only some of them.\n"
+                   "The user needs +info to see how their security options differ.",
         .run = commands_health_run,
     },
     {

@@ -6,6 +6,7 @@
 #include "tools/common/interrupt.h"
 #include "tools/shell/status/overview.h"
 #include "tools/shell/status/status.h"
+#include "tools/shell/status/unlisted.h"
 
 #include "base/limits.h"
 #include "base/number.h"
@@ -13,6 +14,8 @@
 #include <stdio.h>
 
 #define OTHER_CLUSTER "other_cluster"
+#define PROTECTIONS "protections_differ"
+#define UNCHECKED "member_unchecked"
 
 /* ---- collecting ---- */
 
@@ -57,6 +60,18 @@ static struct kvapp_finding *find(struct cluster_health *health, uint64_t member
     return NULL;
 }
 
+/* Every server reports each protection that differs, and names it before the first colon. */
+static bool has_difference(const struct cluster_health *health, const struct kvapp_finding *finding)
+{
+    const size_t size = strcspn(finding->sentence, ":") + 1;
+    for (size_t i = 0; i < health->count; i++) {
+        if (strncmp(health->findings[i].sentence, finding->sentence, size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Only the leader knows that it refuses puts because a member lacks memory. The other servers only
  * report that the member's memory is low. */
 static void add_finding(struct cluster_health *health, const struct kvapp_finding *finding)
@@ -68,8 +83,11 @@ static void add_finding(struct cluster_health *health, const struct kvapp_findin
         *low = *finding;
         return;
     }
-    const bool is_known = find(health, finding->member, finding->problem) != NULL ||
-                          (is_low && find(health, finding->member, "memory_full") != NULL);
+    const bool is_known =
+        strcmp(finding->problem, PROTECTIONS) == 0
+            ? has_difference(health, finding)
+            : find(health, finding->member, finding->problem) != NULL ||
+                  (is_low && find(health, finding->member, "memory_full") != NULL);
     if (!is_known && health->count < CLUSTER_FINDINGS_MAX) {
         health->findings[health->count] = *finding;
         health->count++;
@@ -111,6 +129,17 @@ static bool has_other_cluster(const struct cluster_health *health)
     return false;
 }
 
+static void add_unchecked(struct cluster_health *health, uint64_t id, const char *address,
+                          struct slice reason)
+{
+    struct kvapp_finding finding = {.member = id, .problem = UNCHECKED};
+    (void)snprintf(finding.sentence, sizeof finding.sentence,
+                   "node %llu at %.120s could not be asked, so it may have problems that are not "
+                   "shown: %.*s",
+                   (unsigned long long)id, address, SLICE_ARGS(reason));
+    add_finding(health, &finding);
+}
+
 void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct cluster_health *ret_health)
 {
@@ -122,7 +151,15 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
     };
     for (size_t i = 0; i < count; i++) {
         struct kvapp_health server;
-        if (!members[i].reachable || kvapp_health(cli->client, members[i].address, &server) != 0) {
+        if (!members[i].reachable) {
+            continue;
+        }
+        const int status = kvapp_health(cli->client, members[i].address, &server);
+        if (status != 0) {
+            if (status != KV_ERR_VERSION) {
+                add_unchecked(ret_health, members[i].id, members[i].address,
+                              slice_of_string(kvapp_client_error(cli->client)));
+            }
             continue;
         }
         for (size_t finding = 0; finding < server.count; finding++) {
@@ -139,6 +176,28 @@ void commands_health_collect(struct cli *cli, const struct kvapp_member *members
     }
     if (!has_other_cluster(ret_health)) {
         compare_clusters(ret_health, members, count);
+    }
+}
+
+/* Reports the members that have not replied, unless the leader has already reported them as down.
+ */
+static void add_silent_members(struct cli *cli, const struct known_servers *servers,
+                               struct cluster_health *health)
+{
+    if (servers->unanswered != NULL) {
+        add_unchecked(health, servers->unanswered->id, servers->unanswered->address,
+                      slice_of_string("it did not list the members in time, so only the servers in "
+                                      "--cluster were checked"));
+    }
+    for (size_t i = 0; i < servers->membership.count; i++) {
+        const struct kvapp_peer *member = &servers->membership.at[i];
+        if (unlisted_find(servers, member->id) == NULL &&
+            find(health, member->id, "member_away") == NULL) {
+            struct buf reason = {0};
+            unlisted_explain(cli, member, &reason);
+            add_unchecked(health, member->id, member->address, buf_slice(&reason));
+            buf_done(&reason);
+        }
     }
 }
 
@@ -162,7 +221,7 @@ void commands_health_print(FILE *out, const struct cluster_health *health)
     for (size_t i = 0; i < health->count; i++) {
         const struct kvapp_finding *finding = &health->findings[i];
         (void)fprintf(out, "%s: ", finding->problem);
-        if (!names_member(finding)) {
+        if (!names_member(finding) && strcmp(finding->problem, PROTECTIONS) != 0) {
             (void)fprintf(out, "node %llu: ", (unsigned long long)finding->member);
         }
         (void)fprintf(out, "%s\n", finding->sentence);
@@ -254,17 +313,31 @@ static json_t *migration_json(const struct overview *overview)
                            output_json_text(overview->source));
 }
 
+static json_t *members_json(const struct known_servers *servers, struct cluster_health *health)
+{
+    json_t *array = json_array();
+    for (size_t i = 0; i < servers->membership.count; i++) {
+        const struct kvapp_peer *member = &servers->membership.at[i];
+        const bool is_checked = unlisted_find(servers, member->id) != NULL &&
+                                find(health, member->id, UNCHECKED) == NULL;
+        output_add(array, json_pack("{s:I, s:o, s:b}", "id", (json_int_t)member->id, "address",
+                                    output_json_text(member->address), "checked", is_checked));
+    }
+    return array;
+}
+
 enum exit_status commands_health_run(struct cli *cli, const struct cli_call *call)
 {
     (void)call;
-    struct kvapp_member members[MEMBERS_MAX] = {0};
-    size_t count = 0;
-    if (!cli_get_status(cli, members, &count)) {
+    struct known_servers servers = {0};
+    if (!cli_get_status(cli, servers.at, &servers.count)) {
         cli_show_unreachable(cli);
         return EXIT_NO_ANSWER;
     }
+    unlisted_add(cli, &servers);
     struct cluster_health health;
-    commands_health_collect(cli, members, count, &health);
+    commands_health_collect(cli, servers.at, servers.count, &health);
+    add_silent_members(cli, &servers, &health);
     const char *failure = "";
     if (health.serves_reads && !reads_work(cli)) {
         failure = kvapp_client_error(cli->client);
@@ -274,15 +347,16 @@ enum exit_status commands_health_run(struct cli *cli, const struct cli_call *cal
     const bool is_well = health.serves_reads && health.serves_writes && !has_other_cluster(&health);
     struct overview overview = {0};
     if (health.serves_reads) {
-        ask_for_overview(cli, members, count, &overview);
+        ask_for_overview(cli, servers.at, servers.count, &overview);
     }
     if (cli->output.json) {
-        output_json(&cli->output,
-                    json_pack("{s:b, s:b, s:b, s:o, s:o, s:o, s:o}", "ok", is_well, "serves_reads",
-                              health.serves_reads, "serves_writes", health.serves_writes,
-                              "problems", commands_health_json(&health), "backup",
-                              backup_json(&health), "migration", migration_json(&overview),
-                              "archive", overview_archive_json(&overview)));
+        output_json(
+            &cli->output,
+            json_pack("{s:b, s:b, s:b, s:o, s:o, s:o, s:o, s:o}", "ok", is_well, "serves_reads",
+                      health.serves_reads, "serves_writes", health.serves_writes, "problems",
+                      commands_health_json(&health), "backup", backup_json(&health), "migration",
+                      migration_json(&overview), "archive", overview_archive_json(&overview),
+                      "members", members_json(&servers, &health)));
     } else {
         print_verdict(cli->output.out, &health, failure, &overview);
         commands_health_print(cli->output.out, &health);
