@@ -281,7 +281,7 @@ int login_check_frame(struct client_connection *connection, const struct frame *
     if (is_uncertain) {
         ret_refusal->status = KV_ERR_NO_LEADER; /* The client asks another server. */
         (void)snprintf(ret_refusal->sentence, sizeof ret_refusal->sentence, "%s",
-                       login_unlearned_sentence);
+                       login_why_not_ready(front));
     } else if (login_is_missing(connection)) {
         const char *certified = io_tls_peer(connection->stream);
         ret_refusal->status = KV_ERR_LOGIN;
@@ -295,6 +295,15 @@ int login_check_frame(struct client_connection *connection, const struct frame *
         (void)may_send(&tried, frame);
     }
     return ret_refusal->status;
+}
+
+bool login_may_run_info(const struct client_connection *connection)
+{
+    const struct slice info = slice_of_string("info");
+    struct tried tried = {.connection = connection, .request = {.arguments = &info, .count = 1}};
+    size_t place;
+    tried.request.row = find_row(&tried, "info");
+    return check_request(&tried, &place) == USER_MAY;
 }
 
 bool login_has_old_rights(struct client_connection *connection, const struct request *request)

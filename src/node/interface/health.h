@@ -59,6 +59,7 @@ struct health {
 enum health_detail {
     HEALTH_WITH_KEYS,
     HEALTH_REDACTED, /* Sentences omit key names. For HTTP, whose clients may not read keys. */
+    HEALTH_PUBLIC,   /* Also omits how the members' protections differ. For anonymous clients. */
 };
 
 void view_health(struct kvapp_node *node, enum health_detail detail, struct health *ret_health);
