@@ -1,5 +1,5 @@
 # Made from deploy/chart by ./dev manifests. docs/KUBERNETES.md explains both.
-# Checksum of the chart: c9e7a4cffbb99f4ef6c3d94e83a20fa851883f1ae5fb5f01fc9cafa3f851021c
+# Checksum of the chart: 87454e8452998d31f98deeecc8bae3ee031dcfa59cd702658b8c6977a561eeab
 ---
 # Source: kvapp/templates/servers.yaml
 apiVersion: policy/v1

@@ -218,9 +218,11 @@ static enum exit_status set_user(struct cli *cli, const struct login *login, con
     (void)snprintf(password_rule, sizeof password_rule, ">%s", login->password);
     const char *const fixed[FIXED] = {"acl", "setuser", login->user, first, password_rule};
     struct kvapp_word *words = memory_new(FIXED + count, sizeof *words);
-    for (size_t i = 0; i < FIXED + count; i++) {
-        const struct slice word = i < FIXED ? slice_of_string(fixed[i]) : rules[i - FIXED];
-        words[i] = (struct kvapp_word){word.data, word.size};
+    for (size_t i = 0; i < FIXED; i++) {
+        words[i] = (struct kvapp_word){fixed[i], strlen(fixed[i])};
+    }
+    for (size_t i = 0; i < count; i++) {
+        words[FIXED + i] = (struct kvapp_word){rules[i].data, rules[i].size};
     }
     struct kvapp_reply reply = {0};
     reply.status = kvapp_call(cli->client, words, FIXED + count, &reply);
