@@ -43,7 +43,7 @@ END
 
 # Protected like Debian's packages.
 static_program() {
-    local dir=build-static/$1 options=()
+    local dir=build-static/$1 options=() link=-Wl,-z,now
     if [ "$1" != "$(uname -m)" ]; then
         need_for "$1"
         mkdir -p build-static
@@ -51,11 +51,13 @@ static_program() {
         cross_file "$1" | cmp --silent - "$dir.ini" || cross_file "$1" >"$dir.ini"
         options=(--cross-file "$dir.ini")
     fi
+    # Packed relocations save about 700 KB. Debian 12's linker supports them only for x86-64.
+    [ "$1" != x86_64 ] || link+=,-z,pack-relative-relocs
     # dpkg gives an upgraded library the time at which it was built, so ninja may not relink.
     [ ! /var/lib/dpkg/status -nt "$dir/kvapp" ] || rm -f "$dir/kvapp"
     configure_and_build "$dir" kvapp -Dbuildtype=release -Db_ndebug=if-release -Dtests=false \
         -Dprefer_static=true -Db_pie=true "${options[@]}" \
-        -Dc_args='-fstack-protector-strong -D_FORTIFY_SOURCE=2' -Dc_link_args=-Wl,-z,now
+        -Dc_args='-fstack-protector-strong -D_FORTIFY_SOURCE=2' -Dc_link_args="$link"
     "$1-linux-gnu-strip" -o "build-static/kvapp-$1" "$dir/kvapp"
     ls build-static/kvapp-"$1"
 }
