@@ -156,17 +156,18 @@ def an_administrator_is_restored_without_ending_the_rollback(env: Any, release: 
     old = old_binary(release)
     server = env.cluster(size=1, binary=old).servers[0]
     expect_equal(ask(server, "ACL", "SETUSER", "default", "off"), b"OK", "the mistake")
-    for binary in (env.binary, old):
-        server.terminate()
-        server.binary = binary
-        server.start()
-        if binary != old:
-            done = env.run("reset-admin", "--data-dir", server.data, "--timeout", "15s")
-            expect_equal(done.returncode, 0, done)
-        wait_until(lambda: can_log_in(server, "admin", done.stdout.decode().strip()), 20, "a login")
+    server.terminate()
+    server.binary = env.binary
+    server.start()
+    done = env.run("reset-admin", "--data-dir", server.data, "--timeout", "15s")
+    expect_equal(done.returncode, 0, done)
+    server.terminate()
+    server.binary = old
+    server.start()
+    wait_until(lambda: can_log_in(server, "admin", done.stdout.decode().strip()), 20, "a login")
 
 
-@case_for_each(timeout=60, since=released.RELEASES[-1])
+@case_for_each(timeout=60, since="6c11fd36")
 def the_initial_administrator_waits_for_the_end_of_the_upgrade(env: Any, release: str) -> None:
     server = env.cluster(size=1, binary=old_binary(release)).servers[0]
     server.terminate()

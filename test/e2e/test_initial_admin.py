@@ -71,7 +71,7 @@ def served_anonymously(server: Server) -> list[str]:
     return served
 
 
-def start_cluster(env: Environment, size: int = 3, *arguments: str) -> Cluster:
+def start_cluster(env: Environment, size: int, *arguments: str) -> Cluster:
     cluster: Cluster = env.cluster(size, arguments=[*initial_admin(), *arguments], start=False)
     add_etcd_port(env, *cluster.servers)
     cluster.start(wait=False)
@@ -274,6 +274,14 @@ def wrong_values_are_refused_without_being_shown(env: Environment) -> None:
                        *options)
         expect(done.returncode != 0 and message.encode() in done.stderr, message, done)
         expect(b"hunter2" not in done.stderr and not os.path.exists(data), "side effects", done)
+    done = env.run("server", "--bind", f"127.0.0.1:{env.ports.take()}", "--data-dir", data,
+                   *initial_admin(), environment={"KVAPP_REQUIREPASS": "hunter2"})
+    expect(done.returncode == 2 and b"hunter2" not in done.stderr, "the environment", done)
+    path = os.path.join(env.folder, "kvapp.conf")
+    for line, status in (("", 0), ("requirepass = hunter2\n", 1)):
+        with open(path, "w", encoding="ascii") as file:
+            file.write(f"data-dir = {data}\ninitial-admin = admin:{digest}\n{line}")
+        expect_equal(env.run("config", "check", path).returncode, status, "config check")
 
 
 run()

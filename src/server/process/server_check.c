@@ -5,6 +5,7 @@
 #include "config/config_file.h"
 #include "server/options.h"
 #include "server/process/server.h"
+#include "state/commands/admin/settings.h"
 
 #include <stdio.h>
 
@@ -79,6 +80,11 @@ static void check_run_time(struct judge *judge)
     char error[OPTIONS_ERROR_SIZE];
     struct kvapp_node_options node;
     kvapp_node_options_init(&node);
+    /* Any password conflicts with --initial-admin, so its file need not be read. */
+    const struct kvapp_setting password = {.name = setting_password_name, .value = ""};
+    node.cluster_settings = &password;
+    node.cluster_setting_count = options_given(judge->options, OPTION_REQUIREPASS) ||
+                                 options_given(judge->options, OPTION_REQUIREPASS_FILE);
     if (server_options_fill(judge->options, &node, error, sizeof error) == 0 &&
         node_check_run_time_options(&node, error, sizeof error) != 0) {
         report_named(judge, error);
@@ -265,9 +271,10 @@ void server_check_name_variables(const struct options *options, const bool conce
     for (size_t i = 0; i < OPTION_COUNT && used < error_size; i++) {
         const struct option_value *value = &options->values[i];
         if (concerns[i] && value->source == OPTION_FROM_ENVIRONMENT) {
-            used +=
-                (size_t)snprintf(error + used, error_size - used, "; %s is in the environment: %s",
-                                 option_table[i].environment, (const char *)value->text.data);
+            used += (size_t)snprintf(error + used, error_size - used,
+                                     "; %s is in the environment: %s", option_table[i].environment,
+                                     option_is_secret(i) ? "(redacted)"
+                                                         : (const char *)value->text.data);
         }
     }
 }

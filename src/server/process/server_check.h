@@ -35,4 +35,10 @@ void server_check_name_variables(const struct options *options, const bool conce
  * so it only deserves a warning. */
 bool server_allows_tls_in_vain(const struct options *options);
 
+/* Whether messages must not show the option's value. */
+static inline bool option_is_secret(size_t id)
+{
+    return id == OPTION_REQUIREPASS || id == OPTION_INITIAL_ADMIN;
+}
+
 #endif

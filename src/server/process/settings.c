@@ -400,9 +400,9 @@ static const char *shown_text(size_t id, const struct option_value *value)
     if (option_table[id].is_cluster_wide && value->source == OPTION_NOT_GIVEN) {
         return "the cluster's current value";
     }
-    return value->text.data == NULL   ? "the default"
-           : id == OPTION_REQUIREPASS ? "(redacted)"
-                                      : (const char *)value->text.data;
+    return value->text.data == NULL ? "the default"
+           : option_is_secret(id)   ? "(redacted)"
+                                    : (const char *)value->text.data;
 }
 
 /* Logs what a new file changes, and what it cannot change. If none of its changes has an effect,

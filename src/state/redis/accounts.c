@@ -102,6 +102,9 @@ static void put_account(struct accounts *accounts, struct slice name,
 {
     struct account *before = accounts_find(accounts, name);
     const size_t place = place_of(accounts, name);
+    if (before == NULL && stored == NULL) {
+        return;
+    }
     if (before == NULL) {
         accounts->all =
             memory_grow(accounts->all, (accounts->count + 1) * sizeof(struct account *));
@@ -133,7 +136,7 @@ static void read_user(struct accounts *accounts, struct slice name)
                          before->modify == stored.modify &&
                          !(accounts->is_stale &&
                            (before == accounts_default(accounts) || accounts->has_leader_users));
-    if (!is_same && (before != NULL || exists)) {
+    if (!is_same) {
         put_account(accounts, name, exists ? &stored : NULL);
     }
 }
@@ -260,7 +263,7 @@ void accounts_use_leader_users(struct accounts *accounts, struct slice reply)
     if (accounts->digest == 0 && accounts->initial_admin.name[0] != '\0') {
         put_account(accounts, slice_of_string(accounts->initial_admin.name), NULL);
     }
-    while (values.left > 0 && reply_value_next(&values, &name) &&
+    while (values.left > 0 && reply_value_next(&values, &name) && name.bytes.data != NULL &&
            reply_value_next(&values, &rules)) {
         const struct account *before = accounts_find(accounts, name.bytes);
         const struct stored_user user = {

@@ -2,7 +2,7 @@
 man_pages = ['kvapp.1', 'kvapp.conf.5']
 foreach name : [
     'server', 'client', 'config', 'cert', 'migrate', 'import', 'export', 'bench', 'sim',
-    'inspect', 'verify', 'restore', 'rewind', 'undo', 'recover',
+    'inspect', 'verify', 'restore', 'rewind', 'undo', 'recover', 'reset-admin',
 ]
     man_pages += 'kvapp-@0@.1'.format(name)
 endforeach
