@@ -219,7 +219,8 @@ static void record(struct store *store, struct reader *arguments)
     }
     const struct slice name = reader_sized(arguments);
     const struct slice value = reader_sized(arguments);
-    if (!link_find(&store->map, link, &(struct source_link){0})) {
+    const bool needs_link = link[0] != '\0' || !store->is_newer;
+    if (needs_link && !link_find(&store->map, link, &(struct source_link){0})) {
         (void)fail(store, "NOLINK the cluster does not follow this source");
     } else if (name.size == 0 || name.size > RECORD_SIZE_MAX || value.size > RECORD_SIZE_MAX) {
         (void)fail_with(store, "ERR a record needs a name; it and the value have at most %d bytes",
@@ -228,6 +229,12 @@ static void record(struct store *store, struct reader *arguments)
         link_record(&store->map, link, name, value);
         reply_put_ok(&store->page);
     }
+}
+
+static bool records_without_link(struct reader arguments)
+{
+    return slice_is_word(reader_sized(&arguments), "record") && arguments.left > 0 &&
+           reader_sized(&arguments).size == 0;
 }
 
 /* Makes revisions continue above those of the first site, if this link leads to one. */
@@ -388,6 +395,7 @@ static const struct command_row rows[] = {
     {.name = "kv.follow",
      .number = FOLLOW_NUMBER,
      .level = LEVEL_MIGRATION,
+     .newer = {.number = 2903, .level = 10, .is_needed = records_without_link},
      .arity = -2,
      .flags = ROW_WRITES | ROW_ADMIN | ROW_NOSCRIPT,
      .group = "server",

@@ -16,6 +16,9 @@
  * position of AT is wrong, the rest of the entry is refused. So pipelined transactions are applied
  * once and in order.
  *
+ * Records are removed with their link. From feature level 10, RECORD also accepts an empty link
+ * name, for what a rollback must know about the cut-over. Such records outlast all links.
+ *
  * While a keyspace has a link (state/values/links.h), it refuses all other writes, and nothing in
  * it is purged or evicted. Reads hide expired keys. Followed writes see them, because the source
  * may have executed those writes before the keys expired.
