@@ -83,7 +83,7 @@ OPTION(EVEN_IF_APPLIED, "even-if-applied", OPTION_FLAG, NULL, OWNER_QUARANTINE,
 OPTION(FORCE, "force", OPTION_FLAG, NULL,
     OWNER_MEMBER | OWNER_BACKUP | OWNER_EXPORT | OWNER_MIGRATE | OWNER_REWIND,
     .help = "Make the change even if the cluster would lose its quorum, or if a migration's "
-            "rollback would lose writes.",
+            "rollback would lose writes or cannot copy some users.",
     .other_owners = OWNER_BACKUP | OWNER_EXPORT | OWNER_REWIND,
     .other_help = "Overwrite an existing file.")
 
@@ -169,7 +169,8 @@ OPTION(ONE_WAY, "one-way", OPTION_FLAG, NULL, OWNER_MIGRATE,
             "of the cluster. Use it if Redis cannot connect to the cluster.")
 
 OPTION(ROLL_BACK, "roll-back", OPTION_FLAG, NULL, OWNER_MIGRATE,
-    .help = "Reverse a cut-over: the old Redis accepts writes, and the cluster follows it again.")
+    .help = "Reverse a cut-over: the old Redis gets the cluster's users and accepts writes, and "
+            "the cluster follows it again.")
 
 OPTION(SOURCE_USER, "source-user", OPTION_TEXT, "NAME", OWNER_MIGRATE,
     .environment = "KVAPP_SOURCE_USER",

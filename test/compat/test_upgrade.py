@@ -529,6 +529,22 @@ def a_migration_outlasts_the_upgrade(env: Environment, release: str) -> None:
     expect_same(redis, cluster)
 
 
+@case_for_each(timeout=90, since="e33d4c93")
+def a_rollback_copies_users_before_the_upgrade_is_finished(env: Environment, release: str) -> None:
+    old = of_version(env, old_binary(env, release))
+    cluster, redis = old.cluster(size=1), Redis(env)
+    redis.send(("ACL", "SETUSER", "app", "on", ">old"))
+    Migrate(old, cluster, redis.url).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0)
+    exchange(cluster, cluster.servers[0], env.binary, [])
+    expect_equal(ask(cluster.servers[0], "ACL", "SETUSER", "app", "resetpass", ">new"), b"OK")
+    wait_until(lambda: redis.info("master_link_status") == "up", 30, "the replica")
+    Migrate(env, cluster, redis.url, "--roll-back").wait_for("caught up")
+    expect_equal(redis.ask("AUTH", "app", "new"), b"OK", "the new password")
+    expect(isinstance(ask(cluster.servers[0], "KV.FOLLOW", "RECORD", "", "a", 1), resp.Error),
+           "a record without a link needs feature level 10")
+
+
 @case(timeout=90)
 def etcds_clients_use_new_limits_only_once_no_old_server_is_left(env) -> None:
     cluster = etcd.cluster(of_version(env, old_binary(env, "732657f8")))

@@ -83,7 +83,7 @@ ARROWS = {
     "client": ["state/access/user.h", "protocol", "state/commands", "io"],
     "tools": STATE + ["config", "client", "protocol", "storage", "node", "server", "server/process",
                       "state/scripts/library.h", "kvapp/raft.h", "io/io.h", "io/tls.h",
-                      "io/crash.h", "history"],
+                      "io/address.h", "io/crash.h", "history"],
     "sim": ["server", "front", "peers", "node", "client", "io", "state/commands", "state/machine",
             "storage", "raft", "protocol", "state/redis", "state/values",
             "front/redis/connection.h", "state/etcd/calls.h", "state/rdb/write.h", "history",

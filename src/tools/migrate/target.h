@@ -36,6 +36,7 @@ bool target_demand(struct target *target, const char *const *words, struct respo
 
 struct target_abilities {
     bool has_level_9;     /* It knows records, and KV.ETCDIMPORT COMPACT. */
+    bool has_level_10;    /* It knows records without a link. */
     uint64_t free_memory; /* by which the data may grow on the fullest server */
 };
 

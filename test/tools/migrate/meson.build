@@ -7,10 +7,12 @@ foreach file : [
     'test_fencing.py',
     'test_follow.py',
     'test_guards.py',
+    'test_one_way.py',
     'test_procedure.py',
     'test_redis.py',
     'test_source.py',
     'test_standby.py',
+    'test_users.py',
 ]
     test(
         'migration-' + fs.stem(file).substring(5),

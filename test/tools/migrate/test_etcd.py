@@ -353,6 +353,25 @@ def users_and_roles_change_only_in_etcd_until_the_cut_over(env: Environment) -> 
 
 
 @case(timeout=60)
+def a_rollback_names_the_users_and_roles_that_differ(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    with Etcd(env) as source:
+        for line in ("user add gone:old", "user add app:old", "user add same:old", "role add a",
+                     "role add b"):
+            etcd.ctl(source.client_address, *line.split())
+        Migrate(env, cluster, source.url, "--check").expect_exit(0, "will be one-way")
+        with following(env, cluster, source.url):
+            Migrate(env, cluster, source.url, "--cut-over").expect_exit(0, "will be one-way")
+        for line in ("user delete gone", "user add new:secret", "user grant-role app a",
+                     "role grant-permission a read key"):
+            etcd.ctl(cluster.servers[0].client_address, *line.split())
+        output = Migrate(env, cluster, source.url, "--roll-back", "--force").expect_exit(
+            0, "user gone was deleted", "user new exists only", "user app has other permissions",
+            "role a has other permissions", "user same has the password")
+        expect("role b" not in output, "an unchanged role", output)
+
+
+@case(timeout=60)
 def a_cluster_with_auth_enabled_never_loses_root(env: Environment) -> None:
     cluster = env.cluster(size=1)
     target = cluster.servers[0].client_address

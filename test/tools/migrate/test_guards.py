@@ -11,7 +11,7 @@ sys.path[:0] = [os.path.join(HERE, path) for path in ("../../lib", "../../front/
 
 import resp
 from cluster import Environment
-from migrating import Migrate, Redis, Sentinel, contents, expect_same, info, redis_cluster
+from migrating import Migrate, Redis, contents, expect_same, info, redis_cluster
 from small_disk import DISK_MIB, small_disk
 from sources import Relay
 from tap import case, expect, expect_equal, run, wait_until
@@ -130,17 +130,6 @@ def a_source_that_becomes_a_replica_of_the_cluster_is_not_followed(env: Environm
     redis.send(("INCR", "n"), ("WAIT", 1, 0), ("REPLICAOF", *address.split(":")))
     migrate.expect_exit(1, "has become a replica of this cluster")
     expect_equal(resp.ask(address, "GET", "n"), b"1", "the copy")
-
-
-@case(timeout=60)
-def check_names_what_makes_a_cut_over_one_way(env: Environment) -> None:
-    cluster, monitored = env.cluster(size=1), Redis(env)
-    Sentinel(env, monitored)
-    wait_until(lambda: monitored.info("pubsub_channels") == "1", 30, "Sentinel subscribes")
-    for redis, cause in ((monitored, "Sentinel monitors"),
-                         (Redis(env, "--rename-command", "FAILOVER", ""), "has no FAILOVER")):
-        output = Migrate(env, cluster, redis.url, "--check").expect_exit(0, cause, "one-way")
-        expect("allows a rollback" not in output, "no rollback is promised", output)
 
 
 @case()

@@ -436,7 +436,7 @@ def a_cut_over_does_not_start_until_the_source_can_log_in(env: Environment) -> N
     redis.send(("CONFIG", "SET", "tls-ca-cert-file", authority.path, "tls-cert-file", certificate,
                 "tls-key-file", certificate, "tls-replication", "yes", "masterauth", "wrong"))
     Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(1, "WRONGPASS")
-    expect(b"failover" not in redis.ask("INFO", "commandstats"), "FAILOVER was sent")
+    expect("FAILOVER requested" not in redis.output(), "FAILOVER was started")
     redis.send(("CONFIG", "SET", "masterauth", "secret"))
     Migrate(env, cluster, redis.url, "--cut-over", **login).expect_exit(0, "--roll-back")
 

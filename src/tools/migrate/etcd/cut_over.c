@@ -87,11 +87,10 @@ static bool lift(void *context)
 
 static bool say_what_is_lost(void *context, bool is_cluster_fenced)
 {
-    (void)context;
-    (void)is_cluster_fenced;
     migrate_say(
         "Warning: etcd lacks all writes that the cluster has accepted since a cut-over. Its "
         "revisions are lower, so restart all clients that have used the cluster.");
+    etcd_follower_report_users(context, is_cluster_fenced);
     return true;
 }
 
@@ -182,6 +181,12 @@ static uint64_t shortest_ttl(struct slice message)
     return shortest;
 }
 
+void etcd_say_one_way(void)
+{
+    migrate_say("etcd cannot replicate from kvapp, so the cut-over will be one-way: a rollback "
+                "loses the writes after it. `etcdctl make-mirror` can copy them to a new etcd.");
+}
+
 bool etcd_cut_over(struct etcd_follower *follower)
 {
     if (!target_find(&follower->migration->target, &follower->link)) {
@@ -190,6 +195,7 @@ bool etcd_cut_over(struct etcd_follower *follower)
     if (follower->link.epoch == 0) {
         return confirm_earlier(follower);
     }
+    etcd_say_one_way();
     const bool is_done = run(follower);
     const uint64_t ttl = shortest_ttl(buf_slice(&follower->leases));
     buf_done(&follower->leases);

@@ -16,6 +16,9 @@
 
 #include "tools/migrate/etcd/follower.h"
 
+/* For --check, and before the cut-over changes anything. */
+void etcd_say_one_way(void);
+
 /* The source must be connected. */
 bool etcd_cut_over(struct etcd_follower *follower);
 

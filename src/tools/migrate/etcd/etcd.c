@@ -57,6 +57,7 @@ static bool run_mode(struct etcd_follower *follower)
     }
     switch (follower->migration->mode) {
     case MIGRATE_CHECK:
+        etcd_say_one_way();
         return etcd_check(follower);
     case MIGRATE_VERIFY:
         return etcd_verify(follower);

@@ -84,6 +84,9 @@ bool etcd_follower_check_users(struct etcd_follower *follower, struct slice mess
 /* Adds etcd's roles and users to the next transaction, and lists who needs a password. */
 bool etcd_follower_queue_users(struct etcd_follower *follower);
 
+/* For a rollback, which cannot copy them: warns of each user and role that may differ. */
+void etcd_follower_report_users(struct etcd_follower *follower, bool is_cluster_up);
+
 /* Submits that transaction, and waits for it. */
 bool etcd_follower_commit(struct etcd_follower *follower);
 

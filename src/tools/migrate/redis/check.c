@@ -5,9 +5,9 @@
 #include "tools/migrate/redis/cycle.h"
 #include "tools/migrate/redis/memory_estimate.h"
 #include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/one_way.h"
 #include "tools/migrate/redis/scan.h"
 #include "tools/migrate/redis/site.h"
-#include "tools/migrate/redis/trial_login.h"
 
 #include <inttypes.h>
 
@@ -319,30 +319,13 @@ static bool check_cluster(struct check *check)
 
 static bool check_rollback(struct source *source)
 {
-    struct shard *shard = &source->shards[0];
-    struct response reply;
-    bool has_sentinels = false;
-    if (source_is_one_way(source, source->uses_scan)) {
-        migrate_say("The cut-over will be one-way, so a rollback loses the writes after it.");
-        return true;
-    }
-    if (!shard_find_sentinels(shard, &has_sentinels) ||
-        !shard_call(shard, WORDS("COMMAND", "INFO", "failover"), &reply)) {
+    enum way_back way = WAY_BACK_NONE;
+    if (!source_find_way_back(source, source->uses_scan, &way)) {
         return false;
     }
-    const bool lacks_failover = reply.type == '*' && !is_described(reply);
-    if (has_sentinels) {
-        migrate_say("Warning: Sentinel monitors %s. Stop all Sentinels before the cut-over, or it "
-                    "will be one-way.",
-                    shard->address);
-    }
-    if (lacks_failover) {
-        migrate_say("Warning: the source has no FAILOVER, so the cut-over will be one-way.");
-    }
-    if (source_check_rollback_version(source) && !has_sentinels && !lacks_failover) {
+    if (way == WAY_BACK_OPEN) {
         migrate_say("The source's version allows a rollback without loss.");
     }
-    (void)source_can_log_in(source, source->migration->target.channel.address);
     return true;
 }
 
@@ -359,11 +342,11 @@ static bool check_all(struct check *check)
         }
     }
     if (!check_memory(check) || !check_cluster(check) || !source_compare_settings(source) ||
-        !source_compare_logins(source)) {
+        !source_check_users(source)) {
         return false;
     }
     check->problem_count += !site_check(source);
-    if (!source->is_kvapp && !check_rollback(source)) {
+    if (!check_rollback(source)) {
         return false;
     }
     migrate_say("Checked %" PRIu64 " keys (%" PRIu64 " MiB): %" PRIu64

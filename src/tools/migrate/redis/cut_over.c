@@ -11,10 +11,10 @@
 #include "tools/common/interrupt.h"
 #include "tools/migrate/redis/fence.h"
 #include "tools/migrate/redis/mirror.h"
+#include "tools/migrate/redis/one_way.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/site.h"
 #include "tools/migrate/redis/stand_in.h"
-#include "tools/migrate/redis/trial_login.h"
 
 enum { POLL_MS = 5, COPY_POLL_MS = 50 };
 
@@ -201,13 +201,13 @@ static bool finish_as_replica(struct source *source, const char *old_state)
         announce(source, "The source is not a read-only replica.");
         return false;
     }
-    const bool is_reliable = source_check_rollback_version(source);
+    const bool is_reliable = source_is_reliable_replica(source);
     const bool is_saved = is_reliable ? fence_persist(&shard->channel) : shard->is_fenced_in_file;
     if (!is_saved) {
         migrate_say("Warning: the source's new role is not in its configuration file, so it "
                     "accepts writes again if it restarts.");
     }
-    announce(source, is_reliable ? old_state : "The source is now its read-only replica.");
+    announce(source, old_state);
     return true;
 }
 
@@ -221,7 +221,8 @@ static bool cut_over_with_full_sync(struct source *source, const char *server)
     if (!run_hand_over(source)) {
         return false;
     }
-    if (source->major_version < 7 || !shard_demand(shard, WORDS("REPLICAOF", host, port), &reply)) {
+    if (!source_is_reliable_replica(source) ||
+        !shard_demand(shard, WORDS("REPLICAOF", host, port), &reply)) {
         announce_one_way(source);
         return true;
     }
@@ -229,11 +230,12 @@ static bool cut_over_with_full_sync(struct source *source, const char *server)
     if (!finish_as_replica(source, "The source is now its read-only replica.")) {
         return false;
     }
-    migrate_say(
-        "%s",
-        await_full_sync(source)
-            ? "The source's full sync is done, so --roll-back is possible."
-            : "Before a --roll-back, wait until the source's INFO shows master_link_status:up.");
+    if (!await_full_sync(source)) {
+        migrate_say("Warning: the source has not finished its full sync. The cut-over is one-way "
+                    "until its INFO shows master_link_status:up; its log reports any errors.");
+    } else if (source->has_way_back) {
+        migrate_say("The source's full sync is done, so --roll-back is possible.");
+    }
     return true;
 }
 
@@ -297,9 +299,13 @@ static bool conclude_failover(struct hand_over *hand_over, struct feed *stand_in
             stand_in->stands_in_for);
         return hand_over_abandon(hand_over);
     }
-    return is_replica ? finish_as_replica(source, "The source is now its read-only replica, so "
-                                                  "--roll-back is possible.")
-                      : fence_too_late(source);
+    if (!is_replica) {
+        return fence_too_late(source);
+    }
+    return finish_as_replica(
+        source, source->has_way_back
+                    ? "The source is now its read-only replica, so --roll-back is possible."
+                    : "The source is now its read-only replica.");
 }
 
 static bool fail_over(struct source *source, struct feed *stand_in)
@@ -332,11 +338,6 @@ static bool fail_over(struct source *source, struct feed *stand_in)
 }
 
 /* ---- choosing a way ---- */
-
-bool source_is_one_way(const struct source *source, bool uses_scan)
-{
-    return source->is_cluster || source->is_kvapp || uses_scan;
-}
 
 static bool is_failing_over_to_cluster(const struct source *source, struct slice info)
 {
@@ -376,6 +377,25 @@ static bool undo_killed_attempt(struct source *source)
            (source->link_count > 0 || fence_too_late(source));
 }
 
+static bool cut_over_reversibly(struct source *source)
+{
+    char server[ADDRESS_SIZE_MAX];
+    memcpy(server, source->migration->target.channel.address, sizeof server);
+    if (!fence_prepare_replica(&source->shards[0])) {
+        return false;
+    }
+    struct feed stand_in;
+    if (!stand_in_connect(&stand_in, source, server)) {
+        migrate_say("Warning: cutting over without FAILOVER, which needs PSYNC (%s). The cut-over "
+                    "is one-way unless the source can then replicate from %s.",
+                    stand_in.channel.error, server);
+        return !interrupt_pending() && cut_over_with_full_sync(source, server);
+    }
+    const bool succeeded = fail_over(source, &stand_in);
+    feed_done(&stand_in);
+    return succeeded;
+}
+
 bool source_cut_over(struct source *source)
 {
     struct shard *shard = &source->shards[0];
@@ -388,45 +408,25 @@ bool source_cut_over(struct source *source)
     if (is_replica) { /* A killed cut-over may not have saved the source's role. */
         return finish_as_replica(source, "The cut-over was already complete.");
     }
-    if (!check_links(source) || !source_copy_users(source, true) || !source_copy_settings(source) ||
-        !shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
+    if (!check_links(source) || !shard_demand(shard, WORDS("INFO", "replication"), &reply)) {
         return false;
     }
     if (!source->is_kvapp && slice_is_word(info_field(reply.text, "role"), "slave")) {
         return migrate_fail("%s is a replica; follow its primary, and cut over there",
                             shard->address);
     }
-    bool has_sentinels = false;
-    if (!source->is_kvapp && !shard_find_sentinels(shard, &has_sentinels)) {
+    enum way_back way = WAY_BACK_NONE;
+    if (options_number(source->migration->options, OPTION_ONE_WAY) == 0 &&
+        !source_find_way_back(source, mirror_token(shard->link.position) != NULL, &way)) {
         return false;
     }
-    /* Sentinel replaces a primary that has become a replica, so both sides would accept writes. */
-    if (has_sentinels) {
-        migrate_say("Warning: Sentinel monitors %s, so the cut-over is one-way. Stop all Sentinels "
-                    "afterwards, because they keep sending clients to Redis.",
-                    shard->address);
-        return cut_over_one_way(source);
-    }
-    if (source_is_one_way(source, mirror_token(shard->link.position) != NULL) ||
-        options_number(source->migration->options, OPTION_ONE_WAY) != 0) {
-        return cut_over_one_way(source);
-    }
-    char server[ADDRESS_SIZE_MAX];
-    memcpy(server, source->migration->target.channel.address, sizeof server);
-    if (!source_can_log_in(source, server)) {
+    if (way == WAY_BACK_NO_LOGIN) {
         return migrate_fail("the cut-over was not started, and the source still accepts writes. "
                             "Fix its login, or add --one-way.");
     }
-    if (!fence_prepare_replica(shard)) {
+    if (!source_cut_over_users(source) || !source_copy_settings(source)) {
         return false;
     }
-    struct feed stand_in;
-    if (!stand_in_connect(&stand_in, source, server)) {
-        migrate_say("Warning: cutting over without FAILOVER, which needs PSYNC (%s).",
-                    stand_in.channel.error);
-        return !interrupt_pending() && cut_over_with_full_sync(source, server);
-    }
-    const bool succeeded = fail_over(source, &stand_in);
-    feed_done(&stand_in);
-    return succeeded;
+    source->has_way_back = way != WAY_BACK_NO_ROLLBACK;
+    return way == WAY_BACK_NONE ? cut_over_one_way(source) : cut_over_reversibly(source);
 }

@@ -273,6 +273,13 @@ bool fence_prove(struct shard *shard)
            migrate_fail("%s has not kept its " SETTING, shard->address);
 }
 
+bool fence_is_raised(const struct source *source, struct shard *shard)
+{
+    unsigned fenced = 0;
+    return source->is_kvapp ? fence_find_keyspaces(shard, &fenced) && fenced != 0
+                            : read_setting(&shard->channel).replicas >= MANY_REPLICAS;
+}
+
 bool fence_lift(struct source *source, struct shard *shard)
 {
     struct response reply;

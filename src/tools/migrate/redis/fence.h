@@ -20,6 +20,9 @@ bool fence_raise_for_restart(struct source *source, struct shard *shard);
 /* Checks that the fence has stood since it was raised. */
 bool fence_prove(struct shard *shard);
 
+/* Whether an earlier command has left a fence that can be seen, which a pause cannot. */
+bool fence_is_raised(const struct source *source, struct shard *shard);
+
 /* Lifts shard->fence, and whatever lasting fence a cut-over has left. */
 bool fence_lift(struct source *source, struct shard *shard);
 

@@ -6,6 +6,7 @@
 #include "tools/migrate/redis/cycle.h"
 #include "tools/migrate/redis/mirror.h"
 #include "tools/migrate/redis/site.h"
+#include "tools/migrate/redis/user_records.h"
 
 #include <pthread.h>
 #include <stdlib.h>
@@ -227,8 +228,13 @@ bool source_follow(struct source *source)
     struct migration *migration = source->migration;
     const bool may_replace = migration->replaces || source->link_count == 0;
     struct site_follower *site = NULL;
-    if (!may_start(source) || !start_links(source, migration->replaces) ||
-        !site_follow(source, &site)) {
+    if (!may_start(source) || !start_links(source, migration->replaces)) {
+        return false;
+    }
+    if (!baseline_hand_to_link(migration, source->shards[0].link.name)) {
+        return migrate_fail_at_target(migration);
+    }
+    if (!site_follow(source, &site)) {
         return false;
     }
     enum link_end end = LINK_FAILED;

@@ -1,16 +1,20 @@
 /*
  * --roll-back. A new link stops the cluster's writes. When the old Redis has replicated all of
- * them, it is promoted, and the cluster follows it from the offset of the promotion.
+ * them, it is promoted, and the cluster follows it from the offset of the promotion. The users are
+ * copied first, so that they do not lengthen the time in which neither side accepts writes.
  *
  * --force makes the source writable from any state, even while the cluster is down.
  */
 #include "tools/migrate/redis/source.h"
 
+#include "base/hash.h"
 #include "tools/common/interrupt.h"
 #include "tools/migrate/applier.h"
 #include "tools/migrate/redis/fence.h"
 #include "tools/migrate/redis/position.h"
+#include "tools/migrate/redis/rollback_users.h"
 #include "tools/migrate/redis/site.h"
+#include "tools/migrate/redis/user_records.h"
 
 enum { POLL_MS = 5 };
 
@@ -94,6 +98,23 @@ static bool store_position(struct source *source)
     return is_stored;
 }
 
+/* Copies the users, unless they have not changed since the call that has set *digest. */
+static bool copy_users(struct source *source, uint64_t *digest)
+{
+    struct response users;
+    if (!target_call(&source->migration->target, WORDS("ACL", "LIST"), &users)) {
+        return migrate_fail_at_target(source->migration);
+    }
+    const uint64_t copied = *digest;
+    *digest = hash_bytes(users.text.data, users.text.size);
+    return *digest == copied || rollback_users(source, USERS_ALL_OR_NONE);
+}
+
+static bool note_rollback(struct source *source)
+{
+    return baseline_note_rollback(source->migration) || migrate_fail_at_target(source->migration);
+}
+
 /* Undoes the link while the old Redis is certainly still a replica. */
 static bool give_up(struct source *source)
 {
@@ -117,6 +138,7 @@ bool source_say_what_is_lost(void *context, bool is_cluster_fenced)
     bool replicates = false;
     if (is_cluster_fenced && shard_replicates_cluster(source, shard, &replicates) && replicates &&
         await_replica(source) && check_no_errors(shard)) {
+        source->has_all_writes = !source->is_kvapp;
         return true;
     }
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
@@ -160,12 +182,54 @@ static bool check_no_other_primary(struct source *source)
                         shard->address, primary);
 }
 
+/* A forced rollback also fences a cluster that is outdated, such as a site that returns after a
+ * takeover. Its users must not replace the source's. */
+static bool is_still_cut_over(struct source *source)
+{
+    struct shard *shard = &source->shards[0];
+    if (fence_is_raised(source, shard)) {
+        return true;
+    }
+    if (source->is_kvapp) {
+        return false;
+    }
+    struct user_records baseline;
+    bool replicates = false;
+    const bool has_cut_over = user_records_read(&baseline, &source->migration->target, BASELINE) &&
+                              baseline.is_complete && baseline.rolled_back[0] == '\0';
+    user_records_done(&baseline);
+    return has_cut_over || (shard_replicates_cluster(source, shard, &replicates) && replicates);
+}
+
+/* Only Ctrl-C keeps the source from being reopened. */
+static bool force_users(struct source *source)
+{
+    source->lacks_users = !channel_is_up(&source->migration->target.channel);
+    if (source->lacks_users) {
+        migrate_say("Warning: the source keeps its old users and passwords, because the cluster's "
+                    "cannot be read. The differences are listed when the cluster returns.");
+        return true;
+    }
+    if (!rollback_users(source,
+                        is_still_cut_over(source) ? USERS_BEST_EFFORT : USERS_REPORT_ONLY)) {
+        migrate_say("Warning: the source may keep old users and passwords. Compare ACL LIST on "
+                    "both sides.");
+    }
+    if (source->moves_etcd) {
+        site_report_etcd_users(source);
+    }
+    return !interrupt_pending();
+}
+
 bool source_reopen(void *context, bool has_diverged)
 {
     struct source *source = context;
     struct channel *cluster = &source->migration->target.channel;
     struct response info = {0};
     if (!source->is_kvapp && !check_no_other_primary(source)) {
+        return false;
+    }
+    if (has_diverged && !force_users(source)) {
         return false;
     }
     if (source->is_kvapp && has_diverged) {
@@ -181,6 +245,26 @@ bool source_reopen(void *context, bool has_diverged)
         is_open = fence_lift_all(source, &source->shards[i]) && is_open;
     }
     return is_open;
+}
+
+/* The rollback is complete at this point, so errors are only printed. */
+static void conclude_forced(struct source *source)
+{
+    struct migration *migration = source->migration;
+    struct source_link *link = &source->shards[0].link;
+    struct response reply;
+    if (link->position[0] != '\0') { /* The cluster has never stopped following. */
+        return;
+    }
+    if (source->lacks_users) {
+        (void)rollback_users(source, USERS_REPORT_ONLY);
+    }
+    if (note_rollback(source) && source->has_all_writes && store_position(source) &&
+        target_find(&migration->target, link) && link->position[0] != '\0' &&
+        target_note(&migration->target, link, LINK_PHASE_CONNECTING, 0, &reply)) {
+        migrate_say("No write was lost. To cut over again, first run `kvapp migrate %s`.",
+                    migration->url.shown);
+    }
 }
 
 /* A kvapp source without a fence has either been reopened, or has returned after a failure. Then
@@ -204,7 +288,11 @@ static bool force(struct source *source)
                     "cluster.");
     }
     struct hand_over hand_over = source_hand_over(source);
-    return hand_over_force_back(&hand_over);
+    if (!hand_over_force_back(&hand_over)) {
+        return false;
+    }
+    conclude_forced(source);
+    return true;
 }
 
 bool source_roll_back(struct source *source)
@@ -222,12 +310,18 @@ bool source_roll_back(struct source *source)
     if (!check_replica(source) || !check_no_errors(shard)) {
         return false;
     }
+    uint64_t users_digest = 0;
+    if (!copy_users(source, &users_digest)) {
+        return migrate_fail("the rollback was not started. Fix that and run it again, or add "
+                            "--force to roll back regardless.");
+    }
     if (!migration_start_link(migration, &shard->link, true)) {
         (void)migrate_fail_at_target(migration);
         return give_up(source);
     }
     /* The promotion disconnects the source's replicas, so their fences are lifted before it. */
-    if (!await_replica(source) || !check_no_errors(shard) || !fence_lift(source, shard)) {
+    if (!await_replica(source) || !check_no_errors(shard) || !copy_users(source, &users_digest) ||
+        !note_rollback(source) || !fence_lift(source, shard)) {
         return give_up(source);
     }
     if (!shard_call(shard, WORDS("REPLICAOF", "NO", "ONE"), &reply)) {

@@ -266,6 +266,21 @@ bool site_await(struct source *source)
     return run(source, etcd_follower_await);
 }
 
+static bool report_users(struct etcd_follower *follower)
+{
+    etcd_follower_report_users(follower, true);
+    return true;
+}
+
+void site_report_etcd_users(struct source *source)
+{
+    struct migration own;
+    if (open_for_etcd(source->migration, &own)) {
+        (void)etcd_run(&own, report_users, NULL);
+    }
+    migration_close(&own);
+}
+
 /* The running follower keeps its link, so it continues if the cut-over fails. */
 static bool drain(struct etcd_follower *follower)
 {

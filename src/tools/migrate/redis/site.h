@@ -30,4 +30,7 @@ bool site_await(struct source *source);
 /* Once the source is fenced, waits again, and copies its revision, leases and etcd users. */
 bool site_drain(struct source *source);
 
+/* For a forced rollback: names the etcd users that differ, since it does not copy them. */
+void site_report_etcd_users(struct source *source);
+
 #endif

@@ -25,6 +25,17 @@ const char *source_key_problem(struct slice name, uint64_t database)
     return database >= DATABASES ? "kvapp only has databases 0 to 15" : NULL;
 }
 
+struct slice client_field(struct slice line, const char *name)
+{
+    while (line.size > 0) {
+        struct slice value = text_split(&line, ' ');
+        if (slice_is_word(text_split(&value, '='), name)) {
+            return value;
+        }
+    }
+    return line;
+}
+
 /* ---- talking to a primary ---- */
 
 bool shard_fail(const struct shard *shard)
@@ -154,16 +165,6 @@ bool shard_find_sentinels(struct shard *shard, bool *ret_has_sentinels)
     return true;
 }
 
-bool source_check_rollback_version(const struct source *source)
-{
-    if (source->major_version < 7) {
-        migrate_say("Warning: do not rely on a rollback to Redis before 7.0. It rejects some "
-                    "stream commands, and if it ever needs a full sync, it deletes its keys and "
-                    "cannot load the cluster's. With --cut-over --one-way, it keeps them.");
-    }
-    return source->major_version >= 7;
-}
-
 bool source_cluster_is_empty(struct source *source, bool *ret_is_empty)
 {
     struct target *target = &source->migration->target;
@@ -199,8 +200,7 @@ static void list_replicas(const struct source *source, struct slice info, struct
     }
 }
 
-bool shard_visit_replicas(struct source *source, struct shard *shard,
-                          bool (*visit)(struct channel *server), const char *consequence)
+bool shard_list_replicas(struct source *source, struct shard *shard)
 {
     const struct address_list *servers = &source->migration->url.servers;
     struct response info = {0};
@@ -215,6 +215,15 @@ bool shard_visit_replicas(struct source *source, struct shard *shard,
         if (strcmp(servers->at[i].address, shard->address) != 0) {
             buf_append(&shard->replicas, servers->at[i].address, ADDRESS_SIZE_MAX);
         }
+    }
+    return true;
+}
+
+bool shard_visit_replicas(struct source *source, struct shard *shard,
+                          bool (*visit)(struct channel *server), const char *consequence)
+{
+    if (!shard_list_replicas(source, shard)) {
+        return false;
     }
     for (size_t at = 0; at < shard->replicas.size; at += ADDRESS_SIZE_MAX) {
         const char *address = (const char *)shard->replicas.data + at;

@@ -33,6 +33,11 @@ struct source {
     struct shard *shards;   /* ordered by their first slot */
     size_t count;
     size_t link_count; /* of all Redis links, including those that match no shard */
+
+    /* What the steps of a cut-over or a rollback have found: */
+    bool has_way_back;   /* Nothing is known to prevent a rollback: one_way.h */
+    bool has_all_writes; /* A forced rollback loses nothing. */
+    bool lacks_users;    /* It was reopened while the cluster was down. */
 };
 
 /* Runs the mode that the options select. */
@@ -50,6 +55,15 @@ bool source_rediscover(struct source *source);
 /* Returns why kvapp cannot store a key with this name and database, or NULL. */
 const char *source_key_problem(struct slice name, uint64_t database);
 
+/* Returns a field of a line of CLIENT LIST. */
+struct slice client_field(struct slice line, const char *name);
+
+/* Redis before 7.0 cannot load the cluster's full sync. */
+static inline bool source_is_reliable_replica(const struct source *source)
+{
+    return source->major_version >= 7;
+}
+
 /* The functions below print why they fail. */
 
 /* Reloads the shards' links from the cluster. */
@@ -63,8 +77,11 @@ bool shard_call(struct shard *shard, const char *const *words, struct response *
 bool shard_demand(struct shard *shard, const char *const *words, struct response *ret_reply);
 bool shard_fail(const struct shard *shard);
 
-/* Calls `visit` with a channel to each replica, or to each other server of a kvapp source. If that
- * fails, warns that the server `consequence`, and continues. */
+/* Fills shard->replicas with the replicas, or with the other servers of a kvapp source. */
+bool shard_list_replicas(struct source *source, struct shard *shard);
+
+/* Calls `visit` with a channel to each of those. If that fails, warns that the server
+ * `consequence`, and continues. */
 bool shard_visit_replicas(struct source *source, struct shard *shard,
                           bool (*visit)(struct channel *server), const char *consequence);
 
@@ -102,8 +119,11 @@ bool source_copy_users(struct source *source, bool deletes);
 /* users.c: prints the users that differ, and counts those that a cut-over would not correct. */
 bool source_compare_users(struct source *source, uint64_t *ret_different_count);
 
-/* users.c: warns if the source requires a login, and the cluster does not. */
-bool source_compare_logins(struct source *source);
+/* users.c: copies and deletes users, and stores the baseline for a rollback (user_records.h). */
+bool source_cut_over_users(struct source *source);
+
+/* users.c: only warns of logins that would stop working, or that would open the cluster. */
+bool source_check_users(struct source *source);
 
 /* settings.c: both warn of the source's settings that the cluster lacks. The second one copies
  * those for which the cluster has no value of its own. */
@@ -115,11 +135,5 @@ void source_disconnect_subscribers(struct source *source);
 
 /* functions.c: prints the libraries that differ. */
 bool source_compare_functions(struct source *source, uint64_t *ret_different_count);
-
-/* Whether this kind of source cannot become a replica of the cluster at the cut-over. */
-bool source_is_one_way(const struct source *source, bool uses_scan);
-
-/* Returns false, with a warning, if the source is too old to be a reliable replica of kvapp. */
-bool source_check_rollback_version(const struct source *source);
 
 #endif

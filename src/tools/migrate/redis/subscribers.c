@@ -9,21 +9,9 @@
 
 enum { SHOWN_MAX = 5 };
 
-/* Returns a field of a line of CLIENT LIST. */
-static struct slice field_of(struct slice line, const char *name)
-{
-    while (line.size > 0) {
-        struct slice value = text_split(&line, ' ');
-        if (slice_is_word(text_split(&value, '='), name)) {
-            return value;
-        }
-    }
-    return line;
-}
-
 static bool is_application(struct slice line)
 {
-    const struct slice name = field_of(line, "name");
+    const struct slice name = client_field(line, "name");
     return !slice_has_prefix(name, slice_of_string("sentinel-")) &&
            !slice_is_word(name, MIRROR_CLIENT_NAME);
 }
@@ -45,7 +33,7 @@ static bool disconnect(struct channel *server)
     while (reply.text.size > 0) {
         const struct slice line = text_split(&reply.text, '\n');
         if (is_application(line) && count++ < SHOWN_MAX) {
-            buf_print(&shown, "%s%.*s", count > 1 ? ", " : "", SHOWN(field_of(line, "addr")));
+            buf_print(&shown, "%s%.*s", count > 1 ? ", " : "", SHOWN(client_field(line, "addr")));
         }
     }
     if (count > 0) {

@@ -7,8 +7,13 @@
 
 #include "tools/migrate/redis/source.h"
 
-/* Returns false, after printing a warning, if the source cannot log in to this server of the
- * cluster. Returns true if that cannot be determined, as when the source forbids CONFIG GET. */
-bool source_can_log_in(struct source *source, const char *server);
+enum trial_result {
+    TRIAL_PASSED,
+    TRIAL_DOUBTFUL, /* A setting looks wrong, or cannot be read. */
+    TRIAL_FAILED,   /* The login was refused. */
+};
+
+/* Prints a warning unless the source can log in to this server of the cluster, and replicate. */
+enum trial_result source_try_login(struct source *source, const char *server);
 
 #endif

@@ -1,0 +1,20 @@
+/*
+ * Copies the cluster's users to the source during a rollback, as rollback_plan.h decides. All
+ * differences that will remain are printed before the first change. The baseline is updated last,
+ * so a rerun completes whatever an interrupted rollback has left undone.
+ */
+#ifndef TOOLS_MIGRATE_REDIS_ROLLBACK_USERS_H
+#define TOOLS_MIGRATE_REDIS_ROLLBACK_USERS_H
+
+#include "tools/migrate/redis/source.h"
+
+enum rollback_users_mode {
+    USERS_ALL_OR_NONE, /* Fails without a change if a user cannot be copied. */
+    USERS_BEST_EFFORT,
+    USERS_REPORT_ONLY, /* The source accepts writes already, so its users may be the newer ones. */
+};
+
+/* Prints why it fails. */
+bool rollback_users(struct source *source, enum rollback_users_mode mode);
+
+#endif
