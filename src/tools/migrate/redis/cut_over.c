@@ -294,8 +294,8 @@ static bool conclude_failover(struct hand_over *hand_over, struct feed *stand_in
     if (source->link_count > 0) {
         (void)migrate_fail(
             "FAILOVER did not succeed; the source's log says why. The source must be able to "
-            "connect to %s: check its masteruser, masterauth and tls-replication, or add "
-            "--one-way.",
+            "connect to %s: check its masteruser, masterauth, tls-replication and TLS files, or "
+            "add --one-way.",
             stand_in->stands_in_for);
         return hand_over_abandon(hand_over);
     }
