@@ -1,6 +1,7 @@
 """
-Runs the manual's emergency procedures, as they are written, on a cluster with TLS and users. Only
-the port numbers are replaced. Also: what an operator sees without credentials, and CLIENT KILL.
+Runs the manual's emergency procedures, as they are written, on a cluster of `kvapp init`. Only the
+addresses are replaced. Also: what an operator sees without credentials, and CLIENT KILL. The
+procedures that copy files between hosts are in test_init_hosts.py.
 """
 
 import base64
@@ -24,11 +25,11 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 import resp
 from cluster import (CLIENT_OFFSET, ELECTIONS, HTTP_OFFSET, REPORTS, SMALL_SEGMENTS, Environment,
                      Server, die_with_parent, environment_of)
+from manual import commands_of
 from tap import case, expect, expect_equal, release_of, run, wait_until
 
-DOCS = Path(__file__).resolve().parents[2] / "docs"
 HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
-PASSWORD = "the administrator's password"
+CA = ".config/kvapp/certs/ca.pem"
 LEAKED = "leaked-password"
 WAIT_S = 40
 
@@ -40,39 +41,34 @@ class Site:
         self.env, self.port, self.options = env, env.ports.take(), list(options)
         os.mkdir("bin")
         os.symlink(env.binary, "bin/kvapp")
-        self.variables = {"PATH": os.path.abspath("bin") + ":" + os.environ["PATH"]}
+        self.variables = {"PATH": os.path.abspath("bin") + ":" + os.environ["PATH"],
+                          "HOME": env.folder, "XDG_CONFIG_HOME": ""}
         self.servers: dict[int, Server] = {}
         self.etcd_port = env.ports.take()
-        cluster, login, status = self.procedure("TROUBLESHOOTING.md", "Emergencies")
-        self.paste(cluster)
-        self.paste("kvapp cert --cluster $KVAPP_CLUSTER")
-        self.tls = ssl.create_default_context(cafile="certs/ca.pem")
-        for number, host in enumerate(HOSTS, 1):
-            self.launch(f"kvapp server --node-id {number} --data-dir data{number} "
-                        f"--tls-ca certs/ca.pem --tls-cert certs/server-{host}.pem "
-                        f"--tls-key certs/server-{host}-key.pem --etcd-port {self.etcd_port}")
+        addresses = " ".join(f"{host}:{self.port}" for host in HOSTS)
+        output = self.paste(f"kvapp init {addresses} --etcd-port {self.etcd_port}")
+        self.tls = ssl.create_default_context(cafile=CA)
+        admin = Path(".config/kvapp/admin.conf").read_text(encoding="ascii")
+        self.password = re.findall(r"password = (\w+)", admin)[0]
+        for number, command in enumerate(re.findall(r"(?m)^    (kvapp server .*)", output), 1):
+            self.launch(number, command)
         for server in self.servers.values():
             self.wait_ready(server)
-        Path("admin.password").write_text(PASSWORD + "\n", encoding="utf-8")
-        setuser = "kvapp client --tls-ca certs/ca.pem --timeout 30s acl setuser "
-        self.paste(setuser + f"admin on {shlex.quote('>' + PASSWORD)} '~*' '&*' +@all")
-        self.paste(setuser + f"app on '>{LEAKED}' '~*' '&*' +@all")
-        self.paste(setuser + "default off")
-        self.paste(login)
+        self.paste(f"kvapp client --timeout 30s acl setuser app on '>{LEAKED}' '~*' '&*' +@all")
+        status, = self.procedure("TROUBLESHOOTING.md", "Emergencies")
         self.poll(status, 0, lambda output: output.count(" yes ") == 3)
         self.variables["KVAPP_TIMEOUT"] = "30s"  # for a busy machine
 
     def procedure(self, page: str, heading: str) -> list[str]:
-        """The commands in a section of the manual."""
-        section = (DOCS / page).read_text(encoding="utf-8").split(f"\n## {heading}\n")[1]
-        section = re.sub(r"\\\n *", "", section.split("\n## ")[0])
-        section = re.sub(r":([89])080\b", lambda found: ":%d" % (
-            self.port + (CLIENT_OFFSET if found[1] == "9" else 0)), section)
-        return re.findall(r"^ {4,}\$ (.*)", section, re.MULTILINE)
+        """The commands in a section of the manual, for the servers on loopback."""
+        def address(found: re.Match[str]) -> str:
+            offset = CLIENT_OFFSET if found[2] == "9" else 0
+            return f"{HOSTS[int(found[1]) - 1]}:{self.port + offset}"
+        return [re.sub(r"db(\d):([89])080\b", address, command)
+                for command in commands_of(page, heading)]
 
-    def launch(self, command: str) -> Server:
+    def launch(self, number: int, command: str) -> None:
         words = shlex.split(command)[2:]
-        number = int(words[words.index("--node-id") + 1])
         server = Server(self.env.binary, number, self.port, self.env.folder,
                         words + ["--io", self.env.io] + self.env.threads + ELECTIONS +
                         SMALL_SEGMENTS + self.options)
@@ -80,7 +76,6 @@ class Site:
         server.start(environment=self.variables)
         self.env.servers.append(server)
         self.servers[number] = server
-        return server
 
     @staticmethod
     def wait_ready(server: Server) -> None:
@@ -95,12 +90,6 @@ class Site:
         return done.returncode, done.stdout
 
     def paste(self, command: str, status: int = 0) -> str:
-        if command.startswith("export "):
-            self.variables.update(word.split("=", 1) for word in shlex.split(command)[1:])
-            return ""
-        if command.startswith("kvapp server "):
-            self.wait_ready(self.launch(command))
-            return ""
         found, output = self.attempt(command)
         expect(found == status, f"exit status {found}", command, output)
         return output
@@ -112,13 +101,9 @@ class Site:
             return found == status and is_right(output)
         wait_until(succeeds, WAIT_S, "the expected output of " + command)
 
-    def voters(self) -> list[int]:
-        members = json.loads(self.paste("kvapp client --json member list"))["members"]
-        return sorted(member["id"] for member in members if member["voter"])
-
-    def redis(self, host: str, user: str = "admin", password: str = PASSWORD) -> resp.Connection:
+    def redis(self, host: str, user: str = "admin", password: str = "") -> resp.Connection:
         connection = resp.Connection(f"{host}:{self.port + CLIENT_OFFSET}", WAIT_S, tls=self.tls)
-        expect_equal(connection.ask("AUTH", user, password), b"OK", "the login")
+        expect_equal(connection.ask("AUTH", user, password or self.password), b"OK", "the login")
         return connection
 
     def https(self, host: str, port: int) -> http.client.HTTPSConnection:
@@ -181,7 +166,7 @@ def a_leaked_password_locks_out_every_protocol(env: Environment) -> None:
         gateway = stack.enter_context(contextlib.closing(site.https(HOSTS[1], site.etcd_port)))
         token = log_in(gateway, "app", LEAKED)
         expect("header" in post(gateway, "kv/put", etcd_put(b"before"), token), "the token works")
-        log_in(gateway, "admin", PASSWORD)  # A later user does not hide the earlier one.
+        log_in(gateway, "admin", site.password)  # A later user does not hide the earlier one.
         web = stack.enter_context(contextlib.closing(site.https(HOSTS[2], site.port + HTTP_OFFSET)))
         basic = "Basic " + base64.b64encode(f"app:{LEAKED}".encode()).decode()
         web.request("GET", "/metrics", headers={"Authorization": basic})
@@ -191,7 +176,7 @@ def a_leaked_password_locks_out_every_protocol(env: Environment) -> None:
             site.background("kvapp client --user app --password-file leaked"))
         stack.enter_context(site.background(
             f"etcdctl --endpoints https://{HOSTS[0]}:{site.port + CLIENT_OFFSET} "
-            f"--cacert certs/ca.pem --dial-timeout 30s --user app:{LEAKED} watch k"))
+            f"--cacert {CA} --dial-timeout 30s --user app:{LEAKED} watch k"))
         bystander = stack.enter_context(site.redis(HOSTS[0]))
         print("put order before", file=shell.stdin, flush=True)
         wait_until(lambda: bystander.ask("GET", "order") == b"before", WAIT_S, "the shell writes")
@@ -203,8 +188,7 @@ def a_leaked_password_locks_out_every_protocol(env: Environment) -> None:
                    WAIT_S, "CLIENT LIST shows every protocol")
         expect_equal(len({tuple(one) for one in of_app()}), 1, "different sets of fields")
 
-        for command in site.procedure("SECURITY.md", "A leaked password"):
-            site.paste(command)
+        outputs = list(map(site.paste, site.procedure("SECURITY.md", "A leaked password")))
 
         expect_equal(of_app(), [], "connections of the user")
         expect(all(map(is_closed, sockets + [gateway.sock, web.sock])), "connections are closed")
@@ -212,35 +196,8 @@ def a_leaked_password_locks_out_every_protocol(env: Environment) -> None:
         expect_equal(bystander.ask("GET", "order"), b"before", "the key")
         gateway.close()
         expect("invalid auth token" in str(post(gateway, "kv/put", etcd_put(b"x"), token)), "token")
-        site.paste("kvapp client --user app --password-file app.password put order new")
-
-
-@case(timeout=120)
-def a_dead_server_is_replaced(env: Environment) -> None:
-    with site_of(env) as site:
-        site.paste("kvapp client put planet earth")
-        site.servers[2].kill()
-        cert, begin, start, finish = site.procedure("MEMBERSHIP.md", "Replacing a dead server")
-        site.paste(cert)
-        suggested = ""
-
-        def has_begun() -> bool:
-            nonlocal suggested
-            status, suggested = site.attempt("KVAPP_TIMEOUT=1s " + begin)
-            return status == 3 and "kvapp server" in suggested
-
-        wait_until(has_begun, WAIT_S, "the first step")
-        site.paste(start)
-        expect("OK, 3 voters (1, 3, 6), of" in site.paste(finish), "the manual's output")
-        expect_equal(site.voters(), [1, 3, 6], "voters")
-        site.servers[1].kill()
-        expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
-
-        # The commands that `member add` prints work like those of the manual.
-        suggested = site.paste(f"kvapp client member add 7=127.0.0.17:{site.port}")
-        for command in re.findall(r"^    (kvapp .*)", suggested, re.MULTILINE):
-            site.paste(command)
-        wait_until(lambda: 7 in site.voters(), WAIT_S, "the new server votes")
+        password = re.findall(r"rediss://app:(\w+)@", outputs[0])[0]
+        site.paste(f"KVAPP_PASSWORD={password} kvapp client --user app put order new")
 
 
 @case(timeout=120)
@@ -250,7 +207,7 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
             site.redis(HOSTS[0]) as admin, \
             contextlib.closing(site.https(HOSTS[0], site.etcd_port)) as gateway:
         value = b"v" * 100_000
-        token = log_in(gateway, "admin", PASSWORD)
+        token = log_in(gateway, "admin", site.password)
         for _ in range(80):
             expect("header" in post(gateway, "kv/put", etcd_put(value), token), "a put")
         for _ in range(22):
@@ -292,52 +249,18 @@ def a_full_cluster_accepts_writes_again(env: Environment) -> None:
 
 
 @case(timeout=120)
-def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
-    with site_of(env) as site:
-        with site.redis(HOSTS[0]) as admin:
-            admin.ask("SET", "planet", "earth")
-            expect_equal(admin.ask("GET", "planet"), b"earth", "the key on the survivor")
-        site.servers[2].kill()
-        site.servers[3].kill()
-        expect_equal(site.servers[1].terminate(), 0, "exit status")
-        preview, recover, export, start, health = site.procedure(
-            "RECOVERY.md", "Permanent loss of quorum")
-        site.paste("mkdir copies; cp -a data1 copies")
-        expect("    kvapp recover --yes copies/data1\n" in site.paste(preview), "the advice")
-        expect(f"--cluster 1={HOSTS[0]}:{site.port}" in site.paste(recover), "how to start")
-        site.paste(export)
-        site.paste(start)
-        site.poll(health, 0, lambda output: output.startswith("OK"))
-        for command in site.procedure("MEMBERSHIP.md", "Adding a server"):
-            site.paste(command)
-        wait_until(lambda: site.voters() == [1, 4], WAIT_S, "the new server votes")
-        with site.redis("127.0.0.14", "app", LEAKED) as app:
-            expect_equal(app.ask("GET", "planet"), b"earth", "the key")
-            expect_equal(app.ask("SET", "planet", "mars"), b"OK", "a write")
-
-
-@case(timeout=120)
-def an_administrator_is_restored(env: Environment) -> None:
-    with site_of(env) as site:
-        site.paste("kvapp client put planet earth")
-        site.paste("kvapp client acl deluser app admin")
-        site.paste("kvapp client get planet", 3)
-        reset, users = site.procedure("RECOVERY.md", "No administrator can log in")
-        site.paste(reset)
-        expect("user admin on" in site.paste(users), "the administrator")
-        expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
-
-
-@case(timeout=120)
 def status_tells_a_denied_login_from_a_dead_server(env: Environment) -> None:
     with site_of(env) as site:
         site.paste("kvapp client acl setuser reader on '>pw' '~*' +get")
-        site.poll("env -u KVAPP_PASSWORD_FILE KVAPP_PASSWORD=pw kvapp client --user reader status",
+        site.poll("KVAPP_PASSWORD=pw kvapp client --user reader status",
                   0, lambda output: output.count(" yes ") == 3 and "+info" in output)
-        anonymous = "env -u KVAPP_PASSWORD_FILE -u KVAPP_USER "
+        members = ",".join(f"{host}:{site.port}" for host in HOSTS)
+        without_file = f"KVAPP_CONFIG=/dev/null KVAPP_CLUSTER={members} "
+        anonymous = without_file + f"KVAPP_TLS_CA={CA} "
+        login = f"KVAPP_USER=admin KVAPP_PASSWORD={site.password} "
         for prefix, remedy in ((anonymous, "--password-file"),
                                (anonymous + "KVAPP_PASSWORD=wrong ", "--password-file"),
-                               ("env -u KVAPP_TLS_CA ", "--tls-ca")):
+                               (without_file + login, "--tls-ca")):
             for command in ("status", "health", "member list"):
                 site.poll(f"{prefix}kvapp client {command}", 3, lambda output, remedy=remedy:
                           remedy in output and "reach" not in output.lower())
@@ -346,7 +269,7 @@ def status_tells_a_denied_login_from_a_dead_server(env: Environment) -> None:
 
         site.paste("kvapp client config set --node-id 3 tls-clients required")
         site.servers[2].kill()
-        site.poll("kvapp client status", 0, lambda output: re.findall(
+        site.poll(anonymous + login + "kvapp client status", 0, lambda output: re.findall(
             r"^ *\d +\S+ +(\w+)", output, re.MULTILINE) == ["yes", "no", "denied"])
 
 

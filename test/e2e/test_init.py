@@ -318,14 +318,23 @@ def the_suggested_command_has_the_protections_of_the_members(env: Environment) -
     terminal.start(1, "--bind", address, *pair(f"server-{HOST}"), "--tls-clients", "required",
                    "--audit", "-", "--hold-feature-level", "--etcd-port", str(env.ports.take()))
     client = ["client", "--cluster", address, *pair("client-default")]
-    output = terminal.run(*client, "member", "add", "2=" + terminal.address())
+    second = terminal.address()
+    output = terminal.run(*client, "member", "add", "2=" + second)
     command = re.findall(r"^    kvapp server (.*)", output, re.MULTILINE)[0]
     for words in ("--tls-clients required", "--audit -", "--hold-feature-level --"):
         expect(words in command, "an option", words, output)
     expect("    tls-clients = required\n" in output, "the lines for a service", output)
     expect("etcd-port" in output and "etcd-port" not in command, "a port in use is named", output)
     terminal.start(2, *shlex.split(command))
-    wait_until(lambda: terminal.run(*client, "member", "list").count(" yes ") == 2, WAIT_S, "joins")
+    wait_until(lambda: re.search(r" voter +yes ", terminal.run(*client, "member", "list")), WAIT_S,
+               "the new server votes")
+    replace = ["member", "replace", "1", "3=" + terminal.address()]
+    output = terminal.run(*client, "--timeout", "5s", *replace, status=3)
+    terminal.start(3, *shlex.split(re.findall(r"(?m)^    kvapp server (.*)", output)[0]))
+    expect("--tls-clients required" in output, "the replacement's command", output)
+    expect("voters (2, 3)" in terminal.run(*client, *replace), "the second run finishes")
+    terminal.servers[1].wait(WAIT_S)
+    client[2] = second
     expect("ID=HOST:PORT" in terminal.run(*client, "member", "add", "db3", status=2), "needs an id")
 
 

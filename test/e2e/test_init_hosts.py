@@ -277,6 +277,49 @@ def new_members_refuse_strangers_like_the_first_ones(env: Environment) -> None:
         expect_equal(site.paste("kvapp client get planet"), "earth\n", "a read without db1 to db3")
 
 
+@case(timeout=120)
+def an_administrator_is_restored(env: Environment) -> None:
+    with site_of(env) as site:
+        site.paste("kvapp client put planet earth")
+        expect("no administrator" in site.paste("kvapp client acl deluser admin"), "a warning")
+        expect_equal(site.attempt("kvapp client get planet")[0], 3, "the exit status")
+        reset, users = commands_of("RECOVERY.md", "No administrator can log in")
+        password = site.paste(reset + " 2> /dev/null", site.root / "db2").strip()
+        site.paste(f"sed -i 's|^password = .*|password = {password}|' ~/.config/kvapp/admin.conf")
+        expect("user app on" in site.paste(users), "the other users")
+        expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
+
+
+@case(timeout=120)
+def a_cluster_is_recovered_from_one_survivor(env: Environment) -> None:
+    with site_of(env, PROTECTIONS) as site:
+        with resp.Connection("db1:9080", WAIT_S, tls=site.tls("app")) as connection:
+            connection.ask("SET", "planet", "earth")
+            expect_equal(connection.ask("GET", "planet"), b"earth", "the key on the survivor")
+        before = refusals(site, "db1")
+        site.servers["db2"].kill()
+        site.servers["db3"].kill()
+        expect_equal(site.servers["db1"].terminate(WAIT_S), 0, "exit status")
+        preview, recover, edit, start, health = commands_of("RECOVERY.md",
+                                                            "Permanent loss of quorum")
+        site.paste("mkdir copies; cp -a ../db1/data copies")
+        expect("    kvapp recover --yes copies/data\n" in site.paste(preview), "the advice")
+        expect("--cluster 1=db1:8080" in site.paste(recover, site.root / "db1"), "how to start")
+        site.paste(edit, site.root / "db1")
+        site.start("db1", start)
+        wait_until(lambda: site.attempt(health) == (0, "OK, the cluster serves reads and writes\n"),
+                   WAIT_S, "health")
+        output = site.paste("kvapp client member add db2")
+        for command in re.findall(r"(?m)^    (scp .*|kvapp server .*)", output):
+            site.paste("rm -rf data", site.root / "db2")
+            site.paste(command)
+        site.wait_for_voters([1, 4])
+        expect_equal(refusals(site, "db2"), before, "the refusals of the new server")
+        with resp.Connection("db2:9080", WAIT_S, tls=site.tls("app")) as connection:
+            expect_equal(connection.ask("GET", "planet"), b"earth", "the key")
+            expect_equal(connection.ask("SET", "planet", "mars"), b"OK", "a write")
+
+
 class Load:
     """Writes at every host, through one lasting connection and through new ones."""
 
