@@ -401,8 +401,8 @@ def the_ca_is_rotated_under_load(env: Environment) -> None:
                 site.paste("kvapp cert --dir certs --user app", site.directory)
             site.copy_files(site.paste("kvapp cert --renew"))
             load.tls = site.tls("app")
-            for server in site.servers.values():
-                reload = f"kvapp config reload {server.process.pid}"
+            for host, server in site.servers.items():
+                reload = f"ip netns exec {host} kvapp config reload {server.process.pid}"
                 wait_until(lambda reload=reload: site.attempt(reload)[0] == 0, WAIT_S, reload)
             wait_for_new_certificates(site)
         load.finish()
