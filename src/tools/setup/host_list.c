@@ -85,14 +85,6 @@ void host_list_write(const struct address_list *members, struct buf *out)
     buf_put_u8(out, 0);
 }
 
-bool host_is_loopback(const char *address)
-{
-    char host[ADDRESS_SIZE_MAX];
-    address_host(address, host);
-    return certificate_name_is_local(host) ||
-           (strncmp(host, "127.", 4) == 0 && host[strspn(host, "0123456789.")] == '\0');
-}
-
 bool host_is_same(const char *address, const char *other)
 {
     char hosts[2][ADDRESS_SIZE_MAX];

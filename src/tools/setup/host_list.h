@@ -15,9 +15,6 @@ void host_list_of_peers(const struct kvapp_peers *peers, struct address_list *re
 /* Appends the members as --cluster takes them, with their ids, and a zero byte. */
 void host_list_write(const struct address_list *members, struct buf *out);
 
-/* Whether the host of the address is this machine's loopback interface. */
-bool host_is_loopback(const char *address);
-
 /* Whether two addresses have the same host. */
 bool host_is_same(const char *address, const char *other);
 

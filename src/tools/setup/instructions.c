@@ -1,6 +1,7 @@
 #include "tools/setup/instructions.h"
 
 #include "base/version.h"
+#include "io/address.h"
 #include "tools/common/shell_quote.h"
 #include "tools/setup/host_list.h"
 
@@ -26,7 +27,7 @@ static size_t count_remote(const struct address_list *servers)
 {
     size_t count = 0;
     for (size_t i = 0; i < servers->count; i++) {
-        count += !host_is_loopback(servers->at[i].address);
+        count += !address_is_loopback(servers->at[i].address);
     }
     return count;
 }
@@ -49,7 +50,7 @@ static void print_copies(const struct instructions *instructions)
         const char *address = servers->at[i].address;
         char path[CLUSTER_FILE_SIZE];
         char target[ADDRESS_SIZE_MAX + 16];
-        if (host_is_loopback(address)) {
+        if (address_is_loopback(address)) {
             continue;
         }
         (void)cluster_directory_server_path(instructions->directory, servers->at[i].id, path);
@@ -73,7 +74,7 @@ static void print_start_of_each(const struct instructions *instructions)
         (void)cluster_directory_server_path(instructions->directory, servers->at[i].id, path);
         (void)fputs("    kvapp server --config", instructions->out);
         shell_quote_print(instructions->out,
-                          host_is_loopback(servers->at[i].address) ? path : strrchr(path, '/') + 1);
+                          address_is_loopback(servers->at[i].address) ? path : strrchr(path, '/') + 1);
         if (!instructions->have_data_dir) {
             (void)fprintf(instructions->out, " --data-dir data%" PRIu64, servers->at[i].id);
         }

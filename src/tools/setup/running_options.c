@@ -2,7 +2,9 @@
 
 #include "base/escape.h"
 #include "config/config_file.h"
+#include "io/address.h"
 #include "kvapp/node.h"
+#include "node/protections/protections.h"
 #include "tools/setup/host_list.h"
 
 #include <inttypes.h>
@@ -102,18 +104,21 @@ static bool is_same(const char *a, const char *b)
 /* Returns how well a value protects the data. All values of other options rank 0. */
 static int strictness(enum option_id id, const char *value)
 {
-    static const char *const weakest_first[OPTION_COUNT] = {
-        [OPTION_TLS] = "off|allow|require",
-        [OPTION_TLS_CLIENTS] = "ignored|optional|required",
-        [OPTION_ENABLE_DEBUG_COMMAND] = "yes|local|no",
-        [OPTION_HTTP_BROWSE] = "anywhere|auto|off",
-    };
-    if (weakest_first[id] == NULL) {
-        return value != NULL &&
-               (id == OPTION_AUDIT || id == OPTION_AUDIT_KEYS || id == OPTION_INITIAL_ADMIN);
+    const struct option *option = &option_table[id];
+    if (id == OPTION_AUDIT || id == OPTION_AUDIT_KEYS || id == OPTION_INITIAL_ADMIN) {
+        return value != NULL;
     }
-    const char *choice = value != NULL ? value : option_table[id].initial;
-    return choice == NULL ? 0 : option_choice_index(weakest_first[id], slice_of_string(choice));
+    const char *choice = value != NULL ? value : option->initial;
+    for (size_t i = 0; i < PROTECTION_COUNT; i++) {
+        const struct protection *protection = &protection_table[i];
+        for (int place = 0; place < PROTECTION_CHOICES_MAX && choice != NULL; place++) {
+            if (is_same(protection->option, option->name) &&
+                is_same(protection->by_strictness[place], choice)) {
+                return PROTECTION_CHOICES_MAX - place;
+            }
+        }
+    }
+    return 0;
 }
 
 /* Returns the value for the new member, or NULL for the default. Sets whether members differ. */
@@ -165,7 +170,7 @@ static bool collides(const struct survey *survey, enum option_id id, const char 
         const char *member = survey->peers[i]->address;
         const char *value = survey->options[i].at[id];
         if (value != NULL && strcmp(value, "0") != 0 && strcmp(member, address) != 0 &&
-            (host_is_same(member, address) || (!is_port && host_is_loopback(address)))) {
+            (host_is_same(member, address) || (!is_port && address_is_loopback(address)))) {
             return true;
         }
     }

@@ -16,6 +16,7 @@ struct login {
     struct address_list servers; /* their client ports; the first one is connected */
     bool has_tls;
     bool needs_certificate;
+    bool takes_certificates; /* A certificate logs a user in without a password. */
     bool lacks_etcd;                       /* The user has no permission for the etcd API. */
     char authority[CERTIFICATE_PATH_SIZE]; /* "": the system's CAs */
     struct certificate_pair certificate;   /* The paths are empty without one. */
@@ -48,6 +49,7 @@ static int find_servers(struct cli *cli, struct login *login)
             struct option_set options = {0};
             (void)running_options_read(cli->client, peers.at[i].address, &options);
             const char *rule = options.at[OPTION_TLS_CLIENTS];
+            login->takes_certificates = rule != NULL;
             login->needs_certificate = rule != NULL && strcmp(rule, "required") == 0;
             option_set_done(&options);
         }
@@ -237,9 +239,12 @@ static enum exit_status add_user(struct cli *cli, const struct cli_call *call, s
     const struct slice usual[] = {slice_of_string("~*"),    slice_of_string("&*"),
                                   slice_of_string("+@all"), slice_of_string("-@admin"),
                                   slice_of_string("+role"), slice_of_string("+kv.etcd")};
-    const enum exit_status exit_status =
-        call->count > 2 ? set_user(cli, login, "on", call->arguments + 2, call->count - 2)
-                        : set_user(cli, login, "on", usual, sizeof usual / sizeof usual[0]);
+    enum exit_status exit_status = find_certificates(cli, login);
+    if (exit_status == EXIT_DONE) {
+        exit_status = call->count > 2
+                          ? set_user(cli, login, "on", call->arguments + 2, call->count - 2)
+                          : set_user(cli, login, "on", usual, sizeof usual / sizeof usual[0]);
+    }
     if (exit_status == EXIT_DONE) {
         print_login(cli, login, "Created the user");
     }
@@ -272,23 +277,33 @@ static enum exit_status replace_own_password(struct cli *cli, const struct login
     return exit_status;
 }
 
-static enum exit_status replace_password(struct cli *cli, struct login *login)
+static enum exit_status replace_other_password(struct cli *cli, struct login *login)
 {
-    const enum exit_status exit_status = set_user(cli, login, "resetpass", NULL, 0);
+    enum exit_status exit_status = find_certificates(cli, login);
+    if (exit_status == EXIT_DONE) {
+        exit_status = set_user(cli, login, "resetpass", NULL, 0);
+    }
     if (exit_status == EXIT_DONE) {
         print_login(cli, login, "Replaced the password of");
     }
     return exit_status;
 }
 
-/* Returns the client's file if it stores the password of this user, or NULL. */
-static const char *find_own_file(const struct cli *cli, struct slice user)
+static enum exit_status replace_password(struct cli *cli, struct login *login)
 {
     const struct config_file *file = cli->connection->given->file;
-    return cli_config_path(cli) != NULL && file->password.line != 0 &&
-                   slice_equal(file->settings[OPTION_USER].text, user)
-               ? file->path
-               : NULL;
+    const bool is_own = cli_config_path(cli) != NULL && file->password.line != 0 &&
+                        slice_equal(file->settings[OPTION_USER].text, slice_of_string(login->user));
+    const enum exit_status exit_status =
+        is_own ? replace_own_password(cli, login, file->path) : replace_other_password(cli, login);
+    if (exit_status == EXIT_DONE && login->takes_certificates) {
+        (void)fflush(cli->output.out);
+        (void)fprintf(stderr,
+                      "Note: a client certificate of %s still logs in without the password. If it "
+                      "has leaked too, rotate the CA\n",
+                      login->user);
+    }
+    return exit_status;
 }
 
 enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call)
@@ -319,13 +334,9 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
         return exit_status;
     }
     cluster_password_new(login.password);
-    if (!adds && find_own_file(cli, name) != NULL) {
-        return replace_own_password(cli, &login, find_own_file(cli, name));
-    }
     const int status = find_servers(cli, &login);
-    exit_status = status != 0 ? cli_show_error(cli, status) : find_certificates(cli, &login);
-    if (exit_status != EXIT_DONE) {
-        return exit_status;
+    if (status != 0) {
+        return cli_show_error(cli, status);
     }
     return adds ? add_user(cli, call, &login) : replace_password(cli, &login);
 }
