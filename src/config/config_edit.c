@@ -1,6 +1,7 @@
 /* Changes values in the text of a configuration file, and nothing else. */
 #include "config/config_file.h"
 #include "config/config_text.h"
+#include "config/lookalike.h"
 
 #include "base/assert.h"
 
@@ -114,6 +115,19 @@ void config_edit_blocks(struct slice text, struct slice blocks, struct buf *out)
             blocks.size = 0;
         } else {
             buf_append(out, line.whole.data, (size_t)(reader.rest.data - line.whole.data));
+        }
+    }
+}
+
+void config_copy_blocks(struct slice text, struct buf *out)
+{
+    struct config_text reader = config_text_of(text);
+    struct config_line line;
+    while (config_text_next(&reader, &line)) {
+        const struct slice trimmed = lookalike_trim(line.whole);
+        if (line.is_of_block && trimmed.size > 0) {
+            buf_append_slice(out, trimmed);
+            buf_put_u8(out, '\n');
         }
     }
 }

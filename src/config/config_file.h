@@ -94,6 +94,9 @@ void config_edit(struct slice text, const struct config_change *changes, size_t 
  * PEM blocks. */
 void config_edit_blocks(struct slice text, struct slice blocks, struct buf *out);
 
+/* Appends the PEM blocks of a configuration file, without indentation or empty lines. */
+void config_copy_blocks(struct slice text, struct buf *out);
+
 /* Whether a file can store the value. It has no escape sequences for line breaks and quotes. */
 bool config_edit_can_write(struct slice value);
 

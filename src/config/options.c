@@ -39,6 +39,12 @@ int parser_set(const struct parser *parser, const struct option *option, const c
                struct slice text, enum option_source source)
 {
     struct option_value value = {.source = source};
+    if ((parser->owners & ~option->owners & OWNER_INIT) != 0 && option->type == OPTION_PATH) {
+        /* The path is on another machine, so the server expands ~ itself. */
+        value.text = text;
+        parser->options->values[option - option_table] = value;
+        return option_check(option, name, text, &value.number, parser->error, parser->error_size);
+    }
     int err = option_read(option, name, text, &parser->options->texts, &value, parser->error,
                           parser->error_size);
     if (err == 0) {

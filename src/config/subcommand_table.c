@@ -105,8 +105,8 @@ const struct subcommand subcommand_table[] = {
             "ca.pem is the CA certificate, which all servers and clients trust. Each certificate\n"
             "is in NAME.pem, with its key in NAME-key.pem. Run cert again with the same directory\n"
             "to add servers and clients. Every run renews all certificates in the directory that\n"
-            "expire within 60 days, and --renew does nothing else. A renewed certificate keeps\n"
-            "its key, and running servers reload it automatically.\n"
+            "expire within 60 days. For a cluster of `kvapp init`, use --renew. A renewed\n"
+            "certificate keeps its key, and running servers reload it automatically.\n"
             "\n"
             "Exit status: 0 success; 1 a file cannot be read or written, or does not match the\n"
             "other files; 2 usage error.\n",

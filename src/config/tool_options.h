@@ -141,6 +141,10 @@ OPTION(RENEW, "renew", OPTION_FLAG, NULL, OWNER_CERT,
     .help = "Renew all certificates that expire within 60 days, update the files of `kvapp init`, "
             "and list what remains to be done.")
 
+OPTION(INSTALL, "install", OPTION_PATH, "FILE", OWNER_CERT,
+    .help = "On a server, replace the certificates in this configuration file with those of the "
+            "renewed file on standard input. Its options stay as they are.")
+
 OPTION(USER, "user", OPTION_TEXT, "NAME", OWNERS_CONNECTED | OWNER_CERT,
     .environment = "KVAPP_USER", .gathered = OWNER_CERT,
     .help = "Log in as this user. The password comes from $KVAPP_PASSWORD or --password-file. If "

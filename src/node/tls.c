@@ -92,7 +92,7 @@ static bool explain_end(const struct node_tls *own, char *text, size_t size)
                    own->certificate, left_s / unit->seconds, unit->name,
                    is_authority ? "create a new CA, configure all servers and clients to trust "
                                   "both, and then replace the certificates"
-                                : "replace the file before then");
+                                : "renew it before then, with `kvapp cert --renew` or your own CA");
     return true;
 }
 

@@ -68,8 +68,9 @@ static void wait_for_address(struct kvapp_node *node, const struct wanted_port *
     (void)address_split(port->address, host, number);
     const bool takes_port = strcmp(port->host_option, "--listen") == 0;
     TRACE(&node->trace, TRACE_WARN,
-          "%s the %s address %s yet: waiting for it; to start without it, use %s %s%s%s", why,
-          port->name, port->address, port->host_option,
+          "%s the %s address %s yet: waiting for it; check that this is the right machine, or to "
+          "start without it, use %s %s%s%s",
+          why, port->name, port->address, port->host_option,
           port->address[0] == '[' ? "[::]" : "0.0.0.0", takes_port ? ":" : "",
           takes_port ? number : "");
     io_timer_set(node->io, &node->server->listen_again, io_now_us(node->io) + LATE_PAUSE_US);

@@ -150,7 +150,7 @@ def a_certificate_that_is_not_valid_is_refused_with_the_reason_and_the_cure(env)
     server.start()
     wait_until(lambda: "serving clients" in server.log().rsplit("stopped;", 1)[-1], 20, "it runs")
     expect_error(env.client(cluster, *trust, "put", "k", "v"), "expired on",
-                 "renew it with `kvapp cert`")
+                 "renew it with `kvapp cert --renew`")
 
 
 @case()

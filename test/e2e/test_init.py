@@ -77,7 +77,8 @@ class Terminal:
 @case()
 def secrets_are_private_and_never_overwritten(env: Environment) -> None:
     terminal = Terminal(env)
-    output = terminal.run("init", "db1,db2", "fd00::3")
+    output = terminal.run("init", "db1,db2", "fd00::3", "--audit", "~/a")
+    expect("audit = ~/a\n" in terminal.text("server-1.conf"), "the server expands ~ itself")
     expect("export" not in output and "'[fd00::3]:kvapp.conf'" in output, "instructions", output)
     password = re.findall(r"^password = (\w{48})$", terminal.text("admin.conf"), re.MULTILINE)[0]
     authority_key = terminal.text("certs/ca-key.pem").splitlines()[1]
@@ -107,6 +108,10 @@ def wrong_arguments_are_refused_before_any_file_is_written(env: Environment) -> 
     terminal = Terminal(env)
     for words, cause in (((), "list the servers"),
                          (("db1", "db1"), "twice"),
+                         (("db1", "DB1"), "share a port"),
+                         (("db1:2000", "db1:3000"), "share a port"),
+                         (("localhost", "db2", "db3"), "loopback"),
+                         (("3",), "not a host name"),
                          (("0.0.0.0",), "wildcard"),
                          (("10.0.0.010",), "leading zeros"),
                          (("db1;reboot",), "not a host name"),
@@ -137,11 +142,17 @@ def tools_use_the_administrators_file_only_for_its_cluster(env: Environment) -> 
     password = json.loads(terminal.run("client", "--json", "user", "add", "app"))["password"]
     expect_equal(terminal.run("client", "--user", "app", "acl", "whoami", KVAPP_PASSWORD=password),
                  "app\n", "another user")
+    expect("KVAPP_PASSWORD in the environment overrides" in
+           terminal.run("client", "get", "planet", KVAPP_PASSWORD="stale", status=3), "a variable")
     moved = Path(env.folder, "moved.conf")
+    shutil.copy(terminal.directory / "admin.conf", moved)
+    expect("has no CA" in terminal.run("cert", "--renew", KVAPP_CONFIG=str(moved), status=1),
+           "renewal does not fall back to another cluster")
     (terminal.directory / "admin.conf").rename(moved)
     expect_equal(terminal.run("client", "get", "planet", KVAPP_CONFIG=str(moved)), "earth\n", "key")
     expect("openssl x509" in terminal.run("client", "--config", moved, "user", "add", "second"),
            "applications must not get the administrator's file as their CA")
+    expect("admin.conf is missing" in terminal.run("cert", "--renew", status=1), "renewal")
     expect("client's file" in terminal.run("server", KVAPP_CONFIG=str(moved), status=2), "server")
     (terminal.directory / "admin.conf").write_text("clutser = x:1\n", encoding="ascii")
     expect("admin.conf:1" in terminal.run("client", "get", "planet", status=2), "a broken file")
@@ -255,7 +266,7 @@ def ids_are_never_reused_and_commands_can_be_repeated(env: Environment) -> None:
     addresses = terminal.init(3)
     address = terminal.address()
     expect("Created" in terminal.run("client", "member", "add", address), "the first run")
-    expect("Kept" in terminal.run("client", "member", "add", address), "the second run")
+    expect("Updated" in terminal.run("client", "member", "add", address), "the second run")
     terminal.run("client", "member", "remove", "4")
     expect("used before" in terminal.run("client", "member", "add", "4=" + address, status=2), "id")
     expect("replace" in terminal.run("client", "member", "add", addresses[0], status=2), "address")
@@ -267,8 +278,92 @@ def ids_are_never_reused_and_commands_can_be_repeated(env: Environment) -> None:
     terminal.wait_for_voters([1, 2, 5])
 
     terminal.servers[2].terminate()
+    with (terminal.directory / "server-2.conf").open("a", encoding="ascii") as file:
+        file.write("memory-max = 2G\n")
     terminal.start_printed(terminal.run("client", "member", "move", "2", terminal.address()))
     terminal.wait_for_voters([1, 2, 5])
+    expect("memory-max = 2G" in terminal.text("server-2.conf"), "a move keeps the user's lines")
+
+    terminal.servers[5].kill()
+    terminal.wait_for_voters([1, 2])
+    expect("is node 5" in terminal.run("client", "member", "replace", "3", addresses[2], status=2),
+           "an old command is not mistaken for a repetition")
+
+
+@case(timeout=90)
+def a_permanent_learner_is_replaced_by_another(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(1)
+
+    def roles() -> list[tuple[str, str]]:
+        return re.findall(r"(?m)^ *(\d) .* (leader|voter|permanent learner) +yes",
+                          terminal.run("client", "member", "list"))
+
+    for number, words in ((2, ["add", "--learner"]), (3, ["replace", "2"])):
+        terminal.start_printed(terminal.run("client", "member", *words, terminal.address()))
+        wanted = [("1", "leader"), (str(number), "permanent learner")]
+        wait_until(lambda wanted=wanted: roles() == wanted, WAIT_S, f"the roles are {wanted}")
+    terminal.servers[2].wait(WAIT_S)
+
+
+@case(timeout=90)
+def a_single_server_moves_to_another_host(env: Environment) -> None:
+    terminal = Terminal(env)
+    old, = terminal.init(1)
+    new = old.replace(HOST, "127.0.0.9")
+    terminal.servers[1].terminate()
+    for name in ("admin.conf", "server-1.conf"):
+        (terminal.directory / name).write_text(terminal.text(name).replace(old, new), "ascii")
+    terminal.run("cert", "--renew")
+    terminal.start(1, "--config", str(terminal.directory / "server-1.conf"))
+    wait_until(lambda: "ready to accept" in terminal.servers[1].log().split("stopped;")[-1], WAIT_S,
+               "the server is ready")
+    terminal.run("client", "member", "move", "1", new)
+    expect_equal(terminal.run("client", "get", "planet"), "earth\n", "the key")
+
+
+@case(timeout=90)
+def users_wait_for_the_last_server_of_a_new_cluster(env: Environment) -> None:
+    terminal = Terminal(env)
+    output = terminal.run("init", *(terminal.address() for _ in range(3)), *ELECTIONS,
+                          *SMALL_SEGMENTS)
+    terminal.start_printed(output.replace("data3", ""))
+    terminal.run("client", "put", "planet", "earth")
+    expect("start node 3" in terminal.run("client", "--timeout", "2s", "user", "add", "app",
+                                          status=1), "the remedy")
+    terminal.start(3, "--config", str(terminal.directory / "server-3.conf"))
+    terminal.run("client", "user", "add", "app")
+
+
+@case(timeout=90)
+def scheduled_backups_follow_a_new_password(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(1)
+    backups = Path(env.folder, "backups")
+    backups.mkdir()
+    with subprocess.Popen([env.binary, "client", "--config", terminal.directory / "admin.conf",
+                           "backup", backups, "--every", "1s", "--keep", "100"],
+                          stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as job:
+        try:
+            wait_until(lambda: list(backups.glob("*.backup")), WAIT_S, "the first backup")
+            terminal.run("client", "user", "password", "admin")
+            terminal.servers[1].terminate()
+            before = set(backups.glob("*.backup"))
+            terminal.start(1, "--config", str(terminal.directory / "server-1.conf"))
+            wait_until(lambda: len(set(backups.glob("*.backup")) - before) > 1, WAIT_S, "backups")
+        finally:
+            job.kill()
+
+
+@case(timeout=120)
+def a_server_that_has_replaced_itself_is_renewed(env: Environment) -> None:
+    terminal = Terminal(env)
+    terminal.init(3, "--replace-lost", "--days", "20")
+    terminal.servers[2].kill()
+    shutil.rmtree(terminal.servers[2].data)
+    terminal.start(2, "--config", str(terminal.directory / "server-2.conf"))
+    terminal.wait_for_voters([1, 3, 1002])
+    expect(re.search(r"server-2\.conf +updated", terminal.run("cert", "--renew")), "its file")
 
 
 @case(timeout=90)
@@ -286,17 +381,13 @@ def a_backup_is_restored_with_the_same_files(env: Environment) -> None:
 
 
 @case(timeout=90)
-def renewal_works_offline_and_names_options_that_a_copy_would_undo(env: Environment) -> None:
+def renewal_works_while_the_cluster_is_down(env: Environment) -> None:
     terminal = Terminal(env)
-    terminal.init(1, "--days", "1", "--memory-max", "1024M")
-    terminal.run("client", "config", "set", "tls-clients", "required")
-    terminal.run("client", "config", "set", "memory-max", "1G")
-    output = terminal.run("cert", "--renew", "--days", "2")
-    expect("runs with --tls-clients required, but" in output, "the warning", output)
+    terminal.init(1, "--days", "1")
     terminal.servers[1].terminate()
     before = terminal.text("server-1.conf")
     output = terminal.run("cert", "--renew", "--dir", terminal.directory / "certs", "--names", "lb")
-    expect("does not reply" in output and "server-1.conf  updated" in output, "offline", output)
+    expect("cannot be checked" in output and "server-1.conf  updated" in output, "output", output)
     after = terminal.text("server-1.conf")
     expect(before != after and before.split("-----")[0] == after.split("-----")[0], "options stay")
     terminal.start(1, "--config", str(terminal.directory / "server-1.conf"))

@@ -1,6 +1,6 @@
 """
 Runs the manual's text for `kvapp init` on separate hosts: each is a network namespace with a home
-directory, and this program is the administrator's machine. Only scp is replaced, by a copy.
+directory, and this program is the administrator's machine. Only scp and ssh are replaced.
 """
 
 import contextlib
@@ -30,6 +30,7 @@ HOSTS = [f"db{number}" for number in range(1, 6)]
 WAIT_S = 60
 PROTECTIONS = " --tls-clients required --audit audit.log --etcd-port 2379 --http-host 0.0.0.0"
 SCP = '#!/bin/sh\nexec cp -p "$2" "$HOSTS/${3%%:*}/${3#*:}"\n'
+SSH = '#!/bin/sh\ncd "$HOSTS/$1" && exec ip netns exec "$@"\n'
 # `Server` runs its binary with the word "server" and the arguments.
 ON_HOST = '#!/bin/sh\ncd "{home}" && exec ip netns exec {host} "{binary}" "$@"\n'
 
@@ -81,6 +82,7 @@ class Site:
             (self.root / name).mkdir()
         (self.root / "bin/kvapp").symlink_to(env.binary)
         write_script(self.root / "bin/scp", SCP)
+        write_script(self.root / "bin/ssh", SSH)
         self.variables = environment_of(PATH=f"{self.root}/bin:{os.environ['PATH']}",
                                         HOME=str(self.root / "home"), HOSTS=str(self.root),
                                         KVAPP_TIMEOUT="30s")
@@ -128,12 +130,17 @@ class Site:
         self.env.servers.append(server)
         self.servers[host] = server
 
-    def copy_files(self, output: str) -> None:
+    def install(self, output: str) -> None:
         """Follows the instructions of a renewal."""
-        for command in re.findall(r"^    (scp .*)", output, re.MULTILINE):
+        commands = re.findall(r"^    (ssh (\w+) .*)", output, re.MULTILINE)
+        expect_equal([host for _, host in commands], self.running(), "hosts in the instructions")
+        for command, _ in commands:
             self.paste(command)
-        expect_equal(sorted(self.copied), sorted(self.running()), "hosts that get a file")
-        self.copied.clear()
+
+    def reload(self) -> None:
+        for host, server in self.servers.items():
+            command = f"ssh {host} kvapp config reload {server.process.pid}"
+            wait_until(lambda command=command: self.attempt(command)[0] == 0, WAIT_S, command)
 
     def running(self) -> list[str]:
         return [host for host, server in self.servers.items() if server.running]
@@ -375,15 +382,22 @@ def all_certificates_are_renewed_under_load(env: Environment) -> None:
     with site_of(env, PROTECTIONS + " --days 20") as site:
         site.wait_for_voters([1, 2, 3])
         site.paste("kvapp cert --dir ~/.config/kvapp/certs --user old --days 5")
+        site.paste("kvapp client config set memory-max 2G && kvapp client config save")
         load = Load(site)
-        renew, = commands_of("SECURITY.md", "Certificates")
+        renew, install = commands_of("SECURITY.md", "Certificates")
         expect(re.search(r"client-old\.pem +renewed", site.paste(renew)), "a client's certificate")
         output = site.paste(renew)
-        expect_equal(output.count("expires in 19 days"), 3, "reminders before the files are copied")
-        site.copy_files(output)
+        expect_equal(output.count("expires in 19 days"), 3, "reminders until they are installed")
+        site.expect_printed([install], output)
+        expect("for db1:8080, but" in site.attempt(install.replace("ssh db1", "ssh db2"))[1],
+               "the certificate of another server is refused")
+        site.install(output)
         wait_for_new_certificates(site)
         load.finish()
         expect("Nothing to do" in site.paste(renew), "the renewal is complete")
+        for host in site.running():
+            expect("memory-max = 2G" in (site.root / host / "kvapp.conf").read_text("ascii"),
+                   "the server's own options stay", host)
         for path in [site.directory / "certs/client-admin.pem",
                      *(site.directory / "certs").glob("server-db?.pem")]:
             site.paste(f"openssl x509 -noout -checkend {360 * 86400} -in {path}")
@@ -399,11 +413,9 @@ def the_ca_is_rotated_under_load(env: Environment) -> None:
             site.paste(command, site.directory)
             if step == 1:
                 site.paste("kvapp cert --dir certs --user app", site.directory)
-            site.copy_files(site.paste("kvapp cert --renew"))
+            site.install(site.paste("kvapp cert --renew"))
             load.tls = site.tls("app")
-            for host, server in site.servers.items():
-                reload = f"ip netns exec {host} kvapp config reload {server.process.pid}"
-                wait_until(lambda reload=reload: site.attempt(reload)[0] == 0, WAIT_S, reload)
+            site.reload()
             wait_for_new_certificates(site)
         load.finish()
         stolen.load_verify_locations(site.directory / "certs/ca.pem")
@@ -412,6 +424,24 @@ def the_ca_is_rotated_under_load(env: Environment) -> None:
             with socket.create_connection((host, 9080), WAIT_S) as plain:
                 site.tls("app").wrap_socket(plain, server_hostname="db.example").close()
         site.paste("kvapp client put planet earth")
+
+
+@case(timeout=120)
+def a_lost_ca_key_is_replaced(env: Environment) -> None:
+    with site_of(env, PROTECTIONS) as site:
+        site.wait_for_voters([1, 2, 3])
+        site.paste("rm -r certs && kvapp cert --dir certs", site.directory)
+        status, output = site.attempt("kvapp cert --renew")
+        expect(status == 1 and "not the CA of this cluster" in output, "another CA", output)
+        site.paste("rm -r certs && kvapp client put planet earth", site.directory)
+        for command in (commands_of("SECURITY.md", "A lost CA key")[0],
+                        commands_of("SECURITY.md", "Rotating the CA")[2]):
+            site.paste(command, site.directory)
+            site.install(site.paste("kvapp cert --renew"))
+            site.reload()
+        site.paste("kvapp cert --dir certs --user app", site.directory)
+        wait_for_new_certificates(site)
+        expect_equal(site.paste("kvapp client get planet"), "earth\n", "the key")
 
 
 if __name__ == "__main__":

@@ -221,7 +221,7 @@ const struct protection protection_table[PROTECTION_COUNT] = {
     {"tls-ca", describe_tls_ca, .remedy = "Give every member a tls-ca file with the same CAs"},
     {"tls-cert", describe_tls_cert, .is_name_list = true,
      .remedy = "Clients that use such a name cannot connect to that member: reissue its "
-               "certificate with `kvapp cert --names`, or with your own CA"},
+               "certificate with `kvapp cert --renew --names`, or with your own CA"},
     {"audit", describe_audit, .by_strictness = {"enabled", "disabled"},
      .remedy = "Each member records only its own clients, so set audit on all of them"},
     {"audit-keys", describe_audit_keys, .remedy = "Set the same audit-keys on every member"},

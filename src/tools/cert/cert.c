@@ -4,6 +4,7 @@
 #include "tools/cert/signer.h"
 #include "tools/common/exit_status.h"
 #include "tools/setup/cluster_directory.h"
+#include "tools/setup/install.h"
 #include "tools/setup/renew.h"
 
 #include <stdio.h>
@@ -237,8 +238,9 @@ int cert_main(const struct options *options)
     for (const struct option_text *at = options->texts.warnings; at != NULL; at = at->next) {
         (void)fprintf(stderr, "kvapp cert: %s\n", at->text);
     }
-    const int exit_status =
-        options_number(options, OPTION_RENEW) != 0 ? renew_main(options) : check_and_run(options);
+    const int exit_status = options_given(options, OPTION_INSTALL) ? install_main(options)
+                            : options_given(options, OPTION_RENEW) ? renew_main(options)
+                                                                   : check_and_run(options);
     return fflush(stdout) == 0 ? exit_status
                                : tool_error("cert", EXIT_FAILED, "cannot write the output");
 }

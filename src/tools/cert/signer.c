@@ -116,6 +116,34 @@ int signer_open(struct signer *signer, const char *path)
     return err;
 }
 
+static bool text_contains(struct slice text, const X509 *wanted)
+{
+    BIO *input = BIO_new_mem_buf(text.data, (int)text.size);
+    bool contains = false;
+    X509 *certificate;
+    while (!contains && (certificate = PEM_read_bio_X509(input, NULL, NULL, NULL)) != NULL) {
+        contains = X509_cmp(certificate, wanted) == 0;
+        X509_free(certificate);
+    }
+    BIO_free(input);
+    return contains;
+}
+
+bool signer_shares_authority(const struct signer *signer, struct slice text)
+{
+    BIO *input = BIO_new_file(signer->authority.certificate, "r");
+    bool shares = false;
+    X509 *authority;
+    while (input != NULL && !shares &&
+           (authority = PEM_read_bio_X509(input, NULL, NULL, NULL)) != NULL) {
+        shares = text_contains(text, authority);
+        X509_free(authority);
+    }
+    BIO_free(input);
+    ERR_clear_error();
+    return shares;
+}
+
 void signer_done(struct signer *signer)
 {
     certificate_directory_done(&signer->directory);

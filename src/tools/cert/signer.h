@@ -41,6 +41,9 @@ int signer_add_server(struct signer *signer, const char *host, struct slice prev
 /* Issues a user's certificate, or renews it if necessary. */
 int signer_add_client(struct signer *signer, const char *user, struct certificate_pair *ret_pair);
 
+/* Whether ca.pem contains one of the certificates in this PEM text. */
+bool signer_shares_authority(const struct signer *signer, struct slice text);
+
 /* Appends the shared names as a list for people. */
 void signer_write_shared_names(const struct signer *signer, struct buf *out);
 

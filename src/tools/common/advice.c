@@ -33,7 +33,7 @@ static const char *find_access_advice(const char *detail)
         {") that expired on",
          "create a new CA with `kvapp cert --dir DIR`, then reissue the certificates"},
         {"is not valid before", "check the clocks of both machines, or wait until then"},
-        {") expired on", "renew it with `kvapp cert` in the directory of the servers' CA"},
+        {") expired on", "renew it with `kvapp cert --renew` where the servers' CA is"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         if (strstr(detail, rows[i].phrase) != NULL) {

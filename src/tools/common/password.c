@@ -153,6 +153,24 @@ static bool has_user_of_config(const struct options *options)
            slice_equal(file->settings[OPTION_USER].text, options->values[OPTION_USER].text);
 }
 
+bool password_is_in_config(const struct options *options)
+{
+    return has_user_of_config(options) && options->file->password.line != 0 &&
+           !options_given(options, OPTION_PASSWORD_FILE) && getenv("KVAPP_PASSWORD") == NULL;
+}
+
+bool password_read_config(const char *path, char password[PASSWORD_SIZE], char *error,
+                          size_t error_size)
+{
+    struct config_file *file = NULL;
+    const bool is_valid = config_file_read_first(path, error, error_size, &file) == 0;
+    if (is_valid && file->password.line != 0) {
+        text_copy(password, PASSWORD_SIZE, file->password.text);
+    }
+    config_file_free(file);
+    return is_valid;
+}
+
 bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
                    size_t error_size)
 {
@@ -171,7 +189,7 @@ bool password_find(const struct options *options, char ret_password[PASSWORD_SIZ
         read_variable(given, ret_password);
         return true;
     }
-    if (has_user_of_config(options) && options->file->password.line != 0) {
+    if (password_is_in_config(options)) {
         text_copy(ret_password, PASSWORD_SIZE, options->file->password.text);
         return true;
     }

@@ -15,6 +15,13 @@ enum { PASSWORD_SIZE = 1024 };
 bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
                    size_t error_size);
 
+/* Whether password_find takes the password from the client's configuration file. */
+bool password_is_in_config(const struct options *options);
+
+/* Reads it from that file again. Returns false with a message in `error`. */
+bool password_read_config(const char *path, char password[PASSWORD_SIZE], char *error,
+                          size_t error_size);
+
 /* Reads the first non-empty line of the file that an option names. Returns false with a message in
  * `error`. */
 bool password_read_file(const char *option, const char *path, char password[PASSWORD_SIZE],

@@ -28,10 +28,40 @@ static bool has_file(const char *directory, const char *name)
            access(path, F_OK) == 0;
 }
 
+/* Returns the id in a name such as server-4.conf, or 0. */
+static uint64_t id_of_file(const char *name)
+{
+    static const char prefix[] = "server-";
+    if (strncmp(name, prefix, strlen(prefix)) != 0) {
+        return 0;
+    }
+    const char *digits = name + strlen(prefix);
+    const size_t size = strcspn(digits, ".");
+    uint64_t id = 0;
+    return strcmp(digits + size, ".conf") == 0 && number_parse_digits(slice_of(digits, size), &id)
+               ? id
+               : 0;
+}
+
+static uint64_t next_server(const char *directory, uint64_t after)
+{
+    DIR *listing = opendir(directory);
+    if (listing == NULL) {
+        return 0;
+    }
+    uint64_t next = 0;
+    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
+        const uint64_t id = id_of_file(entry->d_name);
+        next = id > after && (next == 0 || id < next) ? id : next;
+    }
+    (void)closedir(listing);
+    return next;
+}
+
 bool cluster_directory_exists(const char *path)
 {
-    return strlen(path) < CLUSTER_PATH_SIZE && has_file(path, OPTIONS_ADMIN_FILE) &&
-           has_file(path, CLUSTER_CERTIFICATES "/ca-key.pem");
+    return strlen(path) < CLUSTER_PATH_SIZE && has_file(path, CLUSTER_CERTIFICATES "/ca-key.pem") &&
+           (has_file(path, OPTIONS_ADMIN_FILE) || next_server(path, 0) != 0);
 }
 
 static bool copy_if_exists(const char *path, char ret_path[CLUSTER_PATH_SIZE])
@@ -79,6 +109,30 @@ int cluster_directory_init(struct cluster_directory *directory, const char *path
                : REFUSED(directory, "the path %.100s... is too long", path);
 }
 
+static int check_authority(struct cluster_directory *directory)
+{
+    char path[CLUSTER_FILE_SIZE];
+    char error[OPTIONS_ERROR_SIZE];
+    struct config_file *file = NULL;
+    cluster_directory_admin_path(directory, path);
+    (void)config_file_read_first(path, error, sizeof error, &file);
+    struct buf blocks = {0};
+    if (file != NULL) {
+        config_copy_blocks(buf_slice(&file->text), &blocks);
+    }
+    const bool is_other =
+        blocks.size > 0 && !signer_shares_authority(&directory->signer, buf_slice(&blocks));
+    buf_done(&blocks);
+    config_file_free(file);
+    return !is_other ? 0
+                     : REFUSED(directory,
+                               "%s/ca.pem is not the CA of this cluster, so nothing was changed. "
+                               "Restore that directory from a backup. To switch to the new CA, "
+                               "append the old one: openssl x509 -in " OPTIONS_ADMIN_FILE
+                               " >> " CLUSTER_CERTIFICATES "/ca.pem",
+                               directory->certificates);
+}
+
 int cluster_directory_open(struct cluster_directory *directory)
 {
     /* If a parent cannot be created, signer_open reports the error. */
@@ -89,7 +143,8 @@ int cluster_directory_open(struct cluster_directory *directory)
         (void)mkdir(path, MODE_DIRECTORY);
         *slash = '/';
     }
-    return signer_open(&directory->signer, directory->certificates);
+    const int err = signer_open(&directory->signer, directory->certificates);
+    return err != 0 ? err : check_authority(directory);
 }
 
 void cluster_directory_done(struct cluster_directory *directory)
@@ -110,34 +165,31 @@ bool cluster_directory_server_path(const struct cluster_directory *directory, ui
     return access(ret_path, F_OK) == 0;
 }
 
-/* Returns the id in a name such as server-4.conf, or 0. */
-static uint64_t id_of_file(const char *name)
-{
-    static const char prefix[] = "server-";
-    if (strncmp(name, prefix, strlen(prefix)) != 0) {
-        return 0;
-    }
-    const char *digits = name + strlen(prefix);
-    const size_t size = strcspn(digits, ".");
-    uint64_t id = 0;
-    return strcmp(digits + size, ".conf") == 0 && number_parse_digits(slice_of(digits, size), &id)
-               ? id
-               : 0;
-}
-
 uint64_t cluster_directory_next_server(const struct cluster_directory *directory, uint64_t after)
 {
-    DIR *listing = opendir(directory->path);
-    if (listing == NULL) {
-        return 0;
+    return next_server(directory->path, after);
+}
+
+uint64_t cluster_directory_find_server(const struct cluster_directory *directory,
+                                       const struct listed_member *member)
+{
+    char path[CLUSTER_FILE_SIZE];
+    if (cluster_directory_server_path(directory, member->id, path)) {
+        return member->id;
     }
-    uint64_t next = 0;
-    for (const struct dirent *entry; (entry = readdir(listing)) != NULL;) {
-        const uint64_t id = id_of_file(entry->d_name);
-        next = id > after && (next == 0 || id < next) ? id : next;
+    uint64_t found = 0;
+    for (uint64_t id = 0; (id = next_server(directory->path, id)) != 0;) {
+        char error[OPTIONS_ERROR_SIZE];
+        struct config_file *file = NULL;
+        (void)cluster_directory_server_path(directory, id, path);
+        (void)config_file_read_first(path, error, sizeof error, &file);
+        if (file != NULL &&
+            slice_equal(file->settings[OPTION_BIND].text, slice_of_string(member->address))) {
+            found = id;
+        }
+        config_file_free(file);
     }
-    (void)closedir(listing);
-    return next;
+    return found;
 }
 
 /* ---- writing ---- */
@@ -159,8 +211,8 @@ static int write_with_pair(struct cluster_directory *directory, const char *path
     return err != 0 ? err : write_file(directory, path, buf_slice(text));
 }
 
-void cluster_directory_format_server(const struct listed_member *member,
-                                     const struct option_set *options, struct buf *out)
+static void format_server(const struct listed_member *member, const struct option_set *options,
+                          struct buf *out)
 {
     struct option_set others = *options; /* borrows the values */
     others.at[OPTION_TLS] = NULL;
@@ -184,7 +236,7 @@ int cluster_directory_write_server(struct cluster_directory *directory,
     struct buf text = {0};
     address_host(member->address, host);
     (void)cluster_directory_server_path(directory, member->id, path);
-    cluster_directory_format_server(member, options, &text);
+    format_server(member, options, &text);
     int err = signer_add_server(&directory->signer, host, slice_of(NULL, 0), &pair);
     err = err != 0 ? err : write_with_pair(directory, path, &pair, &text);
     buf_done(&text);
@@ -222,7 +274,11 @@ static int add_pair(struct cluster_directory *directory, const struct config_fil
     }
     char host[ADDRESS_SIZE_MAX];
     address_host((const char *)owner.data, host);
-    return signer_add_server(&directory->signer, host, buf_slice(&file->text), ret_pair);
+    struct buf previous = {0};
+    config_copy_blocks(buf_slice(&file->text), &previous);
+    const int err = signer_add_server(&directory->signer, host, buf_slice(&previous), ret_pair);
+    buf_done(&previous);
+    return err;
 }
 
 int cluster_directory_refresh(struct cluster_directory *directory, const struct config_file *file,

@@ -31,7 +31,7 @@ struct cluster_directory {
 
 /* ---- finding it ---- */
 
-/* Whether `path` has an administrator's file and the CA's key. */
+/* Whether `path` has the CA's key, and the administrator's or a server's file. */
 bool cluster_directory_exists(const char *path);
 
 /* Finds the directory that contains the file `config`, which may be NULL. */
@@ -47,7 +47,8 @@ bool cluster_directory_find_default(char ret_path[CLUSTER_PATH_SIZE]);
 int cluster_directory_init(struct cluster_directory *directory, const char *path, uint32_t days,
                            const char *names);
 
-/* Creates the directory and the CA, unless they exist. */
+/* Creates the directory and the CA, unless they exist. Refuses a CA that the administrator's file
+ * does not trust, because its certificates would lock everybody out. */
 int cluster_directory_open(struct cluster_directory *directory);
 
 void cluster_directory_done(struct cluster_directory *directory);
@@ -67,9 +68,10 @@ bool cluster_directory_server_path(const struct cluster_directory *directory, ui
 /* Returns the lowest id above `after` that has a server file, or 0. */
 uint64_t cluster_directory_next_server(const struct cluster_directory *directory, uint64_t after);
 
-/* Appends the text of a server's file up to its certificates. */
-void cluster_directory_format_server(const struct listed_member *member,
-                                     const struct option_set *options, struct buf *out);
+/* Returns the id in the name of a member's file, or 0 if it has none. A server that --replace-lost
+ * has given a new id keeps its old file. */
+uint64_t cluster_directory_find_server(const struct cluster_directory *directory,
+                                       const struct listed_member *member);
 
 /* Issues a certificate, and creates or replaces the server's file. */
 int cluster_directory_write_server(struct cluster_directory *directory,

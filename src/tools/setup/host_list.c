@@ -5,6 +5,7 @@
 #include "tools/cert/signer.h"
 
 #include <inttypes.h>
+#include <strings.h>
 
 /* Appends one server, with the default port unless it has one. */
 static void append_server(struct slice server, struct buf *out)
@@ -37,7 +38,7 @@ static int check_host(const char *address, char *error, size_t error_size)
     if (address_check_zeros(address, sentence) != ADDRESS_ZEROS_NONE) {
         return EXPLAINED(KV_ERR_INVALID, error, error_size, "%s", sentence);
     }
-    if (!signer_accepts_host(host)) {
+    if (!signer_accepts_host(host) || host[strspn(host, "0123456789")] == '\0') {
         return EXPLAINED(KV_ERR_INVALID, error, error_size,
                          "\"%s\" is not a host name or IP address", host);
     }
@@ -90,5 +91,5 @@ bool host_is_same(const char *address, const char *other)
     char hosts[2][ADDRESS_SIZE_MAX];
     address_host(address, hosts[0]);
     address_host(other, hosts[1]);
-    return strcmp(hosts[0], hosts[1]) == 0;
+    return strcasecmp(hosts[0], hosts[1]) == 0;
 }

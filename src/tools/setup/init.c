@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/escape.h"
+#include "io/address.h"
 #include "server/process/server_check.h"
 #include "tools/common/exit_status.h"
 #include "tools/setup/host_list.h"
@@ -104,6 +105,37 @@ static void add_own_options(struct init *init)
                    init->server.at[OPTION_CLIENT_PORT_OFFSET]);
     option_set_put(&init->admin, OPTION_USER, admin_name);
     buf_done(&text);
+}
+
+/* Whether two servers on one host would need the same port, for members or for clients. */
+static bool share_port(const char *address, const char *other, uint32_t offset)
+{
+    char client[ADDRESS_SIZE_MAX];
+    const char *port = strrchr(other, ':');
+    return host_is_same(address, other) && (strcmp(strrchr(address, ':'), port) == 0 ||
+                                            (address_add_port(address, offset, client) == 0 &&
+                                             strcmp(strrchr(client, ':'), port) == 0));
+}
+
+static int check_addresses(const struct address_list *members, const struct options *options)
+{
+    const uint32_t offset = (uint32_t)options_number(options, OPTION_CLIENT_PORT_OFFSET);
+    for (size_t i = 0; i < members->count * members->count; i++) {
+        const char *address = members->at[i / members->count].address;
+        const char *other = members->at[i % members->count].address;
+        if (address != other && share_port(address, other, offset)) {
+            return tool_error("init", EXIT_USAGE,
+                              "%s and %s would share a port; each server also uses its port plus "
+                              "%u, for clients",
+                              address, other, offset);
+        }
+        if (address_is_loopback(address) && !address_is_loopback(other)) {
+            return tool_error("init", EXIT_USAGE,
+                              "%s cannot reach the loopback address %s; use this machine's name",
+                              other, address);
+        }
+    }
+    return EXIT_DONE;
 }
 
 /* Checks the options together, as each server will, before any file is written. */
@@ -255,7 +287,8 @@ static int run(struct init *init, const struct options *options, const char *pat
                         sizeof error) != 0) {
         return tool_error("init", EXIT_USAGE, "%s", error);
     }
-    int exit_status = take_server_options(init, options);
+    int exit_status = check_addresses(&init->members, options);
+    exit_status = exit_status != EXIT_DONE ? exit_status : take_server_options(init, options);
     add_own_options(init);
     exit_status = exit_status != EXIT_DONE ? exit_status : check_servers(init, options);
     exit_status = exit_status != EXIT_DONE ? exit_status : refuse_existing(&init->directory);

@@ -7,10 +7,6 @@
 
 #include <inttypes.h>
 
-static const char install_for_package[] = "sudo install -o kvapp -m 600 kvapp.conf /etc/kvapp/";
-static const char install_for_container[] =
-    "sudo install -D -o 65532 -m 600 kvapp.conf /etc/kvapp/kvapp.conf";
-
 bool instructions_find_shared_machine(const struct address_list *members)
 {
     for (size_t i = 0; i < members->count; i++) {
@@ -73,8 +69,9 @@ static void print_start_of_each(const struct instructions *instructions)
         char path[CLUSTER_FILE_SIZE];
         (void)cluster_directory_server_path(instructions->directory, servers->at[i].id, path);
         (void)fputs("    kvapp server --config", instructions->out);
-        shell_quote_print(instructions->out,
-                          address_is_loopback(servers->at[i].address) ? path : strrchr(path, '/') + 1);
+        shell_quote_print(instructions->out, address_is_loopback(servers->at[i].address)
+                                                 ? path
+                                                 : strrchr(path, '/') + 1);
         if (!instructions->have_data_dir) {
             (void)fprintf(instructions->out, " --data-dir data%" PRIu64, servers->at[i].id);
         }
@@ -106,29 +103,45 @@ void instructions_print_start(const struct instructions *instructions)
         "With the binary%s:\n\n"
         "    kvapp server --config kvapp.conf\n\n"
         "With the Debian package:\n\n"
-        "    %s\n"
+        "    sudo install -o kvapp -m 600 kvapp.conf /etc/kvapp/\n"
         "    sudo systemctl enable --now kvapp\n\n"
         "In a container:\n\n"
-        "    %s\n"
+        "    sudo install -d -o 65532 /etc/kvapp\n"
+        "    sudo install -o 65532 -m 600 kvapp.conf /etc/kvapp/\n"
         "    docker run --detach --name kvapp --restart unless-stopped --network host \\\n"
         "        --volume /etc/kvapp:/etc/kvapp --volume kvapp:/data%s \\\n"
         "        --env KVAPP_CONFIG=/etc/kvapp/kvapp.conf kvapp:%s\n",
         instructions->servers.count == 1 ? "that machine" : "each machine",
-        instructions->have_data_dir ? "" : ", which keeps its data in ./data", install_for_package,
-        install_for_container, container_listen_option(&instructions->servers), KVAPP_VERSION);
+        instructions->have_data_dir ? "" : ", which keeps its data in ./data",
+        container_listen_option(&instructions->servers), KVAPP_VERSION);
 }
 
 void instructions_print_update(const struct instructions *instructions)
 {
-    print_copies(instructions);
-    if (have_own_machines(instructions)) {
-        (void)fprintf(instructions->out,
-                      "\nWith the Debian package or a container, also install it there:\n\n"
-                      "    %s\n"
-                      "    %s\n",
-                      install_for_package, install_for_container);
+    const struct address_list *servers = &instructions->servers;
+    FILE *out = instructions->out;
+    if (count_remote(servers) == 0) {
+        (void)fputs("\nServers that use these files switch within seconds. To update a copy, run\n"
+                    "`kvapp cert --install COPY < FILE`.\n",
+                    out);
+        return;
     }
-    (void)fputs("\nA server switches within seconds after its configuration file changes. It "
-                "needs no restart.\n",
-                instructions->out);
+    (void)fputs("\nInstall the certificates on the servers, which switch within seconds:\n\n", out);
+    for (size_t i = 0; i < servers->count; i++) {
+        char host[ADDRESS_SIZE_MAX];
+        char path[CLUSTER_FILE_SIZE];
+        address_host(servers->at[i].address, host);
+        (void)cluster_directory_server_path(instructions->directory, servers->at[i].id, path);
+        (void)fputs("    ssh", out);
+        shell_quote_print(out, host);
+        (void)fprintf(out, " kvapp cert --install %s <",
+                      have_own_machines(instructions) ? "kvapp.conf" : strrchr(path, '/') + 1);
+        shell_quote_print(out, path);
+        (void)fputc('\n', out);
+    }
+    (void)fputs(
+        "\nWith the Debian package or a container, the command after the host is one of:\n\n"
+        "    sudo kvapp cert --install /etc/kvapp/kvapp.conf\n"
+        "    docker exec -i kvapp kvapp cert --install /etc/kvapp/kvapp.conf\n",
+        out);
 }

@@ -22,7 +22,7 @@ bool instructions_find_shared_machine(const struct address_list *members);
 
 void instructions_print_start(const struct instructions *instructions);
 
-/* For servers that are running, and whose files have new certificates. */
+/* For running servers whose files have new certificates (install.h). */
 void instructions_print_update(const struct instructions *instructions);
 
 #endif

@@ -5,7 +5,6 @@
 #include "tools/common/exit_status.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
-#include "tools/setup/running_options.h"
 #include "tools/shell/status/info.h"
 
 #include <inttypes.h>
@@ -57,15 +56,20 @@ void renew_print_nothing(void)
                  CERTIFICATE_RENEW_DAYS);
 }
 
+static bool has_authority(const char *directory)
+{
+    char path[PATH_MAX];
+    return snprintf(path, sizeof path, "%s/ca.pem", directory) < (int)sizeof path &&
+           access(path, F_OK) == 0;
+}
+
 static int renew_plain(const struct options *options, const char *path)
 {
-    char authority[CERTIFICATE_PATH_SIZE + 16];
-    (void)snprintf(authority, sizeof authority, "%s/ca.pem", path);
-    if (access(authority, F_OK) != 0) {
+    if (!has_authority(path)) {
         return tool_error("cert", EXIT_FAILED,
-                          "there is nothing to renew, because %s does not exist; specify the "
-                          "directory of `kvapp init` or `kvapp cert` with --dir",
-                          authority);
+                          "there is nothing to renew, because %s has no CA; run this where the "
+                          "CA's key is, and specify its directory with --dir",
+                          path);
     }
     struct signer signer;
     enum exit_status exit_status = EXIT_USAGE;
@@ -98,8 +102,8 @@ struct renewal {
     bool has_new_admin;
 };
 
-/* Updates a file's certificates. Returns the file as it was before, or NULL after an error. */
-static struct config_file *refresh(struct renewal *renewal, const char *path, bool *ret_has_changed)
+/* Updates a file's certificates. Returns false after printing an error. */
+static bool refresh(struct renewal *renewal, const char *path, bool *ret_has_changed)
 {
     char error[OPTIONS_ERROR_SIZE];
     struct config_file *file = NULL;
@@ -110,102 +114,58 @@ static struct config_file *refresh(struct renewal *renewal, const char *path, bo
         cluster_directory_refresh(&renewal->directory, file, ret_has_changed) != 0) {
         failure = cluster_directory_error(&renewal->directory);
     }
+    config_file_free(file);
     if (failure != NULL) {
         (void)fflush(stdout);
         (void)tool_error("cert", EXIT_FAILED, "not updated: %s", failure);
         renewal->error_count++;
-        config_file_free(file);
-        return NULL;
-    }
-    if (*ret_has_changed) {
+    } else if (*ret_has_changed) {
         (void)printf("%-34s  updated\n", path);
     }
-    return file;
+    return failure == NULL;
 }
 
-/* Returns whether a running server's certificate expires soon. */
-static bool serves_old_certificate(struct kvapp_client *client, const struct listed_member *member)
+enum served { SERVED_UNKNOWN, SERVED_OLD, SERVED_VALID };
+
+/* Asks a running server whether its certificate expires soon. */
+static enum served ask_server(struct kvapp_client *client, const struct listed_member *member)
 {
     static const char field[] = "certificate_remaining_seconds";
     struct redis_link *link = redis_link_new(client, member->address, 0);
     struct kvapp_reply info;
-    const bool is_old = info_ask(link, "everything", &info) && info_text(&info, field).size > 0 &&
-                        info_number(&info, field) < (uint64_t)CERTIFICATE_RENEW_DAYS * DAY_S;
-    if (is_old) {
-        (void)printf("The certificate that node %" PRIu64 " uses now expires in %" PRIu64
-                     " days.\n",
-                     member->id, info_number(&info, field) / DAY_S);
-    }
+    const bool is_known = info_ask(link, "everything", &info) && info_text(&info, field).size > 0;
+    const uint64_t days = is_known ? info_number(&info, field) / DAY_S : UINT64_MAX;
     redis_link_free(link);
-    return is_old;
-}
-
-/* Whether the file sets the option to this value, possibly in other units. */
-static bool file_agrees(const struct config_file *file, enum option_id id, const char *value)
-{
-    const struct config_setting *setting = &file->settings[id];
-    const enum option_type type = option_table[id].type;
-    uint64_t number;
-    return setting->line != 0 &&
-           (slice_equal(setting->text, slice_of_string(value)) ||
-            ((type == OPTION_MS || type == OPTION_BYTES || type == OPTION_FLAG) &&
-             option_parse(&option_table[id], slice_of_string(value), &number) &&
-             number == setting->number));
-}
-
-/* Names the options that the server would lose if this file replaced its own. */
-static void warn_of_lost_options(struct option_set *running, const struct config_file *file,
-                                 uint64_t node_id)
-{
-    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
-        /* The service and the container image set these three. */
-        const bool is_external =
-            id == OPTION_DATA_DIR || id == OPTION_LISTEN || id == OPTION_HTTP_HOST;
-        if (running->at[id] != NULL && (is_external || file_agrees(file, id, running->at[id]))) {
-            option_set_put(running, id, NULL);
-        }
+    if (!is_known) {
+        (void)printf("Node %" PRIu64 " does not say which certificate it uses.\n", member->id);
+    } else if (days < CERTIFICATE_RENEW_DAYS) {
+        (void)printf("Node %" PRIu64 " still uses a certificate that expires in %" PRIu64
+                     " days.\n",
+                     member->id, days);
     }
-    struct buf flags = {0};
-    struct buf shown = {0};
-    option_set_write_flags(running, &flags);
-    escape_text(buf_slice(&flags), &shown);
-    if (shown.size > 0) {
-        (void)printf("Warning: node %" PRIu64 " runs with%.*s, but %s does not say so. If that "
-                     "was set in the server's copy, add it to this file before you copy it.\n",
-                     node_id, (int)shown.size, (const char *)shown.data, file->path);
-    }
-    buf_done(&flags);
-    buf_done(&shown);
+    return !is_known ? SERVED_UNKNOWN : days < CERTIFICATE_RENEW_DAYS ? SERVED_OLD : SERVED_VALID;
 }
 
+/* Installing a certificate twice does no harm, so a server that does not reply is listed too. */
 static void renew_member(struct renewal *renewal, const struct listed_member *member)
 {
-    char path[CLUSTER_FILE_SIZE];
-    struct option_set running = {0};
-    const bool replies = renewal->client != NULL &&
-                         running_options_read(renewal->client, member->address, &running) == 0;
-    const bool is_old = replies && serves_old_certificate(renewal->client, member);
-    bool has_changed = false;
-    struct config_file *file = NULL;
-    if (cluster_directory_server_path(&renewal->directory, member->id, path)) {
-        file = refresh(renewal, path, &has_changed);
-    } else if (is_old || !replies) {
+    const enum served served =
+        renewal->client == NULL ? SERVED_UNKNOWN : ask_server(renewal->client, member);
+    struct listed_member named = *member;
+    named.id = cluster_directory_find_server(&renewal->directory, member);
+    if (named.id == 0) {
         (void)printf("Node %" PRIu64 " has no file in %s: renew its certificate where it was "
                      "issued.\n",
                      member->id, renewal->directory.path);
-        renewal->error_count += is_old;
+        renewal->error_count += served == SERVED_OLD;
+        return;
     }
-    if (file != NULL && !replies) {
-        (void)printf("Node %" PRIu64 " does not reply, so its certificate and options were not "
-                     "checked.\n",
-                     member->id);
+    char path[CLUSTER_FILE_SIZE];
+    (void)cluster_directory_server_path(&renewal->directory, named.id, path);
+    bool has_changed = false;
+    if (refresh(renewal, path, &has_changed) && (has_changed || served != SERVED_VALID)) {
+        renewal->remaining.servers.at[renewal->remaining.servers.count++] = named;
     }
-    if (file != NULL && (has_changed || is_old)) {
-        warn_of_lost_options(&running, file, member->id);
-        renewal->remaining.servers.at[renewal->remaining.servers.count++] = *member;
-    }
-    config_file_free(file);
-    option_set_done(&running);
 }
 
 static const char *no_environment(void *context, const char *name)
@@ -270,18 +230,22 @@ static int renew_cluster(struct renewal *renewal, const struct options *options,
                                options_string(options, OPTION_NAMES)) != 0) {
         return tool_error("cert", EXIT_USAGE, "%s", cluster_directory_error(directory));
     }
+    char admin_path[CLUSTER_FILE_SIZE];
+    cluster_directory_admin_path(directory, admin_path);
+    if (access(admin_path, F_OK) != 0) {
+        return tool_error("cert", EXIT_FAILED,
+                          "%s is missing. Restore it, or write a new one with the lines cluster, "
+                          "tls-ca, user and password; `kvapp reset-admin` replaces a lost password",
+                          admin_path);
+    }
     if (cluster_directory_open(directory) != 0) {
         return tool_error("cert", EXIT_FAILED, "%s", cluster_directory_error(directory));
     }
     const struct renewed renewed = renew_certificates(&directory->signer, true);
-    char admin_path[CLUSTER_FILE_SIZE];
-    cluster_directory_admin_path(directory, admin_path);
     renewal->remaining = (struct instructions){.out = stdout, .directory = directory};
-    struct config_file *admin = refresh(renewal, admin_path, &renewal->has_new_admin);
-    if (admin != NULL) {
+    if (refresh(renewal, admin_path, &renewal->has_new_admin)) {
         renew_members(renewal, admin_path);
     }
-    config_file_free(admin);
     if (renewal->remaining.servers.count > 0) {
         instructions_print_update(&renewal->remaining);
     }
@@ -300,9 +264,14 @@ static int renew_cluster(struct renewal *renewal, const struct options *options,
 static bool find_cluster(const struct options *options, char ret_path[CLUSTER_PATH_SIZE])
 {
     const char *path = options_string(options, OPTION_DIR);
-    if (!options_given(options, OPTION_DIR) &&
-        (cluster_directory_find(getenv(option_table[OPTION_CONFIG].environment), ret_path) ||
-         (access(path, F_OK) != 0 && cluster_directory_find_default(ret_path)))) {
+    const char *config = getenv(option_table[OPTION_CONFIG].environment);
+    /* If KVAPP_CONFIG selects another cluster, the default directory must stay untouched. */
+    if (!options_given(options, OPTION_DIR) && config != NULL && config[0] != '\0') {
+        if (cluster_directory_find(config, ret_path)) {
+            return true;
+        }
+    } else if (!options_given(options, OPTION_DIR) && !has_authority(path) &&
+               cluster_directory_find_default(ret_path)) {
         return true;
     }
     (void)snprintf(ret_path, CLUSTER_PATH_SIZE, "%s", path);

@@ -2,8 +2,7 @@
  * `kvapp cert --renew`: renews the certificates of a directory, and says what remains to be done.
  *
  * In the directory of `kvapp init`, it also updates the files that embed them. It then asks each
- * member whether it still has an old certificate, and whether copying its file would undo a change
- * that was made on the server. Renewal itself needs no running server.
+ * member whether it still has an old certificate. Renewal itself needs no running server.
  */
 #ifndef TOOLS_SETUP_RENEW_H
 #define TOOLS_SETUP_RENEW_H

@@ -15,7 +15,6 @@ static bool identifies_server(enum option_id id)
 {
     return id == OPTION_NODE_ID || id == OPTION_BIND || id == OPTION_CLUSTER || id == OPTION_JOIN ||
            id == OPTION_TLS_CERT || id == OPTION_TLS_KEY || id == OPTION_TLS_CA ||
-           id == OPTION_REPLACE_LOST /* needs the list of the first members */ ||
            id == OPTION_REQUIREPASS_FILE; /* The password itself is replicated. */
 }
 
@@ -185,6 +184,12 @@ static void inherit(const struct survey *survey, enum option_id id, const char *
     if (id == OPTION_DATA_DIR) { /* Only an absolute path says on which disk the data belongs. */
         const bool is_disk = value != NULL && value[0] == '/' && !collides(survey, id, address);
         option_set_put(options, id, is_disk ? value : NULL);
+    } else if (id == OPTION_REPLACE_LOST) {
+        if (value != NULL) {
+            buf_print(notes,
+                      "Note: the members use replace-lost; for the new server to use it too, "
+                      "replace its `join` with that option and their `cluster` list\n");
+        }
     } else if (collides(survey, id, address)) {
         buf_print(notes, "Note: another server on this host uses its %s; choose a free one\n",
                   option_table[id].name);

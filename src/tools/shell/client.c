@@ -5,7 +5,6 @@
 #include "base/text_encoding.h"
 #include "config/config_file.h"
 #include "config/lookalike.h"
-#include "tools/common/advice.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
 #include "tools/shell/command_help.h"
@@ -104,14 +103,16 @@ static void find_address(const struct options *options, char ret_address[ADDRESS
 /* Returns whether the option names a regular file. A pipe can be read only once. */
 static bool look_at_file(const struct options *options, enum option_id id, struct stat *ret_about)
 {
-    const char *path = options_string(options, id);
+    const char *path = id != OPTION_CONFIG              ? options_string(options, id)
+                       : password_is_in_config(options) ? options->file->path
+                                                        : NULL;
     return path != NULL && stat(path, ret_about) == 0 && S_ISREG(ret_about->st_mode);
 }
 
 static uint64_t stamp_files(const struct options *options)
 {
     static const enum option_id files[] = {OPTION_PASSWORD_FILE, OPTION_TLS_CA, OPTION_TLS_CERT,
-                                           OPTION_TLS_KEY};
+                                           OPTION_TLS_KEY, OPTION_CONFIG};
     uint64_t stamp = 0;
     for (size_t i = 0; i < sizeof files / sizeof files[0]; i++) {
         struct stat about;
@@ -130,7 +131,8 @@ bool cli_connection_init(struct cli_connection *connection, const struct options
     struct stat about;
     *connection = (struct cli_connection){
         .given = options,
-        .has_password_file = look_at_file(options, OPTION_PASSWORD_FILE, &about),
+        .has_password_file = look_at_file(options, OPTION_PASSWORD_FILE, &about) ||
+                             look_at_file(options, OPTION_CONFIG, &about),
         .files_stamp = stamp_files(options),
     };
     if (!password_find(options, connection->password, connection->reason,
@@ -409,9 +411,14 @@ void cli_read_login_again(struct cli *cli)
         return;
     }
     struct kvapp_client *client;
-    const bool has_password = !connection->has_password_file ||
-                              password_find(connection->given, connection->password,
-                                            connection->reason, sizeof connection->reason);
+    const struct options *given = connection->given;
+    const bool has_password =
+        !connection->has_password_file ||
+        (password_is_in_config(given)
+             ? password_read_config(given->file->path, connection->password, connection->reason,
+                                    sizeof connection->reason)
+             : password_find(given, connection->password, connection->reason,
+                             sizeof connection->reason));
     connection->options.password = connection->password[0] == '\0' ? NULL : connection->password;
     if (!has_password || kvapp_client_new(&connection->options, &client) != 0) {
         (void)fprintf(cli->remarks, "Note: still using the previous credentials: %s\n",
@@ -465,36 +472,6 @@ static bool needs_no_session(const struct options *options)
     const struct cli_command *command =
         options->argument_count == 0 ? NULL : cli_command_find(options->arguments[0], &scratch);
     return command != NULL && command->needs_no_session;
-}
-
-/* Names variables that look like mistyped options, such as KVAPP_CLUSTR: the client may have asked
- * other servers than the user meant. */
-static void explain_variables(FILE *out)
-{
-    for (char **at = environ; *at != NULL; at++) {
-        const struct slice name = slice_of(*at, strcspn(*at, "="));
-        const struct option *option = options_mistyped_variable(name, OWNER_CLIENT);
-        if (option != NULL) {
-            (void)fprintf(out, "Note: %.*s in the environment is not an option; did you mean %s?\n",
-                          (int)name.size, (const char *)name.data, option->environment);
-        }
-    }
-}
-
-void cli_explain_failure(const struct cli *cli)
-{
-    const struct cli_connection *connection = cli->connection;
-    if (connection == NULL || cli->output.json) {
-        return;
-    }
-    const bool is_login =
-        advice_unreachable_status(kvapp_client_error(cli->client)) == KV_ERR_LOGIN;
-    const char *note =
-        is_login ? password_suspicion(connection->password) : connection->given->found;
-    if (note != NULL) {
-        (void)fprintf(cli->output.complaints, "Note: %s\n", note);
-    }
-    explain_variables(cli->output.complaints);
 }
 
 /* Regular backups wait for the names of the servers: containers have none until they run. */

@@ -1,6 +1,8 @@
 #include "tools/shell/commands_login.h"
 
 #include "base/memory.h"
+#include "state/commands/call.h"
+#include "tools/common/clock.h"
 #include "tools/common/shell_quote.h"
 #include "tools/config/config_save.h"
 #include "tools/setup/cluster_directory.h"
@@ -16,11 +18,11 @@ struct login {
     struct address_list servers; /* their client ports; the first one is connected */
     bool has_tls;
     bool needs_certificate;
-    bool takes_certificates; /* A certificate logs a user in without a password. */
+    bool takes_certificates;               /* A certificate logs a user in without a password. */
     bool lacks_etcd;                       /* The user has no permission for the etcd API. */
     char authority[CERTIFICATE_PATH_SIZE]; /* "": the system's CAs */
     struct certificate_pair certificate;   /* The paths are empty without one. */
-    const char *embedding_file;            /* the only place that has the CA; NULL: it is not */
+    const char *embedding_file; /* the client's file, if no other file has the CA; else NULL */
 };
 
 /* ---- before the change ---- */
@@ -32,6 +34,35 @@ static bool is_plain_name(struct slice name)
                                   "0123456789._-";
     return signer_accepts_user(name) && name.data[0] != '-' &&
            strspn((const char *)name.data, allowed) == name.size;
+}
+
+/* A new cluster gets its users when all members have connected once. The user may have started them
+ * a moment ago, so this waits for a request timeout. */
+static enum exit_status wait_for_members(struct cli *cli)
+{
+    enum { POLL_MS = 100 };
+    const uint64_t deadline_ns = clock_now_ns() + cli->timeout_ms * 1000000ULL;
+    for (;;) {
+        struct kvapp_levels levels;
+        const struct kvapp_peer *missing = NULL;
+        const bool is_new = kvapp_upgrade(cli->client, false, &levels) == 0 &&
+                            levels.used < command_row_named(slice_of_string("acl|setuser"))->level;
+        for (size_t i = 0; is_new && i < levels.peers.count; i++) {
+            missing = levels.understood[i] == 0 ? &levels.peers.at[i] : missing;
+        }
+        if (missing == NULL) {
+            return EXIT_DONE;
+        }
+        if (clock_now_ns() >= deadline_ns || cli_is_interrupted(cli)) {
+            char message[ADDRESS_SIZE_MAX + 128];
+            (void)snprintf(message, sizeof message,
+                           "users can change once every member has connected; start node %llu at "
+                           "%s, then run this again",
+                           (unsigned long long)missing->id, missing->address);
+            return output_refusal(&cli->output, "refused", message);
+        }
+        (void)kvapp_client_run(cli->client, POLL_MS);
+    }
 }
 
 static int find_servers(struct cli *cli, struct login *login)
@@ -146,8 +177,10 @@ static void print_needs(FILE *out, const struct login *login)
         shell_quote_print(out, login->embedding_file);
         (void)fputc('\n', out);
     } else if (login->authority[0] != '\0') {
-        (void)fprintf(out, "\nThe application also needs the file%s in these commands.\n",
-                      login->certificate.key[0] != '\0' ? "s" : "");
+        (void)fprintf(out, "\nWith the URL, the application also needs the CA certificate%s.\n",
+                      login->certificate.key[0] != '\0'
+                          ? " (--cacert), and its own certificate and key"
+                          : " (--cacert)");
     }
     if (login->needs_certificate && login->certificate.key[0] == '\0') {
         (void)fprintf(out,
@@ -180,8 +213,10 @@ static bool lacks_etcd(struct cli *cli, const char *user)
     return is_denied;
 }
 
-static void print_login(struct cli *cli, struct login *login, const char *result)
+/* The password is printed even if the certificate cannot be issued, because it is in effect. */
+static enum exit_status print_login(struct cli *cli, struct login *login, const char *result)
 {
+    const enum exit_status exit_status = find_certificates(cli, login);
     struct output *output = &cli->output;
     struct buf url = {0};
     buf_print(&url, "%s://%s:%s@%s", login->has_tls ? "rediss" : "redis", login->user,
@@ -207,6 +242,7 @@ static void print_login(struct cli *cli, struct login *login, const char *result
         print_needs(output->out, login);
     }
     buf_done(&url);
+    return exit_status;
 }
 
 /* ---- the change ---- */
@@ -239,16 +275,21 @@ static enum exit_status add_user(struct cli *cli, const struct cli_call *call, s
     const struct slice usual[] = {slice_of_string("~*"),    slice_of_string("&*"),
                                   slice_of_string("+@all"), slice_of_string("-@admin"),
                                   slice_of_string("+role"), slice_of_string("+kv.etcd")};
-    enum exit_status exit_status = find_certificates(cli, login);
-    if (exit_status == EXIT_DONE) {
-        exit_status = call->count > 2
-                          ? set_user(cli, login, "on", call->arguments + 2, call->count - 2)
-                          : set_user(cli, login, "on", usual, sizeof usual / sizeof usual[0]);
+    const bool has_rules = call->count > 2;
+    const enum exit_status exit_status =
+        has_rules ? set_user(cli, login, "on", call->arguments + 2, call->count - 2)
+                  : set_user(cli, login, "on", usual, sizeof usual / sizeof usual[0]);
+    bool has_commands = !has_rules;
+    for (size_t i = 2; i < call->count; i++) {
+        has_commands |= strchr((const char *)call->arguments[i].data, '+') != NULL ||
+                        slice_is_word(call->arguments[i], "allcommands");
     }
-    if (exit_status == EXIT_DONE) {
-        print_login(cli, login, "Created the user");
+    if (exit_status == EXIT_DONE && !has_commands) {
+        (void)fputs(
+            "Note: these rules allow no command; add one such as +@all with `acl setuser`\n",
+            stderr);
     }
-    return exit_status;
+    return exit_status != EXIT_DONE ? exit_status : print_login(cli, login, "Created the user");
 }
 
 /* Both passwords are valid while the file changes, so an interruption cannot lock its owner out. */
@@ -279,14 +320,9 @@ static enum exit_status replace_own_password(struct cli *cli, const struct login
 
 static enum exit_status replace_other_password(struct cli *cli, struct login *login)
 {
-    enum exit_status exit_status = find_certificates(cli, login);
-    if (exit_status == EXIT_DONE) {
-        exit_status = set_user(cli, login, "resetpass", NULL, 0);
-    }
-    if (exit_status == EXIT_DONE) {
-        print_login(cli, login, "Replaced the password of");
-    }
-    return exit_status;
+    const enum exit_status exit_status = set_user(cli, login, "resetpass", NULL, 0);
+    return exit_status != EXIT_DONE ? exit_status
+                                    : print_login(cli, login, "Replaced the password of");
 }
 
 static enum exit_status replace_password(struct cli *cli, struct login *login)
@@ -321,7 +357,8 @@ enum exit_status commands_login_run(struct cli *cli, const struct cli_call *call
     }
     bool exists = false;
     struct login login = {.user = (const char *)name.data};
-    enum exit_status exit_status = commands_users_find(cli, name, &exists);
+    enum exit_status exit_status = wait_for_members(cli);
+    exit_status = exit_status != EXIT_DONE ? exit_status : commands_users_find(cli, name, &exists);
     if (exit_status == EXIT_DONE && exists == adds) {
         char message[256];
         (void)snprintf(message, sizeof message, "the user %s %s; '%suser %s %s' %s", login.user,

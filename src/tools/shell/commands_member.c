@@ -63,7 +63,11 @@ static bool parse_member(struct cli *cli, struct slice word, struct listed_membe
     const bool has_id = memchr(word.data, '=', word.size) != NULL;
     if (!has_id && !new_member_has_directory(cli)) {
         (void)output_usage(&cli->output,
-                           "Error: specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083");
+                           "Error: specify one member as ID=HOST:PORT, such as 4=127.0.0.1:8083%s",
+                           cli_config_path(cli) == NULL
+                               ? ""
+                               : "; or run this on the machine that has the CA's key, where it "
+                                 "writes the new server's file");
         return false;
     }
     const int err = has_id
@@ -271,10 +275,10 @@ static enum exit_status wait_for(struct cli *cli, struct new_member *new)
     for (;;) {
         struct kvapp_peers peers;
         int status = kvapp_members(cli->client, &peers);
-        if (status != 0) {
+        if (status != 0 && !cli_is_interrupted(cli)) {
             return cli_show_error(cli, status);
         }
-        if (has_caught_up(cli, &progress, &peers, member->id)) {
+        if (status == 0 && has_caught_up(cli, &progress, &peers, member->id)) {
             return EXIT_DONE;
         }
         bool interrupted = cli_is_interrupted(cli);
@@ -370,31 +374,43 @@ static enum exit_status join(struct cli *cli, const struct kvapp_peers *peers, u
     return EXIT_DONE;
 }
 
-/* Whether the replacement can be one change, after which the leader promotes the new member. */
-static bool replaces_dead_member(const struct new_member *new)
+/* Whether the replacement can be one change, because the cluster loses no working voter by it. */
+static bool needs_no_wait(const struct new_member *new)
 {
     const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
-    const struct kvapp_peer *there = member_output_find(&new->peers, new->member.id);
-    if (!new->has_chosen_id || new->peers.answered != new->peers.leader) {
-        return false;
-    }
-    return old == NULL ? there != NULL : there == NULL && !old->connected;
+    return new->has_chosen_id &&
+           !new->is_added &&old != NULL &&new->peers.answered == new->peers.leader &&
+           (!old->connected ||
+            (old->keep_learner && !takes_address(&new->peers, old->id, &new->member)));
 }
 
-static enum exit_status replace_dead(struct cli *cli, const struct cli_call *call,
-                                     struct new_member *new)
+/* The leader later promotes the new member, unless it replaces a permanent learner. */
+static enum exit_status swap(struct cli *cli, const struct cli_call *call, struct new_member *new)
 {
     const struct kvapp_peer *old = member_output_find(&new->peers, new->leaving);
     const struct kvapp_edit edits[] = {
         {.kind = KVAPP_REMOVE, .id = new->leaving},
-        {.kind = old != NULL && old->keep_learner ? KVAPP_ADD_KEPT : KVAPP_ADD_LEARNER,
+        {.kind = old->keep_learner ? KVAPP_ADD_KEPT : KVAPP_ADD_LEARNER,
          .id = new->member.id,
          .address = new->member.address},
     };
-    if (old == NULL) { /* The command has run before. */
-        member_output_changed(&cli->output, &new->peers);
+    return change_and_advise(cli, call, new, edits, 2);
+}
+
+/* The old member is gone, and the address has a member. Succeeds only if that can be the result of
+ * the same command. */
+static enum exit_status repeat(struct cli *cli, const struct cli_call *call, struct new_member *new)
+{
+    const struct kvapp_peer *there = member_output_find(&new->peers, new->member.id);
+    if (there->keep_learner || (there->incarnation != 0 && !there->connected)) {
+        return output_usage(
+            &cli->output, "Error: node %llu is not a member; %s is node %llu, which is %s",
+            (unsigned long long)new->leaving, there->address, (unsigned long long)there->id,
+            there->keep_learner ? "a permanent learner: `member promote` makes it a voter"
+                                : "down: to replace it, specify its id");
     }
-    return change_and_advise(cli, call, new, edits, old == NULL ? 0 : 2);
+    member_output_changed(&cli->output, &new->peers);
+    return change_and_advise(cli, call, new, NULL, 0);
 }
 
 static enum exit_status replace(struct cli *cli, const struct cli_call *call,
@@ -457,8 +473,10 @@ static enum exit_status run_replace(struct cli *cli, const struct cli_call *call
     }
     enum exit_status exit_status = new_member_prepare(cli, &new);
     if (exit_status == EXIT_DONE) {
-        exit_status =
-            replaces_dead_member(&new) ? replace_dead(cli, call, &new) : replace(cli, call, &new);
+        const bool is_gone = member_output_find(&new.peers, new.leaving) == NULL;
+        exit_status = needs_no_wait(&new)      ? swap(cli, call, &new)
+                      : new.is_added &&is_gone ? repeat(cli, call, &new)
+                                               : replace(cli, call, &new);
     }
     new_member_done(&new);
     return exit_status;
@@ -466,7 +484,7 @@ static enum exit_status run_replace(struct cli *cli, const struct cli_call *call
 
 /* ---- the commands ---- */
 
-/* One of the commands behind `member`. */
+/* A subcommand of `member`. */
 struct part {
     const char *name;
     const char *arguments;

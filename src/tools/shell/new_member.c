@@ -96,7 +96,11 @@ enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
     new->has_directory = cluster_directory_find(cli_config_path(cli), path);
     const enum exit_status exit_status =
         new->has_directory ? open_directory(cli, new, path) : EXIT_DONE;
-    if (exit_status != EXIT_DONE || (cli->output.json && !new->has_directory)) {
+    char file[CLUSTER_FILE_SIZE];
+    const bool needs_options =
+        new->has_directory ? !cluster_directory_server_path(&new->directory, new->member.id, file)
+                           : !cli->output.json;
+    if (exit_status != EXIT_DONE || !needs_options) {
         return exit_status;
     }
     status = running_options_inherit(cli->client, &new->peers, new->member.address, &new->options,
@@ -122,26 +126,49 @@ void new_member_done(struct new_member *new)
 
 /* ---- with the directory of `kvapp init` ---- */
 
-/* Whether an earlier run has written the file, which the user may have edited since. */
-static bool has_file(const struct new_member *new, const char *path)
+/* Updates the addresses and the certificate in an existing file, which the user may have edited. */
+static int update_file(struct new_member *new, const struct kvapp_peers *peers, const char *path)
 {
-    char error[OPTIONS_ERROR_SIZE];
+    char *error = new->directory.signer.directory.error;
+    const size_t error_size = sizeof new->directory.signer.directory.error;
     struct config_file *file = NULL;
-    (void)config_file_read_first(path, error, sizeof error, &file);
-    const bool is_same = file != NULL && slice_equal(file->settings[OPTION_BIND].text,
-                                                     slice_of_string(new->member.address));
+    struct address_list members;
+    struct buf list = {0};
+    host_list_of_peers(peers, &members);
+    host_list_write(&members, &list);
+    int err = config_file_read_first(path, error, error_size, &file) == 0 ? 0 : KV_ERR_INVALID;
+    if (err == 0) {
+        const bool has_list = file->settings[OPTION_CLUSTER].line != 0;
+        const struct config_change changes[] = {
+            {&option_table[OPTION_BIND], slice_of_string(new->member.address)},
+            {&option_table[has_list ? OPTION_CLUSTER : OPTION_JOIN],
+             slice_of_string(has_list ? (const char *)list.data : new->options.at[OPTION_JOIN])},
+        };
+        err = config_save(path, changes, 2, error, error_size);
+        option_set_put(&new->options, OPTION_DATA_DIR,
+                       (const char *)file->settings[OPTION_DATA_DIR].text.data);
+    }
     config_file_free(file);
-    return is_same;
+    file = NULL;
+    bool has_changed;
+    if (err == 0) {
+        err = config_file_read_first(path, error, error_size, &file) == 0
+                  ? cluster_directory_refresh(&new->directory, file, &has_changed)
+                  : KV_ERR_INVALID;
+    }
+    config_file_free(file);
+    buf_done(&list);
+    return err;
 }
 
 static enum exit_status write_file(struct cli *cli, struct new_member *new,
                                    const struct kvapp_peers *peers, bool has_data)
 {
     char path[CLUSTER_FILE_SIZE];
-    (void)cluster_directory_server_path(&new->directory, new->member.id, path);
-    const bool is_kept = has_file(new, path);
-    if (!is_kept &&
-        cluster_directory_write_server(&new->directory, &new->member, &new->options) != 0) {
+    const bool exists = cluster_directory_server_path(&new->directory, new->member.id, path);
+    if ((exists
+             ? update_file(new, peers, path)
+             : cluster_directory_write_server(&new->directory, &new->member, &new->options)) != 0) {
         (void)output_refusal(&cli->output, "file", cluster_directory_error(&new->directory));
         (void)fputs("The membership has changed; fix this, and run the same command again\n",
                     stderr);
@@ -151,8 +178,10 @@ static enum exit_status write_file(struct cli *cli, struct new_member *new,
         return EXIT_DONE;
     }
     (void)fprintf(cli->output.out, "%s %s for node %" PRIu64 ", which needs %s.\n",
-                  is_kept ? "Kept" : "Created", path, new->member.id,
-                  has_data ? "its own data directory" : "an empty data directory");
+                  exists ? "Updated" : "Created", path, new->member.id,
+                  has_data ? "its existing data directory, and any options that were set only in "
+                             "its old file"
+                           : "an empty data directory");
     struct address_list members;
     host_list_of_peers(peers, &members);
     const struct instructions instructions = {
@@ -189,18 +218,23 @@ void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *pee
 
 /* ---- without it ---- */
 
+static bool has_authority_key(const char *directory)
+{
+    struct buf key = {0};
+    buf_print(&key, "%s/ca-key.pem", directory);
+    buf_put_u8(&key, '\0');
+    const bool exists = access((const char *)key.data, F_OK) == 0;
+    buf_done(&key);
+    return exists;
+}
+
 /* Returns the directory of `kvapp cert`: that of the client's CA certificate if the CA's key is
  * there, else the default. The caller frees it. */
 static char *find_certificates(const char *ca)
 {
     char *copy = memory_copy_string(ca == NULL ? "certs/ca.pem" : ca);
     const char *directory = dirname(copy);
-    struct buf key = {0};
-    buf_print(&key, "%s/ca-key.pem", directory);
-    buf_put_u8(&key, '\0');
-    char *found =
-        memory_copy_string(access((const char *)key.data, F_OK) == 0 ? directory : "certs");
-    buf_done(&key);
+    char *found = memory_copy_string(has_authority_key(directory) ? directory : "certs");
     free(copy);
     return found;
 }
@@ -263,6 +297,10 @@ static void print_suggestion(struct cli *cli, struct new_member *new, bool has_d
                            : " yet; start it with an empty directory",
                   has_tls && !has_data ? " and a certificate from the cluster's CA" : "");
     if (has_tls && !has_data) {
+        if (!has_authority_key(certificates)) {
+            (void)fputs("    # Run this where the CA's key is; elsewhere it creates a new CA.\n",
+                        out);
+        }
         (void)fputs("    kvapp cert --dir", out);
         shell_quote_print(out, certificates);
         (void)fputs(" --cluster", out);
@@ -290,19 +328,19 @@ static void print_suggestion(struct cli *cli, struct new_member *new, bool has_d
 
 /* Returns the member that the new one should ask to join: the leader, or a connected voter if the
  * leader leaves. Its address stays in the configuration of the new member. */
-static const struct kvapp_peer *find_guide(const struct kvapp_peers *peers,
-                                           const struct new_member *new)
+static const struct kvapp_peer *find_contact(const struct kvapp_peers *peers,
+                                             const struct new_member *new)
 {
-    const struct kvapp_peer *guide = NULL;
+    const struct kvapp_peer *contact = NULL;
     for (size_t i = 0; i < peers->count; i++) {
         const struct kvapp_peer *peer = &peers->at[i];
         const bool stays = peer->id != new->leaving && peer->id != new->member.id;
         if (stays &&
-            (peer->id == peers->leader || (guide == NULL && peer->voter && peer->connected))) {
-            guide = peer;
+            (peer->id == peers->leader || (contact == NULL && peer->voter && peer->connected))) {
+            contact = peer;
         }
     }
-    return guide != NULL ? guide : member_output_find(peers, peers->answered);
+    return contact != NULL ? contact : member_output_find(peers, peers->answered);
 }
 
 enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
@@ -315,16 +353,16 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
     if (kvapp_members(cli->client, &peers) != 0) {
         peers = new->peers;
     }
-    const struct kvapp_peer *guide = find_guide(&peers, new);
+    const struct kvapp_peer *contact = find_contact(&peers, new);
     const struct kvapp_peer *self = member_output_find(&peers, new->member.id);
     const struct kvapp_peer *before = member_output_find(&new->peers, new->member.id);
     const bool has_moved = before != NULL && strcmp(before->address, new->member.address) != 0;
     const bool has_data = self != NULL && self->incarnation != 0;
-    if (guide == NULL || (self != NULL && self->connected && !has_moved)) {
+    if (contact == NULL || (self != NULL && self->connected && !has_moved)) {
         return EXIT_DONE;
     }
     option_set_put_member(&new->options, &new->member);
-    option_set_put(&new->options, OPTION_JOIN, guide->address);
+    option_set_put(&new->options, OPTION_JOIN, contact->address);
     (void)fflush(cli->output.out);
     (void)fprintf(stderr, "%.*s", (int)new->notes.size,
                   new->notes.size == 0 ? "" : (const char *)new->notes.data);

@@ -1,0 +1,52 @@
+/* Notes after a failed request, about options and variables that the user may have overlooked. */
+#include "tools/shell/commands.h"
+
+#include "tools/common/advice.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Names variables that look like mistyped options, such as KVAPP_CLUSTR: the client may have asked
+ * other servers than the user meant. */
+static void explain_variables(FILE *out)
+{
+    for (char **at = environ; *at != NULL; at++) {
+        const struct slice name = slice_of(*at, strcspn(*at, "="));
+        const struct option *option = options_mistyped_variable(name, OWNER_CLIENT);
+        if (option != NULL) {
+            (void)fprintf(out, "Note: %.*s in the environment is not an option; did you mean %s?\n",
+                          (int)name.size, (const char *)name.data, option->environment);
+        }
+    }
+}
+
+/* A variable that was exported for another cluster is easily forgotten. */
+static void explain_overrides(const struct cli *cli)
+{
+    static const char *const variables[] = {"KVAPP_CLUSTER",       "KVAPP_USER", "KVAPP_PASSWORD",
+                                            "KVAPP_PASSWORD_FILE", "KVAPP_TLS",  "KVAPP_TLS_CA",
+                                            "KVAPP_TLS_CERT"};
+    for (size_t i = 0; i < sizeof variables / sizeof variables[0]; i++) {
+        if (cli_config_path(cli) != NULL && getenv(variables[i]) != NULL) {
+            (void)fprintf(cli->output.complaints, "Note: %s in the environment overrides %s\n",
+                          variables[i], cli_config_path(cli));
+        }
+    }
+}
+
+void cli_explain_failure(const struct cli *cli)
+{
+    const struct cli_connection *connection = cli->connection;
+    if (connection == NULL || cli->output.json) {
+        return;
+    }
+    const bool is_login =
+        advice_unreachable_status(kvapp_client_error(cli->client)) == KV_ERR_LOGIN;
+    const char *note =
+        is_login ? password_suspicion(connection->password) : connection->given->found;
+    if (note != NULL) {
+        (void)fprintf(cli->output.complaints, "Note: %s\n", note);
+    }
+    explain_overrides(cli);
+    explain_variables(cli->output.complaints);
+}
