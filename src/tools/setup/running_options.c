@@ -68,6 +68,8 @@ int running_options_read(struct kvapp_client *client, const char *address,
 
 /* ---- a new member ---- */
 
+enum { OTHER_MEMBER_WAIT_MS = 3000 };
+
 struct survey {
     size_t count;
     const struct kvapp_peer *peers[MEMBERS_MAX]; /* that have replied */
@@ -204,31 +206,53 @@ static void inherit(const struct survey *survey, enum option_id id, const char *
     }
 }
 
-int running_options_inherit(struct kvapp_client *client, const struct kvapp_peers *peers,
-                            const char *address, struct option_set *ret_options, struct buf *notes)
+/* Asks through a client of its own, so that a frozen member does not cost a whole timeout. */
+static int read_briefly(struct kvapp_client *client, uint32_t client_port_offset,
+                        const char *address, struct option_set *ret_options)
+{
+    const struct kvapp_client_options options = {.cluster = address,
+                                                 .timeout_ms = OTHER_MEMBER_WAIT_MS,
+                                                 .client_port_offset = client_port_offset,
+                                                 .share_loop_with = client};
+    struct kvapp_client *other = NULL;
+    int status = kvapp_client_new(&options, &other);
+    if (status == 0) {
+        status = running_options_read(other, address, ret_options);
+        kvapp_client_free(other);
+    }
+    return status;
+}
+
+int running_options_inherit(struct kvapp_client *client, uint32_t client_port_offset,
+                            const struct kvapp_peers *peers, const char *address,
+                            struct option_set *ret_options, struct buf *notes)
 {
     struct survey survey = {0};
     int status = KV_ERR_CONNECTION;
     for (size_t i = 0; i < peers->count; i++) {
         const struct kvapp_peer *peer = &peers->at[i];
-        if (!peer->connected && peer->id != peers->answered) {
-            continue;
+        struct option_set *options = &survey.options[survey.count];
+        bool is_read = false;
+        if (peer->id == peers->answered) {
+            status = running_options_read(client, peer->address, options);
+            is_read = status == 0;
+        } else if (peer->connected && strcmp(peer->address, address) != 0) {
+            is_read = read_briefly(client, client_port_offset, peer->address, options) == 0;
+            if (!is_read) {
+                buf_print(notes, "Note: node %" PRIu64 " did not report its options\n", peer->id);
+            }
         }
-        status = running_options_read(client, peer->address, &survey.options[survey.count]);
-        if (status == 0) {
-            translate(&survey.options[survey.count], peer->address, address);
+        if (is_read) {
+            translate(options, peer->address, address);
             survey.peers[survey.count++] = peer;
         }
     }
-    if (survey.count == 0) {
-        return status;
-    }
     *ret_options = (struct option_set){0};
-    for (enum option_id id = 0; id < OPTION_COUNT; id++) {
+    for (enum option_id id = 0; id < OPTION_COUNT && status == 0; id++) {
         inherit(&survey, id, address, ret_options, notes);
     }
     for (size_t i = 0; i < survey.count; i++) {
         option_set_done(&survey.options[i]);
     }
-    return 0;
+    return status;
 }

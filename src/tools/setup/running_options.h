@@ -14,9 +14,10 @@ int running_options_read(struct kvapp_client *client, const char *address,
  * Chooses the options of a new member at `address`: for each option, the value of most members that
  * reply. If members differ in a protection, the new one gets the strictest value. Appends a line to
  * `notes` for each option that the user should check. Returns the status of the client library if
- * no member replies.
+ * the server that has listed the `peers` does not reply.
  */
-int running_options_inherit(struct kvapp_client *client, const struct kvapp_peers *peers,
-                            const char *address, struct option_set *ret_options, struct buf *notes);
+int running_options_inherit(struct kvapp_client *client, uint32_t client_port_offset,
+                            const struct kvapp_peers *peers, const char *address,
+                            struct option_set *ret_options, struct buf *notes);
 
 #endif

@@ -86,6 +86,14 @@ static int get_members(struct cli *cli, bool needs_leader, struct kvapp_peers *r
     return status;
 }
 
+static int inherit_options(struct cli *cli, struct new_member *new, const struct kvapp_peers *peers)
+{
+    const uint32_t offset =
+        cli->connection == NULL ? 0 : cli->connection->options.client_port_offset;
+    return running_options_inherit(cli->client, offset, peers, new->member.address, &new->options,
+                                   &new->notes);
+}
+
 enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
 {
     char path[CLUSTER_PATH_SIZE];
@@ -94,27 +102,17 @@ enum exit_status new_member_prepare(struct cli *cli, struct new_member *new)
         return cli_show_error(cli, status);
     }
     new->has_directory = cluster_directory_find(cli_config_path(cli), path);
-    const enum exit_status exit_status =
-        new->has_directory ? open_directory(cli, new, path) : EXIT_DONE;
+    if (!new->has_directory) {
+        return EXIT_DONE;
+    }
     char file[CLUSTER_FILE_SIZE];
-    const bool needs_options =
-        new->has_directory ? !cluster_directory_server_path(&new->directory, new->member.id, file)
-                           : !cli->output.json;
-    if (exit_status != EXIT_DONE || !needs_options) {
+    const enum exit_status exit_status = open_directory(cli, new, path);
+    if (exit_status != EXIT_DONE ||
+        cluster_directory_server_path(&new->directory, new->member.id, file)) {
         return exit_status;
     }
-    status = running_options_inherit(cli->client, &new->peers, new->member.address, &new->options,
-                                     &new->notes);
-    if (status != 0 && new->has_directory) {
-        return cli_show_error(cli, status);
-    }
-    if (status != 0) {
-        buf_print(&new->notes,
-                  "Note: the members' options cannot be read (%s). Give the new server the same "
-                  "ones, especially tls-clients and audit\n",
-                  kvapp_client_error(cli->client));
-    }
-    return EXIT_DONE;
+    status = inherit_options(cli, new, &new->peers);
+    return status == 0 ? EXIT_DONE : cli_show_error(cli, status);
 }
 
 void new_member_done(struct new_member *new)
@@ -360,6 +358,12 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new)
     const bool has_data = self != NULL && self->incarnation != 0;
     if (contact == NULL || (self != NULL && self->connected && !has_moved)) {
         return EXIT_DONE;
+    }
+    if (!new->has_directory && inherit_options(cli, new, &peers) != 0) {
+        buf_print(&new->notes,
+                  "Note: the members' options cannot be read (%s). Give the new server the same "
+                  "ones, especially tls-clients and audit\n",
+                  kvapp_client_error(cli->client));
     }
     option_set_put_member(&new->options, &new->member);
     option_set_put(&new->options, OPTION_JOIN, contact->address);
