@@ -119,6 +119,33 @@ def a_server_refuses_writes_before_its_container_has_no_memory(env):
         expect_equal(server.stop(), 0, "exit status")
 
 
+@case(timeout=90)
+def a_server_runs_and_renews_with_the_file_of_init(env):
+    files = os.path.join(env.folder, "config", "kvapp")
+    own, configuration = os.path.join(files, "server-1.conf"), "/etc/kvapp/kvapp.conf"
+
+    def kvapp(*words, **variables):
+        done = env.run(*words, environment={"XDG_CONFIG_HOME": os.path.dirname(files), **variables})
+        expect_equal(done.returncode, 0, done)
+        return done.stdout.decode()
+
+    kvapp("init", "%s:%d" % (HOST, env.ports.take()), "--days", "20", "--tls-clients", "required")
+    with Container(env, image(), shares_network=True, KVAPP_CONFIG=configuration, KVAPP_LISTEN="",
+                   KVAPP_HTTP_HOST=HOST) as server:
+        server.install_configuration(own)
+        server.start().wait_for(*image().config["Healthcheck"]["Test"][1:])
+        kvapp("client", "put", "planet", "earth")
+        kvapp("cert", "--renew")
+        with open(own, "rb") as file:
+            status, output = server.run("kvapp", "cert", "--install", configuration,
+                                        stdin=file.read())
+        expect_equal(status, 0, output)
+        wait_until(lambda: "Nothing to do" in kvapp("cert", "--renew"), 20, "the new certificate")
+        expect_equal(server.run("kvapp", "reset-admin", "rescue")[0], 0, "reset-admin")
+        expect("user rescue on" in kvapp("client", "acl", "list"), "the new administrator")
+        expect_equal(server.stop(), 0, "exit status")
+
+
 @case(timeout=60)
 def three_servers_need_a_list_and_their_numbers(env):
     """They share the network of this machine, so each has an address of its own."""

@@ -133,6 +133,34 @@ def a_reload_fails_and_says_why_if_the_configuration_has_a_mistake(env):
 
 
 @case(timeout=900)
+def the_service_runs_and_renews_with_the_file_of_init(env):
+    del env
+    machine = without_kvapp()
+    machine.install(package("kvapp"))
+    machine.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.11 db1\n")
+    files = "/home/admin/.config/kvapp"
+
+    def paste(command):
+        return machine.run("env", "HOME=/home/admin", "sh", "-ec", "cd /home; " + command)
+
+    output = paste("kvapp init db1 --days 20")
+    paste(f"cp -p {files}/server-1.conf kvapp.conf")
+    for command in re.findall(r"sudo (.*)", output.split("package:")[1].split("container:")[0]):
+        paste(command)
+    paste("kvapp client put planet mars")
+    expect(machine.has(DATA + "/identity"), "the data is in the service's directory")
+    machine.run("runuser", "-u", "kvapp-backup", "--", "test", "-r", CONFIGURATION, status=1)
+    install = re.findall(r"sudo (.*)", paste("kvapp cert --renew"))[0]
+    paste(f"{install} < {files}/server-1.conf")
+    wait_until(lambda: "Nothing to do" in paste("kvapp cert --renew"), 20, "the new certificate")
+    machine.run("systemctl", "reload", "kvapp")
+    password = paste(f"kvapp reset-admin --config {CONFIGURATION} 2>/dev/null")
+    expect_equal(paste(f"KVAPP_PASSWORD={password} kvapp client get planet"), "mars", "the key")
+    machine.run("systemctl", "disable", "--now", "kvapp")
+    without_kvapp()
+
+
+@case(timeout=900)
 def one_machine_runs_several_servers(env):
     del env
     machine = debian()

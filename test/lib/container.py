@@ -100,6 +100,8 @@ def specification(image, folder, words, environment, shares_network):
             else mount("sysfs", "sysfs", "/sys", "ro"),
             mount("cgroup", "cgroup", "/sys/fs/cgroup", "ro"),
             mount("none", os.path.join(folder, "data"), "/data", "rbind", "rw"),
+            *([mount("none", os.path.join(folder, "etc"), "/etc/kvapp", "rbind", "rw")]
+              if os.path.isdir(os.path.join(folder, "etc")) else []),
         ],
         "linux": {
             "namespaces": namespaces(shares_network),
@@ -143,6 +145,13 @@ class Container:
             os.mkdir(os.path.join(self.folder, part))
             os.chown(os.path.join(self.folder, part), USER, USER)
         os.chmod(env.folder, 0o755)
+
+    def install_configuration(self, path):
+        """Puts the file at /etc/kvapp/kvapp.conf, in a volume, as `kvapp init` advises."""
+        os.mkdir(os.path.join(self.folder, "root", "etc", "kvapp"))
+        volume = os.path.join(self.folder, "etc")
+        run("install", "-d", "-o", str(USER), volume)
+        run("install", "-o", str(USER), "-m", "600", path, os.path.join(volume, "kvapp.conf"))
 
     def command(self, *words):
         """crun of Debian 12 runs nowhere where both versions of control groups are mounted."""
