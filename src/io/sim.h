@@ -188,6 +188,10 @@ void sim_host_pause(struct sim_host *host, uint64_t until_us);
 void sim_host_resume(struct sim_host *host);
 bool sim_host_is_paused(const struct sim_host *host);
 
+/* Returns the world's wall time at which bytes from this host last arrived after it was paused or
+ * had closed their connection, or 0. A slow link can deliver them long after they were sent. */
+uint64_t sim_host_late_arrival_us(const struct sim_host *host);
+
 /* Gives the process a turn now, because the driver called one of its functions, or because it has
  * more to do although nothing is ready. */
 void sim_host_wake(struct sim_host *host);

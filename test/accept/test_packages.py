@@ -8,6 +8,7 @@ KVAPP_RELEASED_PACKAGE names the package of a release to upgrade from; without i
 
 import glob
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -148,7 +149,7 @@ def the_service_runs_and_renews_with_the_file_of_init(env):
     for command in re.findall(r"sudo (.*)", output.split("package:")[1].split("container:")[0]):
         paste(command)
     paste("kvapp client put planet mars")
-    expect(machine.has(DATA + "/identity"), "the data is in the service's directory")
+    expect(machine.has(DATA + "/IDENTITY"), "the data is in the service's directory")
     machine.run("runuser", "-u", "kvapp-backup", "--", "test", "-r", CONFIGURATION, status=1)
     install = re.findall(r"sudo (.*)", paste("kvapp cert --renew"))[0]
     paste(f"{install} < {files}/server-1.conf")

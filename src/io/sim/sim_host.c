@@ -178,6 +178,11 @@ void sim_host_resume(struct sim_host *host)
     turn_schedule(host);
 }
 
+uint64_t sim_host_late_arrival_us(const struct sim_host *host)
+{
+    return host->late_arrival_us;
+}
+
 bool sim_host_is_paused(const struct sim_host *host)
 {
     return host->paused_until_us > host->world->now_us;

@@ -342,6 +342,9 @@ static void bytes_arrive(struct sim_pipe *pipe, size_t size)
     if (pipe->connection->ends[side_of(pipe)] == NULL) {
         sim_fault(world, host, SIM_FAULT_LATE);
     }
+    if (pipe->connection->ends[side_of(pipe)] == NULL || sim_host_is_paused(sender_of(pipe))) {
+        sender_of(pipe)->late_arrival_us = sim_world_wall_us(world);
+    }
     pipe->arrived += size;
 }
 

@@ -99,6 +99,7 @@ struct sim_host {
     uint64_t ready_us; /* since when something is ready; UINT64_MAX: nothing is */
     uint64_t busy_until_us;
     uint64_t paused_until_us; /* 0: not paused */
+    uint64_t late_arrival_us; /* see sim_host_late_arrival_us */
     bool parked;              /* the turn is due, but another host drives the world */
     uint64_t timer_key;       /* the time of the first timer of the io */
     uint64_t timer_us;        /* that time on the clock of the world */

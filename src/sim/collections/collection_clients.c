@@ -204,6 +204,7 @@ static void pause_server(struct collection_clients *clients, struct server *serv
         const struct collection_client *client = &clients->clients[i];
         if (client->request != NULL && client->link.server == server) {
             client->request->silent_us = sim_world_wall_us(world);
+            client->request->silent_host = server->host;
         }
     }
     clients->hung = server;

@@ -21,7 +21,7 @@ enum {
     LONG_MS = 5000,
     WAITED_US = 500 * 1000, /* A request that takes longer has probably waited. */
     TICK_US = 1000,         /* by which a server's milliseconds may be wrong */
-    ON_WAY_US = 300 * 1000, /* A command may have left a server before it began to hang. */
+    ON_WAY_US = 300 * 1000, /* from the arrival of a command at the leader until it is logged */
     TIMEOUT_SIZE = 64,
     NUMBER_DIGITS = 9, /* of a request's number, behind the milliseconds of a timeout */
 };
@@ -499,14 +499,19 @@ static void count_elements(struct collection_requests *requests,
     }
 }
 
-/* A client whose server hangs gets nothing, so nothing may be taken for it. */
+/* A client whose server hangs gets nothing, so nothing may be taken for it, except by a command
+ * that the server had already sent. */
 static void check_silent(const struct collection_requests *requests,
                          const struct collection_request *request)
 {
+    if (request->silent_us == 0) {
+        return;
+    }
     const struct committed *committed =
         &requests->simulation->reference_log->committed[request->logged];
-    const uint64_t taken_us = committed->record->stamp.true_us;
-    if (request->silent_us != 0 && taken_us > request->silent_us + ON_WAY_US) {
+    const uint64_t arrival_us = sim_host_late_arrival_us(request->silent_host);
+    const uint64_t last_us = arrival_us > request->silent_us ? arrival_us : request->silent_us;
+    if (committed->record->stamp.true_us > last_us + ON_WAY_US) {
         fail(requests, request, "waits", "an element was taken although its server hangs");
     }
 }

@@ -43,6 +43,7 @@ struct collection_request {
     bool is_owed; /* The server was asked to stop, and must first deliver the element that it has
                      taken. */
     uint64_t silent_us; /* the wall time when the server began to hang; 0: it does not hang */
+    const struct sim_host *silent_host; /* that server's */
 };
 
 /* The elements of a queue after the committed entries so far. */
