@@ -65,7 +65,7 @@ def without_kvapp():
     """The Debian, without anything that earlier cases have left."""
     machine = debian()
     machine.run("dpkg", "--purge", "kvapp")
-    machine.run("sh", "-c", "rm -rf /var/lib/kvapp* /var/backups/kvapp /srv/* /home/*")
+    machine.run("sh", "-c", "rm -rf /var/lib/kvapp* /var/backups/kvapp /srv/* /srv/.config /home/*")
     return machine
 
 
@@ -139,10 +139,10 @@ def the_service_runs_and_renews_with_the_file_of_init(env):
     machine = without_kvapp()
     machine.install(package("kvapp"))
     machine.write("/etc/hosts", "127.0.0.1 localhost\n127.0.0.11 db1\n")
-    files = "/home/admin/.config/kvapp"
+    files = "/srv/.config/kvapp"
 
     def paste(command):
-        return machine.run("env", "HOME=/home/admin", "sh", "-ec", "cd /home; " + command)
+        return machine.run("env", "HOME=/srv", "sh", "-ec", "cd /srv; " + command)
 
     output = paste("kvapp init db1 --days 20")
     paste(f"cp -p {files}/server-1.conf kvapp.conf")
