@@ -138,7 +138,9 @@ int replies_ahead_send(struct kvapp_node *node, const struct request *request, s
 static int keep(struct kvapp_node *node, struct forwarded *forwarded,
                 const struct ahead_chunk *chunk)
 {
-    if (forwarded->ahead == NULL && chunk->size > memory_request_room(&node->memory) &&
+    /* A reply may be copied into the client's send buffer, whereas loans are streamed. */
+    const uint64_t needed = chunk->loan == 0 ? 2 * chunk->size : chunk->size;
+    if (forwarded->ahead == NULL && needed > memory_request_room(&node->memory) &&
         chunk->size > REPLY_ROOM_MIN) {
         return KV_ERR_FULL;
     }
