@@ -172,6 +172,7 @@ static void reclaim(struct front *front, uint64_t now_us)
     qsort(candidates, count, sizeof *candidates, compare_candidates);
     for (size_t i = 0; i < count && freed < excess(memory, is_critical); i++) {
         client_buffers_evict(candidates[i].connection);
+        shrink(candidates[i].connection);
         freed += candidates[i].size;
     }
     free(candidates);
@@ -186,7 +187,7 @@ void client_buffers_step(struct kvapp_node *node)
     const bool sockets_matter = front->memory->system.sockets > front->memory->free / 8;
     const bool measures = sockets_matter || front->buffers.counts_sockets;
     if ((!measures && !memory_is_needed(front->node)) ||
-        io_now_us(front->io) < front->buffers.check_us) {
+        (io_now_us(front->io) < front->buffers.check_us && !front->memory->is_outgrown)) {
         return;
     }
     front->buffers.check_us = io_now_us(front->io) + CHECK_US;

@@ -241,20 +241,6 @@ static void end_applied(struct kvapp_node *node, struct forwarded *forwarded)
     end(node, forwarded, &result);
 }
 
-/* The leader sizes a reply by its own memory, but this server needs room for a second copy in the
- * client's send buffer. Only a request without effect may fail for that: a script with effects gets
- * its reply ahead of them, unless the leader is older (replies_ahead.h). */
-static bool must_drop_parts(struct kvapp_node *node, const struct forwarded *forwarded)
-{
-    const bool has_no_effect = forwarded->client.is_read ||
-                               (forwarded->client.is_script &&
-                                level_is_spoken_by(&node->shared, forwarded->to, LEVEL_AHEAD));
-    const size_t size = forwarded->parts.size + REPLY_SIZE_MAX; /* with the next part */
-    /* Both buffers grow by a quarter at a time. */
-    return has_no_effect && forwarded->parts.size > REPLY_ROOM_MIN &&
-           size + size / 2 > memory_request_room(&node->memory);
-}
-
 int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice payload)
 {
     struct forward_response response;
@@ -270,12 +256,8 @@ int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice p
         return 0;
     }
     if (!forward_response_join(&response, &forwarded->parts)) {
-        if (must_drop_parts(node, forwarded)) {
-            char sentence[160];
-            const struct result result =
-                starved_reads_error(node, forwarded->parts.size, sentence, sizeof sentence);
-            end(node, forwarded, &result);
-            return 0;
+        if (replies_ahead_refuses_parts(node, forwarded)) {
+            end(node, forwarded, &reply_without_room);
         }
         return forwarded->parts.size > 2 * (size_t)FORK_REPLY_SIZE_MAX ? KV_ERR_MALFORMED : 0;
     }

@@ -177,6 +177,25 @@ int replies_ahead_take(struct kvapp_node *node, uint64_t from, uint64_t tag, str
     return 0;
 }
 
+const struct result reply_without_room = {
+    .reply.status = KV_ERR_FULL,
+    .sentence = "this server has no memory for the reply, and the request had no effect: read less "
+                "at a time, send it to the leader, or add memory",
+    .is_out_of_memory = true,
+};
+
+bool replies_ahead_refuses_parts(struct kvapp_node *node, const struct forwarded *forwarded)
+{
+    /* An older leader also sends parts after a script's effects. */
+    const bool has_no_effect = forwarded->client.is_read ||
+                               (forwarded->client.is_script &&
+                                level_is_spoken_by(&node->shared, forwarded->to, LEVEL_AHEAD));
+    const size_t size = forwarded->parts.size + REPLY_SIZE_MAX; /* with the next part */
+    /* The client's send buffer gets a copy, and both buffers grow by a quarter at a time. */
+    return has_no_effect && forwarded->parts.size > REPLY_ROOM_MIN &&
+           size + size / 2 > memory_request_room(&node->memory);
+}
+
 void replies_ahead_end(struct reply_ahead *ahead, struct request *request, bool has_succeeded)
 {
     if (has_succeeded && ahead->reply.size > 0 && request->prepared == NULL) {

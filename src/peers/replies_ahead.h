@@ -47,6 +47,14 @@ struct reply_ahead {
  * is malformed. */
 int replies_ahead_take(struct kvapp_node *node, uint64_t from, uint64_t tag, struct slice command);
 
+struct forwarded;
+
+/* The reply to a request without effect is not sent ahead, but in parts that the leader has sized
+ * by its own memory. Returns whether this server lacks room for them, so that the request must fail
+ * with reply_without_room. */
+bool replies_ahead_refuses_parts(struct kvapp_node *node, const struct forwarded *forwarded);
+extern const struct result reply_without_room;
+
 /* Frees what has arrived. If the request has succeeded, this server keeps the strings as loans, and
  * the request gets the reply as `prepared`. */
 void replies_ahead_end(struct reply_ahead *ahead, struct request *request, bool has_succeeded);

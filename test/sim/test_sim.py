@@ -14,7 +14,7 @@ import time
 FIXED_SEEDS = "1..8"         # under the sanitizers
 BRANCH_SEEDS = "1..600"      # in the release build
 HASH_SEEDS = (1, 2, 3)
-BEYOND_SEEDS = "1..120"
+BEYOND_SEEDS = "1..200"
 PRESSURE_SEEDS = "1..6"
 CRASHED = (("2", "2", "none"), ("5", "3", "power"))
 FRESH_SECONDS = 5

@@ -413,6 +413,12 @@ static size_t memory(const struct client_connection *connection)
 static void shrink(struct client_connection *connection)
 {
     struct redis_connection *redis = redis_of(connection);
+    /* A closed connection lives until its upload's part is committed, but needs only that part. */
+    if (!connection_is_open(connection) && redis->wait != NULL && redis->wait->is_uploading &&
+        redis->wait->on_result != NULL) {
+        buf_clear(&redis->received);
+        pipeline_batch_clear(&redis->batch);
+    }
     buf_shrink(&redis->received, 0);
     resp_decoder_shrink(&redis->decoder);
     pipeline_batch_shrink(&redis->batch);

@@ -31,9 +31,13 @@ void memory_step(struct kvapp_node *node)
     struct memory_account *memory = &node->memory;
     const uint64_t now_us = io_now_us(node->io);
     memory_report_if_due(memory);
-    if (memory->allocated >= memory->step || now_us >= memory->read_us) {
+    /* The leader has admitted a long write for memory that clients may have taken since. */
+    const bool has_grown = node->machine.present == STATE_CALL_APPLY &&
+                           memory->trees > memory->trees_at_reading + memory->step;
+    if (memory->allocated >= memory->step || now_us >= memory->read_us || has_grown) {
         memory_read(memory);
     }
+    memory->is_outgrown = has_grown && memory->pressure == PRESSURE_CRITICAL;
     if (memory->is_cache) {
         memory_reports_hear_held(&memory->members, now_us, node->config.id, memory->held);
         memory_compare_members(memory);
@@ -116,6 +120,7 @@ void memory_read(struct memory_account *memory)
     struct kvapp_node *node = memory->node;
     const bool was_pressed = memory->pressure != PRESSURE_NONE;
     memory->clients = node->shared.callbacks->measure_clients(node);
+    memory->trees_at_reading = memory->trees;
     ask_kernel(memory);
     const uint64_t now_us = io_clock_us(node->io);
     if (memory->demand != 0 && now_us >= memory->demand_us) {

@@ -116,6 +116,8 @@ struct memory_account {
     uint64_t trim_took_us;   /* how long that took, */
     uint64_t unused_min;     /* and the least unused memory since then */
     struct unmapped_holes unmapped;
+    uint64_t trees_at_reading; /* `trees` at the last reading */
+    bool is_outgrown; /* A running write needs the memory that clients hold, without delay. */
     uint64_t unmapped_trees; /* `trees` when unmapping last found too little; or UINT64_MAX */
     uint64_t lasting_holes;  /* the small holes that the last compaction has left */
     bool needs_compaction;   /* It is due or under way: server/defragment.h. */
