@@ -9,10 +9,13 @@
 enum {
     HELD_MIN = 1024 * 1024,
     TYPICAL_SIZE_MIN = 1024,
+    /* A larger block may be a mapping of its own, whose copy would take new address space. */
+    MOVED_SIZE_MAX = 64 * 1024,
     /* A fifth of the holes stays free, for concurrent writes and for blocks that fit badly. */
     SPARE_PARTS = 5,
+    HELD_PARTS = 16, /* A block that no hole fits must leave most of `holes` to the others. */
 };
-enum { ATTEMPTS_MAX = 64 /* for one allocation, so that a step of the caller stays short */ };
+enum { ATTEMPTS_MAX = 512 /* for one allocation, so that a step of the caller stays short */ };
 
 void relocation_draw_line(struct relocation *relocation, uint64_t size, uint64_t holes)
 {
@@ -72,6 +75,7 @@ void relocation_draw_sampled_line(struct relocation *relocation, void *holes, si
     qsort(relocation->samples, count, sizeof relocation->samples[0], compare_addresses);
     for (const void *hole = holes; hole != NULL; hole = next_of(hole)) {
         room[samples_below(relocation, (uintptr_t)hole)] += size - size / SPARE_PARTS;
+        relocation->end = larger(relocation->end, (uintptr_t)hole + size);
     }
     size_t first = 0; /* of the samples that move */
     for (uint64_t below = room[0];
@@ -79,7 +83,7 @@ void relocation_draw_sampled_line(struct relocation *relocation, void *holes, si
         below += room[++first];
     }
     relocation->line = first == count ? UINTPTR_MAX : relocation->samples[first];
-    relocation->holes = HELD_MIN + (count - first) * relocation->sample_step / SPARE_PARTS;
+    relocation->holes = HELD_MIN;
     for (void *hole = holes, *next; hole != NULL; hole = next) {
         next = next_of(hole);
         if ((uintptr_t)hole >= relocation->line) {
@@ -100,9 +104,26 @@ static void note_sample(struct relocation *relocation, uintptr_t address, size_t
     }
 }
 
+/* Counts a block that may have extended the heap. */
+static bool may_hold(struct relocation *relocation, uintptr_t address, size_t size)
+{
+    if (address < relocation->end) {
+        return true;
+    }
+    if (size > relocation->holes / HELD_PARTS) {
+        return false;
+    }
+    relocation->holes -= size;
+    memory_add_to_count(size);
+    return true;
+}
+
 void *relocation_move(struct relocation *relocation, void *memory, size_t size)
 {
     const uintptr_t address = (uintptr_t)memory;
+    if (size > MOVED_SIZE_MAX) {
+        return memory;
+    }
     if (relocation->lowest == 0 || address < relocation->lowest) {
         relocation->lowest = address;
     }
@@ -112,20 +133,19 @@ void *relocation_move(struct relocation *relocation, void *memory, size_t size)
     if (relocation->line == 0 || address < relocation->line) {
         return memory;
     }
-    for (int attempt = 0; attempt < ATTEMPTS_MAX && relocation->holes >= size; attempt++) {
+    for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         void *other = malloc(size);
-        if (other == NULL) {
-            relocation->holes = 0;
-        } else if ((uintptr_t)other < relocation->line) {
+        if (other != NULL && (uintptr_t)other < relocation->line) {
             memcpy(other, memory, size);
             hold(relocation, memory);
             relocation->moved += size;
             return other;
-        } else {
-            hold(relocation, other);
-            relocation->holes -= size;
-            memory_add_to_count(size); /* If the holes have run out, the heap grows. */
         }
+        if (other == NULL || !may_hold(relocation, (uintptr_t)other, size)) {
+            free(other);
+            break;
+        }
+        hold(relocation, other);
     }
     return memory;
 }

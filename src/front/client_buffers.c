@@ -133,18 +133,17 @@ static uint64_t excess(const struct memory_account *memory, bool is_critical)
     return is_critical ? missing / 2 : missing;
 }
 
-/* While memory is critical, no client is read. That is enough if a snapshot is about to release
- * what is missing, and an OOM kill is not imminent. */
-static bool can_wait_for_snapshot(const struct memory_account *memory)
+/* While memory is critical, no client is read. That is enough if a snapshot or a compaction is
+ * about to release what is missing, and an OOM kill is not imminent. */
+static bool can_wait(const struct memory_account *memory)
 {
-    return memory->free >= memory->kept / 2 && memory->held >= (uint64_t)-memory->spare;
+    return memory->free >= memory->kept / 2 && memory_soon_free(memory) >= (uint64_t)-memory->spare;
 }
 
 static void reclaim(struct front *front, uint64_t now_us)
 {
     struct memory_account *memory = front->memory;
-    const bool is_critical =
-        memory->pressure == PRESSURE_CRITICAL && !can_wait_for_snapshot(memory);
+    const bool is_critical = memory->pressure == PRESSURE_CRITICAL && !can_wait(memory);
     const bool is_lasting =
         memory->pressure != PRESSURE_NONE && now_us >= memory->pressed_us + PRESSED_US_MAX;
     const size_t spared = is_critical || is_lasting ? 0 : SMALL_CLIENT_SIZE;

@@ -45,10 +45,27 @@ static void check(struct defragment *defragment, const struct kvapp_node *node)
     }
 }
 
-/* A snapshot shares the nodes, so they could not move. */
+/* A command that waits for memory, or a snapshot that is loaded, may need what a run holds. A
+ * snapshot that is written shares the nodes, so they cannot move. */
+static bool is_hindered(const struct kvapp_node *node)
+{
+    return kv_is_suspended(node->machine.kv) || node->load.kv != NULL ||
+           node->snapshot.frozen != NULL || node->snapshot.releasing != NULL;
+}
+
+/* Clients may need what a run holds. A compaction is the remedy for such pressure, so it only stops
+ * if writes extend the heap because it holds the holes that they would use. */
+static bool must_stop(const struct defragment *defragment, const struct kvapp_node *node)
+{
+    const struct memory_account *memory = &node->memory;
+    const bool is_short = defragment->relocation.moves_values ? memory->free < defragment->free_min
+                                                              : memory->pressure != PRESSURE_NONE;
+    return is_hindered(node) || (defragment->phase == DEFRAGMENT_MOVING && is_short);
+}
+
 static void begin_compaction(struct defragment *defragment, const struct kvapp_node *node)
 {
-    if (node->snapshot.frozen == NULL && node->snapshot.releasing == NULL) {
+    if (!is_hindered(node)) {
         relocation_sample(&defragment->relocation, node->memory.trees);
         defragment->relocation.moves_values = true;
         defragment->phase = DEFRAGMENT_PACKING;
@@ -58,7 +75,7 @@ static void begin_compaction(struct defragment *defragment, const struct kvapp_n
 static void end(struct defragment *defragment, struct kvapp_node *node)
 {
     if (defragment->relocation.moves_values) {
-        memory_note_compaction(&node->memory);
+        memory_note_compaction(&node->memory, !defragment->is_stopped);
     }
     *defragment = (struct defragment){.snapshots = defragment->snapshots,
                                       .state_peak = kv_memory(node->machine.kv)};
@@ -70,6 +87,8 @@ static bool draw_line(struct defragment *defragment, const struct kvapp_node *no
     if (defragment->relocation.moves_values) {
         const size_t size = relocation_typical_size(&defragment->relocation);
         relocation_draw_sampled_line(&defragment->relocation, heap_holes_take(size), size);
+        defragment->free_min =
+            least(node->memory.kept, minus(node->memory.free, node->memory.share));
         return true;
     }
     struct io_memory memory;
@@ -114,10 +133,8 @@ void defragment_step(struct kvapp_node *node)
             memory_trim();
             end(defragment, node);
         }
-    } else if (kv_is_suspended(node->machine.kv) || node->load.kv != NULL ||
-               (defragment->phase == DEFRAGMENT_MOVING && node->memory.pressure != PRESSURE_NONE)) {
-        /* A command that waits for memory, a snapshot that is loaded, or a client may need what is
-         * held. */
+    } else if (must_stop(defragment, node)) {
+        defragment->is_stopped = true;
         defragment->phase = DEFRAGMENT_FREEING;
     } else if (kv_pack_step(node->machine.kv, &defragment->cursor, &defragment->relocation)) {
         if (defragment->phase == DEFRAGMENT_PACKING) {

@@ -31,6 +31,8 @@ struct defragment {
     uint64_t log_bytes;  /* that storage had written at the last check */
     uint64_t snapshots;  /* that had been taken when the last run began */
     uint64_t state_peak; /* the largest size of the state since the last run */
+    uint64_t free_min;   /* A compaction stops when less memory than this is free. */
+    bool is_stopped;     /* The run has not visited all keys. */
     struct kv_pack_cursor cursor;
     struct relocation relocation;
 };

@@ -230,11 +230,11 @@ bool memory_unmap_holes(struct memory_account *memory);
 /* Decides whether compaction is needed. Call it after a reading. */
 void memory_judge_holes(struct memory_account *memory);
 
-/* Returns the most that another compaction can gain. */
-uint64_t memory_compactable(const struct memory_account *memory);
+/* Returns the most that the end of a snapshot, and a compaction that is due, will free. */
+uint64_t memory_soon_free(const struct memory_account *memory);
 
 /* Call it when a compaction has ended. */
-void memory_note_compaction(struct memory_account *memory);
+void memory_note_compaction(struct memory_account *memory, bool is_complete);
 
 /* ---- allowances.c: what clients may take ---- */
 

@@ -185,10 +185,8 @@ static void look_at_empty_cache(struct memory_account *memory, const struct io_m
  * clients have sent already, or the leader would refuse them as larger than the cache. */
 static uint64_t size_for_demand(const struct memory_account *memory, const struct io_memory *system)
 {
-    const uint64_t expected_free =
-        memory->held + (memory->needs_compaction ? memory_compactable(memory) : 0);
     const uint64_t missing =
-        minus(minus(memory->demand, io_memory_available(system)), expected_free);
+        minus(minus(memory->demand, io_memory_available(system)), memory_soon_free(memory));
     if (missing == 0 || !memory_can_evict(memory)) {
         return UINT64_MAX;
     }

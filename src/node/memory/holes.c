@@ -145,7 +145,11 @@ bool memory_unmap_holes(struct memory_account *memory)
     const uint64_t little = memory->share / 4;
     const uint64_t change =
         minus(memory->trees, memory->unmapped_trees) + minus(memory->unmapped_trees, memory->trees);
-    if (wanted == 0 || change < little || memory->needs_compaction) {
+    /* Compaction needs the holes, but it cannot run during a command or while a snapshot loads. */
+    const struct kvapp_node *node = memory->node;
+    const bool compacts_first =
+        memory->needs_compaction && !kv_is_suspended(node->machine.kv) && node->load.kv == NULL;
+    if (wanted == 0 || change < little || compacts_first) {
         return false;
     }
     const uint64_t freed =
@@ -154,9 +158,14 @@ bool memory_unmap_holes(struct memory_account *memory)
     return true;
 }
 
-uint64_t memory_compactable(const struct memory_account *memory)
+static uint64_t compactable(const struct memory_account *memory)
 {
     return minus(memory_small_holes(memory), memory->lasting_holes);
+}
+
+uint64_t memory_soon_free(const struct memory_account *memory)
+{
+    return memory->held + (memory->needs_compaction ? compactable(memory) : 0);
 }
 
 void memory_judge_holes(struct memory_account *memory)
@@ -164,12 +173,15 @@ void memory_judge_holes(struct memory_account *memory)
     memory->lasting_holes = least(memory->lasting_holes, memory_small_holes(memory));
     memory->needs_compaction =
         memory->needs_compaction ||
-        (wanted_addresses(memory) > 0 && memory_compactable(memory) >= 2 * memory->share);
+        (wanted_addresses(memory) > 0 && compactable(memory) >= 2 * memory->share);
 }
 
-void memory_note_compaction(struct memory_account *memory)
+void memory_note_compaction(struct memory_account *memory, bool is_complete)
 {
     memory->needs_compaction = false;
-    memory->lasting_holes = memory->unmapped_trees = UINT64_MAX; /* The next reading finds out. */
+    memory->unmapped_trees = UINT64_MAX;
+    if (is_complete) {
+        memory->lasting_holes = UINT64_MAX; /* The next reading finds out. */
+    }
     memory_refresh(memory);
 }
