@@ -9,13 +9,14 @@
 enum {
     HELD_MIN = 1024 * 1024,
     TYPICAL_SIZE_MIN = 1024,
-    /* A larger block may be a mapping of its own, whose copy would take new address space. */
-    MOVED_SIZE_MAX = 64 * 1024,
     /* A fifth of the holes stays free, for concurrent writes and for blocks that fit badly. */
     SPARE_PARTS = 5,
     HELD_PARTS = 16, /* A block that no hole fits must leave most of `holes` to the others. */
 };
 enum { ATTEMPTS_MAX = 512 /* for one allocation, so that a step of the caller stays short */ };
+
+/* A block that is further from the line is in a separate mapping, not at the end of the heap. */
+static const uint64_t HEAP_SPAN_MAX = UINT64_C(1) << 38;
 
 void relocation_draw_line(struct relocation *relocation, uint64_t size, uint64_t holes)
 {
@@ -75,7 +76,6 @@ void relocation_draw_sampled_line(struct relocation *relocation, void *holes, si
     qsort(relocation->samples, count, sizeof relocation->samples[0], compare_addresses);
     for (const void *hole = holes; hole != NULL; hole = next_of(hole)) {
         room[samples_below(relocation, (uintptr_t)hole)] += size - size / SPARE_PARTS;
-        relocation->end = larger(relocation->end, (uintptr_t)hole + size);
     }
     size_t first = 0; /* of the samples that move */
     for (uint64_t below = room[0];
@@ -87,6 +87,9 @@ void relocation_draw_sampled_line(struct relocation *relocation, void *holes, si
     for (void *hole = holes, *next; hole != NULL; hole = next) {
         next = next_of(hole);
         if ((uintptr_t)hole >= relocation->line) {
+            if ((uintptr_t)hole - relocation->line < HEAP_SPAN_MAX) {
+                relocation->end = larger(relocation->end, (uintptr_t)hole + size);
+            }
             hold(relocation, hole);
         } else {
             free(hole);
@@ -121,9 +124,6 @@ static bool may_hold(struct relocation *relocation, uintptr_t address, size_t si
 void *relocation_move(struct relocation *relocation, void *memory, size_t size)
 {
     const uintptr_t address = (uintptr_t)memory;
-    if (size > MOVED_SIZE_MAX) {
-        return memory;
-    }
     if (relocation->lowest == 0 || address < relocation->lowest) {
         relocation->lowest = address;
     }

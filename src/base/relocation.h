@@ -22,7 +22,7 @@ enum { RELOCATION_SAMPLES = 256 };
 struct relocation {
     uintptr_t lowest;  /* address that relocation_move has seen; 0: none */
     uintptr_t line;    /* 0: not drawn yet */
-    uintptr_t end;     /* Holding a block before it costs nothing: the heap had it already. */
+    uintptr_t end;     /* The heap already had the blocks before it: holding them is free. */
     uint64_t holes;    /* bytes of other blocks that may still be held */
     void *held;        /* a list; each allocation begins with the address of the next one */
     bool moves_values; /* for the caller: it is worth visiting every value, not only tree nodes */

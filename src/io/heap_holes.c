@@ -55,11 +55,13 @@ static uint64_t data_pages(int statm)
     return pages;
 }
 
-/* Returns NULL if the heap has no hole of this size. `pages` is the result of data_pages. */
-static void *allocate_hole(int statm, uint64_t pages, size_t size)
+/* Returns NULL if the heap has no hole of this size. `pages` is the result of data_pages. A failed
+ * attempt may leave the heap extended, so *end keeps its address: that space is no hole. */
+static void *allocate_hole(int statm, uint64_t pages, size_t size, uintptr_t *end)
 {
     void *block = malloc(size);
-    if (pages == 0 || data_pages(statm) > pages) {
+    if (pages == 0 || (uintptr_t)block == *end || data_pages(statm) > pages) {
+        *end = (uintptr_t)block;
         free(block);
         return NULL;
     }
@@ -74,10 +76,11 @@ void *heap_holes_take(size_t size)
     }
     const uint64_t pages = data_pages(statm);
     const size_t unchecked_count = UNCHECKED_SIZE / size + 1;
+    uintptr_t end = 0;
     void *list = NULL;
     for (size_t count = 0; count < TAKEN_COUNT_MAX; count++) {
         void *block =
-            count % unchecked_count == 0 ? allocate_hole(statm, pages, size) : malloc(size);
+            count % unchecked_count == 0 ? allocate_hole(statm, pages, size, &end) : malloc(size);
         if (block == NULL) {
             break;
         }
@@ -124,6 +127,23 @@ static size_t recycle(struct unmapped_holes *holes)
     return size;
 }
 
+/* Recycles up to `count` of the oldest holes, within `size_max` bytes. A hole that is too large
+ * goes to the end of the list, or it would block the others for good. */
+static void recycle_some(struct unmapped_holes *holes, size_t count, size_t size_max)
+{
+    for (count = least(count, holes->count); count > 0; count--) {
+        struct unmapped_hole *hole = holes->first;
+        if (hole->size <= size_max) {
+            size_max -= recycle(holes);
+        } else if (hole != holes->last) {
+            holes->first = hole->next;
+            hole->next = NULL;
+            holes->last->next = hole;
+            holes->last = hole;
+        }
+    }
+}
+
 uint64_t heap_holes_unmap(struct unmapped_holes *holes, uint64_t wanted,
                           const struct io_memory_limit *limit)
 {
@@ -135,17 +155,15 @@ uint64_t heap_holes_unmap(struct unmapped_holes *holes, uint64_t wanted,
         return 0;
     }
     const uint64_t first_pages = data_pages(statm);
-    for (size_t recycled = 0; holes->count + BLOCKS_MAX > count_max && holes->count > 0 &&
-                              recycled + holes->first->size <= borrowed_max;) {
-        recycled += recycle(holes);
-    }
+    recycle_some(holes, minus(holes->count + BLOCKS_MAX, count_max), borrowed_max);
+    uintptr_t end = 0;
     const size_t count_end = least(holes->count + BLOCKS_MAX, count_max);
     uint64_t pages = data_pages(statm);
     for (size_t size = larger(least(wanted, borrowed_max), UNMAPPED_PAGES_MIN * page_size);
          size >= UNMAPPED_PAGES_MIN * page_size && holes->count < count_end &&
          minus(first_pages, pages) * page_size < wanted;
          pages = data_pages(statm)) {
-        uint8_t *block = allocate_hole(statm, pages, size);
+        uint8_t *block = allocate_hole(statm, pages, size, &end);
         if (block == NULL || !unmap(holes, block, size, page_size)) {
             size = size / 4 * 3;
         }
