@@ -1,7 +1,7 @@
 /*
- * Checks that a member that lags behind can catch up. While it receives a snapshot, the leader must
- * keep the log after that snapshot, and while it receives the log, the entries after its match
- * index. If the leader compacted them, the member would need the next snapshot, again and again.
+ * Checks that a lagging member can catch up. While the member receives a snapshot, the leader must
+ * retain the log after that snapshot. While it receives the log, the leader must retain the entries
+ * after its match index. Otherwise the member would need one snapshot after another.
  */
 #ifndef SIM_CATCH_UP_H
 #define SIM_CATCH_UP_H

@@ -1,8 +1,8 @@
 /*
  * The servers of a run. Each is a complete production server on its own simulated host, together
  * with the state that the checkers saw last (struct view). A simulated supervisor restarts a server
- * that is down. It does not restart a removed server, nor the only server of a cluster if that
- * refuses to start with a damaged log.
+ * that is down, with two exceptions: a removed server, and the server of a single-node cluster that
+ * refuses to start because its log is damaged.
  *
  *     down ──cluster_start──► up ──crash, clean stop, failure─► down
  *                             up ──refuses its damaged log────► refused
@@ -45,7 +45,7 @@ struct server {
     bool wiped;
     bool may_be_damaged; /* the disk may fail or rot, which counts against the fault budget */
     bool paused_leading; /* the server was leader when it was paused, and has not run since */
-    bool spares_sectors; /* the log survives that a power loss ruins physical sectors */
+    bool spares_sectors; /* the log survives a power loss that corrupts whole physical sectors */
     bool heard_leader;   /* the server has known a leader since it started */
     bool muted;          /* ignore the server's log lines: its process is dead and is being freed */
     bool old;     /* the server starts as the first release, as long as the cluster's feature level
@@ -72,14 +72,14 @@ struct cluster {
     struct kvapp_timing timing;
     enum kvapp_reads reads; /* --reads of the servers */
     enum kvapp_redis_writes redis_writes;
-    bool steady; /* no clock ever stands still, because leases rely on that */
+    bool steady; /* no clock ever freezes, as leader leases require */
     uint64_t segment_size;
     uint64_t cache_size;
     uint64_t snapshot_entries;
     uint64_t snapshot_rate;
     uint64_t archive_retention; /* 0: the default */
     struct sim_event look;      /* looks for a leader once a second */
-    uint64_t leaderless;        /* how often in a row `look` has found no leader */
+    uint64_t leaderless;        /* consecutive times that `look` has found no leader */
 };
 
 struct cluster *cluster_new(struct simulation *simulation);

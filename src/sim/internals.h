@@ -14,18 +14,18 @@ bool internals_term_is_durable(const struct raft *raft);
 /* Returns the newest term and vote on disk. */
 void internals_durable_vote(const struct storage *storage, uint64_t *ret_term,
                             uint64_t *ret_voted_for);
-/* Whether this process has quarantined the log and its snapshots. */
+/* Whether the server has quarantined its log and snapshots since it started. */
 bool internals_log_was_quarantined(const struct storage *storage);
-/* Whether recovery is repeating a read that has failed. */
+/* Whether recovery is retrying a failed read. */
 bool internals_retries_read(const struct storage *storage);
-/* Whether the process has repeated a failed read at any time. */
+/* Whether the server has retried a failed read since it started. */
 bool internals_has_retried_read(const struct storage *storage);
-/* Whether new writes share no physical sector with stored data. This is known only after recovery:
- * see *ret_known. */
+/* Whether new writes avoid the physical sectors that hold stored data. The result is valid only
+ * after recovery, which *ret_known indicates. */
 bool internals_spares_sectors(const struct storage *storage, bool *ret_known);
 /* Returns the size of the newest snapshot's file, or 0. */
 uint64_t internals_snapshot_size(const struct storage *storage);
-/* Returns the size of the largest snapshot that is being sent, or 0. It may be an older one. */
+/* Returns the size of the largest snapshot that is being sent (not always the newest), or 0. */
 uint64_t internals_transfer_size(const struct peers *peers);
 /* Whether a leader waits because a follower's window of appends is full. */
 bool internals_window_is_full(const struct raft *raft);

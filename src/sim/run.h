@@ -55,8 +55,8 @@ static inline void simulation_reached(struct simulation *simulation, enum reache
     simulation->result->reached[branch]++;
 }
 
-/* What simulation_run does at its beginning and at its end. In between, `simulation` has everything
- * that belongs to the run. */
+/* The setup and teardown steps of simulation_run. Between the two calls, `simulation` holds the
+ * complete state of the run. */
 void simulation_begin(struct simulation *simulation);
 void simulation_end(struct simulation *simulation);
 

@@ -1,4 +1,4 @@
-/* What a seed decides about its cluster: the number of servers, their timing and their sizes. */
+/* Derives the cluster's configuration from the seed: the server count, timeouts and sizes. */
 #ifndef SIM_SHAPE_H
 #define SIM_SHAPE_H
 

@@ -187,7 +187,7 @@ const char *reached_words(enum reached_branch branch);
 
 struct simulation;
 
-/* Somebody who follows a run and may change it between two turns: src/sim/viewer. */
+/* An observer that follows a run and may change it between turns (src/sim/viewer). */
 struct simulation_watcher {
     /* Called after each turn of a process. */
     void (*on_turn)(struct simulation_watcher *watcher, struct simulation *simulation);
@@ -199,9 +199,9 @@ struct simulation_options {
     uint32_t duration_s;  /* simulated seconds with faults; recovery takes additional time */
     uint32_t faults;      /* kinds that the seed may choose: a set of 1 << enum simulation_fault */
     bool beyond;          /* damage any number of disks; then the cluster need not recover */
-    bool has_pressure;    /* a pressure run, whatever the seed: memory/pressure.h */
+    bool has_pressure;    /* force a pressure run (memory/pressure.h) for any seed */
     uint64_t crash_point; /* add a power loss at this crash point; 0: none */
-    /* No requests and no faults happen by chance: the watcher decides. */
+    /* Disables random requests and faults. The watcher triggers them instead. */
     bool calm;
     struct simulation_watcher *watcher; /* NULL: nobody watches */
     const struct trace *trace;          /* prints everything that happens; may be NULL */

@@ -1,7 +1,7 @@
 /*
- * The client's calls for archivers block, so each round runs on a fiber. The client asks after each
- * turn of its loop whether it is interrupted, and that callback pauses the fiber until the host's
- * next turn.
+ * The client library's archiver calls block, so each round runs on a fiber. After each turn of its
+ * event loop, the client checks for an interrupt through a callback. That callback suspends the
+ * fiber until the host's next turn.
  */
 #include "sim/archive/archive_client.h"
 

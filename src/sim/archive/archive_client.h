@@ -1,10 +1,10 @@
 /*
- * A simulated archiver. In rounds, it fetches the log with the production client, stores it in
- * memory and logs its note. Sometimes it stays away for long, and after a gap it begins a new
- * chain. Its bases are snapshots of the reference state machine.
+ * A simulated archiver. In each round, it fetches the log with the production client, stores it in
+ * memory and records its position in the log. Sometimes it pauses for a long time, and after a gap
+ * it starts a new chain. Its base snapshots are taken from the reference state machine.
  *
- * Only some runs have an archiver, because retention changes how servers compact their logs. All
- * functions but archive_client_host take NULL for the runs without one.
+ * Only some runs have an archiver, because retention changes how servers compact their logs. In the
+ * other runs, all functions except archive_client_host accept a NULL archiver.
  */
 #ifndef SIM_ARCHIVE_ARCHIVE_CLIENT_H
 #define SIM_ARCHIVE_ARCHIVE_CLIENT_H

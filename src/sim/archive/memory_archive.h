@@ -1,6 +1,6 @@
 /*
- * An archive in memory: log objects in the production format, and the chunks of base snapshots.
- * It is a source of history, with one range for each chain that has a base.
+ * An in-memory archive: log objects in the production format, and the chunks of base snapshots. It
+ * acts as a history source, with one range for each chain that has a base snapshot.
  */
 #ifndef SIM_ARCHIVE_MEMORY_ARCHIVE_H
 #define SIM_ARCHIVE_MEMORY_ARCHIVE_H
@@ -19,8 +19,8 @@ void memory_archive_add_object(struct memory_archive *archive, const struct arch
 void memory_archive_add_base(struct memory_archive *archive, uint64_t chain,
                              const struct history_state *state);
 
-/* Lists the ranges and bases, of which there may be none. Call it once, after the last addition.
- * The history belongs to the archive. */
+/* Returns the archive's history, which lists its ranges and bases and may be empty. Call this once,
+ * after the last addition. The archive owns the history. */
 struct history *memory_archive_open(struct memory_archive *archive);
 
 #endif

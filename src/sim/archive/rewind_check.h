@@ -6,8 +6,8 @@
 
 struct history;
 
-/* Replays every index of every range. Then loads a few moments of each range by revision and by
- * time, which `chance` chooses. */
+/* Replays every index of every range. Then rewinds to a few points in each range, chosen with
+ * `chance`, both by revision and by time. */
 void rewind_check(struct simulation *simulation, struct history *history, struct prng *chance);
 
 #endif

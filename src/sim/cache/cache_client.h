@@ -1,10 +1,10 @@
 /*
- * A client that makes the cluster a cache, changes its policy now and then, and writes several
- * times as much as the machines can hold. Each read must return what the model has, which knows
- * evictions.
+ * A client that configures the cluster as a cache, occasionally changes the eviction policy, and
+ * writes several times more data than the machines can hold. Each read must agree with the model,
+ * which also applies evictions.
  *
- * Its keys are in databases of their own, and only these are evicted (eviction.first_database): the
- * checks of other clients count on their keys.
+ * The client uses separate databases, and eviction is limited to those (eviction.first_database),
+ * because the checks of other clients assume that their keys are not evicted.
  */
 #ifndef SIM_CACHE_CACHE_CLIENT_H
 #define SIM_CACHE_CACHE_CLIENT_H
@@ -13,8 +13,8 @@
 
 enum { CACHE_FIRST_DATABASE = 4 };
 
-/* After recovery: checks that no write is refused while keys could go, and that servers have
- * counted the memory of their trees. Does nothing if the cluster is no cache. */
+/* After recovery: checks that no write is rejected while there are keys to evict, and that the
+ * servers account for the memory of their trees. Does nothing if the cluster is not a cache. */
 void cache_client_check(struct simulation *simulation);
 
 #endif

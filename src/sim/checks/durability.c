@@ -4,8 +4,8 @@
  * recover everything that it had reported, and when an entry is committed, a quorum must have
  * reported it.
  *
- * A server with a quarantined log no longer has what it had reported. Its entries still count for
- * the quorum, because it does not vote until it has every committed one of them again.
+ * A server whose log was quarantined has lost the entries that it had reported. They still count
+ * toward the quorum, because the server does not vote until it has recovered the committed ones.
  */
 #include "base/memory.h"
 #include "raft/membership.h"

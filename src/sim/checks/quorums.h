@@ -26,14 +26,14 @@ const struct record *quorums_newest_membership(const struct reference_log *log,
 /* Whether these servers are a quorum; while the membership is joint, of both voter sets. */
 bool quorums_has_majority(const struct raft_membership *membership, uint32_t servers);
 
-/* Whether each voter set still has a quorum without the broken members. Broken learners count, too,
- * since they may become voters. */
+/* Whether each voter set still has a quorum without the `broken` members. Broken learners are
+ * counted as voters, since they may be promoted. */
 bool quorums_tolerates(const struct raft_membership *membership, uint32_t broken);
 
 /* Returns the servers whose disks are or may be damaged. */
 uint32_t quorums_broken_disks(const struct cluster *cluster);
 
-/* Whether the budget allows to damage this server's disk. */
+/* Whether the fault budget allows this server's disk to be damaged. */
 bool quorums_may_damage(const struct cluster *cluster, const struct server *victim);
 
 /*

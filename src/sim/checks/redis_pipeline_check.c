@@ -1,9 +1,10 @@
 /*
  * Checks the replies to a pipeline, which arrive in the order of its requests.
  *
- * The reply to a request in the log must be the result of that entry. A read that is not in the log
- * may see any state that is not older than two indexes: the highest one known to be committed when
- * it was sent, and the one that an earlier reply of the pipeline proves.
+ * If a request is in the log, its reply must be the result of that entry. A read that is not in the
+ * log may see any state that is at least as new as both of these: the highest index known to be
+ * committed when the read was sent, and the highest index that an earlier reply in the pipeline has
+ * proven to be committed.
  */
 #include "base/number.h"
 #include "sim/checks/reference_log.h"

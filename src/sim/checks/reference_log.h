@@ -14,7 +14,7 @@
 
 struct server;
 
-/* One log entry. An index and a term identify it for ever (log matching). */
+/* One log entry, uniquely identified by its index and term (log matching). */
 struct record {
     struct record *other; /* the next entry with the same index and another term */
     uint64_t index;
@@ -34,8 +34,8 @@ struct committed {
     uint64_t time_us;         /* the simulated time when it was committed */
     uint64_t digest;          /* the state digest after the entry */
     uint64_t time_ms;         /* the cluster time after the entry */
-    bool is_in_series;        /* The next entry may continue it. */
-    bool has_uploads;         /* The state after it has parts of a write. */
+    bool is_in_series;        /* The next entry may continue the series. */
+    bool has_uploads;         /* The state after it holds an unfinished upload. */
     struct model_reply reply; /* the correct reply */
     bool claimed;             /* a client got this entry's reply */
     bool is_void;             /* Its command is never executed. */
@@ -78,8 +78,8 @@ const struct record *reference_log_add(struct reference_log *log, struct slice e
 void reference_log_commit(struct reference_log *log, const struct record *record,
                           const struct server *by);
 
-/* Applies committed entries to the reference, up to one that may still be voided. Until then, they
- * have no digest and no reply. */
+/* Applies committed entries to the reference state machine, stopping before an entry that may still
+ * be voided. An entry has no digest and no reply until it is applied. */
 void reference_log_catch_up(struct reference_log *log);
 
 /* Returns the highest index that was committed at this simulated time. */
@@ -88,7 +88,7 @@ uint64_t reference_log_committed_at(const struct reference_log *log, uint64_t ti
 /* Returns the payload of the last committed membership entry up to `index`; empty: none. */
 struct slice reference_log_membership_at(const struct reference_log *log, uint64_t index);
 
-/* Returns the element of a term in `leaders`, valid until the next call. */
+/* Returns a pointer to the term's slot in `leaders`, which is valid until the next call. */
 size_t *reference_log_leader(struct reference_log *log, uint64_t term);
 
 #endif

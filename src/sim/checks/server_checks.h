@@ -6,7 +6,7 @@
  *   - Election safety: a term has at most one leader, elected by a quorum of its membership.
  *   - Leader completeness: a new leader has every entry that was committed before.
  *   - Log matching: an index and a term identify one entry and all entries before it.
- *   - Terms and commit indexes never fall, and a server votes once in a term.
+ *   - Terms and commit indexes never decrease, and a server votes at most once per term.
  *   - A committed entry never changes. When it is committed, a quorum has it on disk, or both
  *     quorums while the membership is joint. Entries that a damaged disk has lost still count,
  *     because their server does not vote until it has them again.
@@ -14,7 +14,7 @@
  *     previous membership and an entry of its own term are committed.
  *   - While a leader has a lease, there is no leader of a later term.
  *   - The state digest is the same on all servers at the same index.
- *   - A server serves no stale read from a state that is older than one it had before a restart.
+ *   - After a restart, a server never serves a stale read from an older state than it had before.
  */
 #ifndef SIM_CHECKS_SERVER_CHECKS_H
 #define SIM_CHECKS_SERVER_CHECKS_H
@@ -47,11 +47,11 @@ struct view {
     uint64_t durable_vote;
     uint64_t commit;
     uint64_t applied;
-    /* The highest entry that earlier processes have applied with this data directory. */
+    /* The highest index that was applied from this data directory before the last restart. */
     uint64_t applied_before;
     uint64_t incarnation;
-    /* The durable entries that a damaged disk has lost, in the order of `log`, until the server is
-     * repaired. */
+    /* The durable entries that were lost to disk damage, indexed like `log`. They are kept until
+     * the server is repaired. */
     const struct record **lost;
     uint64_t lost_count;
     uint64_t led_term;      /* the last term in which the server was leader */
@@ -68,8 +68,8 @@ void server_checks_after_recovery(struct simulation *simulation, struct server *
 /* Called after each turn of a server. */
 void server_checks_after_turn(struct simulation *simulation, struct server *server);
 
-/* durability.c: compares the log that a server has recovered with `before`, the view of its earlier
- * process. */
+/* durability.c: compares the log that a server has recovered with `before`, its view before the
+ * restart. */
 void durability_after_recovery(struct simulation *simulation, struct server *server,
                                const struct view *before, uint64_t term, uint64_t voted_for);
 /* durability.c: after each turn, checks that a repaired server has all committed entries that it

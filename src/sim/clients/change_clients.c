@@ -1,9 +1,10 @@
 /*
- * The stream of changes. A consumer at any server turns it on, and follows it with XREAD.
+ * Tests the change stream. A consumer connects to any server, enables the stream and reads it with
+ * XREAD.
  *
- * After each committed entry, a copy of the keys that was made from the stream alone must be equal
- * to the reference state machine and to the model. The consumer must get the same changes in the
- * same order, and miss only those that were trimmed.
+ * After each committed entry, a copy of the keys that is built from the stream alone must match
+ * both the reference state machine and the model. The consumer must receive the same changes in the
+ * same order, and may miss only those that were trimmed.
  */
 #include "sim/clients/client_kinds.h"
 

@@ -1,7 +1,8 @@
 /*
- * The kinds of simulated clients, apart from the actors (workload.h). Each kind is one file that
- * defines a `struct client_kind`, and one row of the table in client_kinds.c, which says which runs
- * have it. The clients of one kind in a run are a group: their shared state and their links.
+ * The kinds of simulated clients, other than the actors (workload.h). Each kind has one file that
+ * defines a `struct client_kind`, and one row in the table in client_kinds.c that selects the runs
+ * in which it takes part. Within a run, the clients of one kind form a group, which holds their
+ * shared state and their links.
  */
 #ifndef SIM_CLIENTS_CLIENT_KINDS_H
 #define SIM_CLIENTS_CLIENT_KINDS_H
@@ -32,7 +33,7 @@ struct client_group {
  * for `wrote`. */
 struct client_kind {
     size_t size; /* of the state, which starts zeroed */
-    /* A condition in addition to those of the table. */
+    /* Whether the run may have this kind; checked in addition to the conditions in the table. */
     bool (*may_run)(const struct simulation *simulation);
     /* Initializes the state, and adds the links with redis_link_init. */
     void (*init)(struct client_group *group);
@@ -46,14 +47,14 @@ struct client_kind {
     bool (*intercept)(void *state, const struct client_entry *entry);
     /* Called after the model has applied any entry. */
     void (*check_state)(void *state, uint64_t index);
-    /* Called after the model has applied a command. Both return true if these clients have sent
-     * it; `applied` may also check it. */
+    /* Called after the model has applied a command. Both hooks return true if these clients sent
+     * the command; `applied` may also check it. */
     bool (*applied)(void *state, const struct client_entry *entry);
     bool (*wrote)(const struct command *command);
-    /* Whether the command may have the effects of a script of these clients. */
+    /* Whether the command may contain the effects of a script that these clients sent. */
     bool (*scripted)(const struct command *command);
 
-    /* The faults have ended. May be called again. */
+    /* Called when the faults have ended, possibly more than once. */
     void (*heal)(void *state);
     /* Returns how many requests still wait for a reply. */
     size_t (*open)(const void *state);
@@ -65,13 +66,13 @@ extern const struct client_kind cache_kind, change_kind, collection_kind, etcd_k
     job_kind, large_message_kind, lease_kind, lock_kind, login_kind, migration_kind, pressure_kind,
     redis_kind, replica_kind, rights_kind, script_kind, subscription_kind, upload_kind;
 
-/* When a kind is created. Kinds of the later stages depend on the faults that the run has drawn,
- * and begin immediately. */
+/* The stage of setup at which a kind is created. Kinds in the later stages depend on which faults
+ * the run has drawn, and start as soon as they are created. */
 enum client_stage { STAGE_WORKLOAD, STAGE_MEMORY_FAULTS, STAGE_CRASH_FAULTS };
 
 struct client_group *clients_new(struct simulation *simulation);
 void clients_free(struct simulation *simulation);
-/* Draws which kinds of this stage the run has, and creates them. */
+/* Decides which kinds of this stage take part in the run, and creates them. */
 void clients_create(struct simulation *simulation, enum client_stage stage);
 /* Starts the groups of STAGE_WORKLOAD. */
 void clients_begin(struct simulation *simulation);

@@ -12,7 +12,7 @@ enum { REDIS_CLIENTS_MAX = 2 };
 
 size_t redis_clients_count(const struct simulation *simulation);
 
-/* Makes every client send a request, unless it waits for a reply. */
+/* Makes every client send a request, unless it is already waiting for a reply. */
 void redis_clients_probe(struct simulation *simulation);
 /* Returns the longest timeout of all clients. */
 uint64_t redis_clients_timeout_us(const struct simulation *simulation);

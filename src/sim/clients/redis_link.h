@@ -1,7 +1,7 @@
 /*
- * A simulated process that speaks Redis's protocol over one connection, which it makes when it has
- * something to send. Its user decides what to send, and checks the replies. Most users work in
- * rounds: `on_next` calls redis_link_ask, and `on_received` or `on_lost` calls redis_link_rest.
+ * A simulated client process with one Redis connection, which it opens when it has something to
+ * send. The link's owner decides what to send and checks the replies. Most owners work in rounds:
+ * `on_next` calls redis_link_ask, and `on_received` or `on_lost` calls redis_link_rest.
  *
  *     DOWN ──boot──► IDLE ──send──► CONNECTING ──► OPEN ──lost, closed──► CLOSING ──► IDLE
  */
@@ -18,7 +18,7 @@ struct server;
 enum link_state { LINK_DOWN, LINK_IDLE, LINK_CONNECTING, LINK_OPEN, LINK_CLOSING };
 
 typedef void redis_link_event_fn(struct redis_link *link);
-/* Returns how many of the bytes it has used. */
+/* Returns the number of bytes consumed. */
 typedef size_t redis_link_received_fn(struct redis_link *link, struct slice bytes);
 
 struct redis_link {
@@ -46,7 +46,7 @@ struct redis_link {
     struct sim_event timeout;     /* closes the connection */
     struct sim_event next;        /* calls `on_next` */
     bool is_asking;               /* A round is under way. */
-    uint64_t pause_us_max;        /* between rounds; 0: as between the requests of other clients */
+    uint64_t pause_us_max;        /* between rounds; 0: the same pause as other clients */
     redis_link_event_fn *on_next; /* sends a request, or restarts the process */
     redis_link_received_fn *on_received;
     redis_link_event_fn *on_lost;
@@ -60,16 +60,17 @@ void redis_link_init(struct redis_link *link, struct client_group *group,
 void redis_link_done(struct redis_link *link);
 
 void redis_link_boot(struct redis_link *link);
-/* The process dies; `on_lost` is called. */
+/* Kills the process and calls `on_lost`. */
 void redis_link_die(struct redis_link *link);
 /* Schedules `next` after a random pause. */
 void redis_link_pause(struct redis_link *link);
 /* Boots the process and pauses. */
 void redis_link_start(struct redis_link *link);
 
-/* Begins a round: sends the bytes, and gives up the connection if the round takes `timeout_us`. */
+/* Begins a round: sends the bytes, and closes the connection if the round has not ended within
+ * `timeout_us`. */
 void redis_link_ask(struct redis_link *link, struct slice bytes, uint64_t timeout_us);
-/* The same for one inline request. Appends the end of the line. */
+/* Like redis_link_ask, for one inline request. Appends the line terminator. */
 __attribute__((format(printf, 3, 4))) void
 redis_link_ask_line(struct redis_link *link, uint64_t timeout_us, const char *format, ...);
 void redis_link_end_round(struct redis_link *link);
@@ -89,8 +90,9 @@ void redis_link_turn(struct redis_link *link);
  * reply to CLIENT ID. Returns false if the server no longer has the connection. */
 bool redis_link_use_parts(struct redis_link *link, const struct redis_reply *id, size_t part_size);
 
-/* The faults have ended. Closes the connection if its server has ended or is no member, and with
- * `may_be_half_open` if it was made before. May be called again. */
+/* Called when the faults have ended, possibly more than once. Closes the connection if its server
+ * has stopped or is not a member. With `may_be_half_open`, also closes a connection that was opened
+ * during the faults. */
 void redis_link_heal(struct redis_link *link, bool may_be_half_open);
 
 #endif

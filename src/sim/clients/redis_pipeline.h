@@ -1,6 +1,6 @@
 /*
- * The requests that a Redis client sends together, the log entries that a server makes of them, and
- * their replies.
+ * A pipeline: the requests that a Redis client sends together, the log entries that a server
+ * creates from them, and their replies.
  *
  *     WATCH k │ SET a │ GET b │ MULTI │ INCRBY c │ DEL d │ EXEC │ ...       as sent
  *               └──── entry ───┘        └─── entry ──────┘                  in the log
@@ -11,9 +11,9 @@
  * first write of an entry, and then the entry must contain exactly the requests of the pipeline
  * from there on.
  *
- * Writes of Redis clients have no session. A write with a reply must be applied exactly once, and a
- * write that was rejected never. A write without a reply, or with an UNKNOWN error, may be applied
- * once or not at all.
+ * Writes of Redis clients have no session. An acknowledged write must be applied exactly once, and
+ * a rejected write must never be applied. A write that gets no reply, or an UNKNOWN error, may be
+ * applied at most once.
  */
 #ifndef SIM_CLIENTS_REDIS_PIPELINE_H
 #define SIM_CLIENTS_REDIS_PIPELINE_H
@@ -86,19 +86,20 @@ void redis_pipeline_add(struct redis_pipeline *pipeline, const struct slice *wor
 void redis_pipeline_add_word(struct redis_pipeline *pipeline, const char *word,
                              enum answer_kind kind);
 
-/* Appends a request that waits for the replies before it. So a script or a transaction gets an
- * entry of its own, which has all of its commands. script_clients.c lets them share entries. */
+/* Appends a request that the server executes only after it has replied to the earlier ones. This
+ * gives a script or a transaction its own log entry, with all of its commands. Entries that are
+ * shared with other requests are tested in script_clients.c. */
 void redis_pipeline_end_batch(struct redis_pipeline *pipeline);
 
-/* Adds a command that the log must contain, for a request that is no operation_note. */
+/* Adds a command that the log must contain, for a request that has no operation_note. */
 void redis_pipeline_want(struct redis_pipeline *pipeline, const struct command *command);
 
 /* Reads the reply to a request. Returns false if it has the wrong type. */
 bool redis_pipeline_read_reply(struct operation_note *note, const struct redis_reply *value,
                                int *status);
 
-/* Checks the replies at the front of `bytes` and returns their size. Returns false if they do not
- * match the requests. */
+/* Checks the replies at the start of `bytes` and sets *ret_used to their size. Returns false if
+ * they do not match the requests. */
 bool redis_pipeline_check_replies(struct redis_pipeline *pipeline, struct slice bytes,
                                   size_t *ret_used);
 bool redis_pipeline_is_done(const struct redis_pipeline *pipeline);

@@ -17,11 +17,11 @@ int redis_reply_decode(struct slice bytes, struct redis_reply *ret_value, size_t
 /* Decodes the value at *used and advances *used. Returns the same as redis_reply_decode. */
 int redis_reply_next(struct slice bytes, struct redis_reply *ret_value, size_t *used);
 
-/* The same, but the size includes all elements of an array. */
+/* Like redis_reply_decode, but the size includes all elements of an array. */
 int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, size_t *ret_size);
 
-/* Decodes so many values, of which an array and its elements are one each. Returns their size, or 0
- * if they are not complete. */
+/* Decodes `count` values. An array header and each of its elements count as one value each. Returns
+ * their total size, or 0 if the input is incomplete. */
 size_t redis_replies_decode(struct slice bytes, struct redis_reply *ret_values, size_t count);
 
 /* Whether the text begins with this word. */

@@ -18,14 +18,14 @@ struct redis_scripts {
     uint64_t logged;
     uint64_t series_index; /* the first entry of a script with two entries */
     int64_t series_number; /* the number that this script writes */
-    struct buf answered;   /* u64 indexes of the scripts' entries that a client has a reply to */
+    struct buf answered;   /* u64 log indexes of the scripts whose reply has arrived */
 };
 
 /* Sometimes adds a script to the pipeline. */
 void redis_scripts_add(struct redis_pipeline *pipeline);
 
-/* If the command is a FUNCTION LOAD, returns the number of a request of the same pipeline; else 0.
- */
+/* For a FUNCTION LOAD, returns the number of a request in the same pipeline. Otherwise returns
+ * 0. */
 uint64_t redis_scripts_loaded(const struct command *command);
 
 /* Whether an encoded log entry has the effects of a script. */

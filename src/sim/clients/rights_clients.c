@@ -1,7 +1,8 @@
 /*
- * An administrator and a guest, each at any server. The administrator creates a user, the guest
- * logs in as this user, and the administrator takes away its right to write. Once that is answered,
- * the guest's next write must be refused. After any error the two begin again with a new user.
+ * Tests permissions with an administrator and a guest, each connected to any server. The
+ * administrator creates a user, the guest logs in as that user, and the administrator revokes the
+ * user's write permission. Once the revocation is acknowledged, the guest's next write must be
+ * rejected. After any error, both start over with a new user.
  */
 #include "sim/clients/client_kinds.h"
 

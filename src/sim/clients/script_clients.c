@@ -1,13 +1,14 @@
 /*
- * Clients that use scripts as applications do, each at any server:
+ * Clients that use scripts as applications do. Each connects to any server:
  *
  *     the worker     sends commands, scripts and transactions in one pipeline, all on one counter,
- *                    and keeps a copy of what it reads (CLIENT TRACKING)
+ *                    and caches what it reads (CLIENT TRACKING)
  *     the listener   subscribes to what the worker's scripts publish
  *
  * Only the worker changes its counter, so it knows every reply in advance. After an unknown outcome
- * it takes a new counter. It must hear that its copy is outdated with the reply to its own write.
- * The listener must get each message once, if its server has applied the script's entry.
+ * it switches to a new counter. Its cached value must be invalidated by the time it gets the reply
+ * to its own write. The listener must receive each message exactly once, provided that its server
+ * has applied the script's entry.
  */
 #include "sim/clients/client_kinds.h"
 

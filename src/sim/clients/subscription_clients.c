@@ -1,9 +1,10 @@
 /*
  * A client that subscribes to a channel on any server, and clients that publish to it on others.
  *
- * A message names the connection on which it was published, and counts from 1 there. The subscriber
- * gets the messages of each such connection in this order, none twice, and after the faults none is
- * missing. When the run ends, messages are published until some have arrived.
+ * Each message identifies the connection that published it and has a sequence number, which starts
+ * at 1 on each connection. The subscriber must receive each connection's messages in order and
+ * without duplicates, and must miss none once the faults have ended. At the end of the run, the
+ * publishers continue until some messages have arrived.
  */
 #include "sim/clients/client_kinds.h"
 

@@ -2,10 +2,10 @@
  * The clients of a run, and everything that they sent and received. This is the history that
  * linearizable_log.c and linearizable_history.c check.
  *
- * An actor is a simulated client process with the client library, on its own host and with several
- * requests in flight. There are few keys, so that the clients often write the same ones. Each value
- * contains the number of the request that wrote it. The Redis clients (redis_clients.h) count as
- * actors from ACTORS_MAX on.
+ * An actor is a simulated client process that uses the client library. It has its own host and
+ * several requests in flight. There are few keys, so that clients often write the same ones. Each
+ * value contains the number of the request that wrote it. The Redis clients (redis_clients.h) have
+ * actor numbers starting at ACTORS_MAX.
  */
 #ifndef SIM_CLIENTS_WORKLOAD_H
 #define SIM_CLIENTS_WORKLOAD_H
@@ -21,8 +21,8 @@ enum {
     LINKS_MAX = 32, /* enough for all kinds of clients in one run */
     WINDOW_MAX = 8,
     KEYS_MAX = 12,
-    KEY_COUNTERS = KEYS_MAX + 1, /* keys of Redis clients with numbers */
-    KEY_LOGS = KEY_COUNTERS + 2, /* keys of Redis clients with appended pieces */
+    KEY_COUNTERS = KEYS_MAX + 1, /* the first key that Redis clients use as a counter */
+    KEY_LOGS = KEY_COUNTERS + 2, /* the first key that Redis clients append to */
     KEYS_ALL = KEY_LOGS + 2,
     KEY_SIZE = 16,
     PIECE_SIZE = 8,
@@ -82,7 +82,7 @@ struct workload {
     struct redis_scripts redis_scripts;  /* the scripts of the Redis clients */
     struct redis_link *links[LINKS_MAX]; /* the processes of all clients but the actors */
     size_t link_count;
-    size_t mortal_count; /* the actors and the links after them that workload_crash may kill */
+    size_t mortal_count; /* workload_crash may kill the clients numbered below this */
     size_t key_count;
     char keys[KEYS_ALL][KEY_SIZE]; /* sorted; the first key_count are those of the actors */
     bool touched[KEYS_ALL]; /* an `expire` may have changed the key's revision but not its value */
@@ -93,7 +93,7 @@ struct workload {
     uint64_t mark;            /* the value of `order` when the cluster had a leader again */
     uint64_t known_committed; /* the highest index that a reply has proven to be committed */
     size_t value_size_max;
-    uint32_t large_percent; /* how many of the puts have values up to value_size_max */
+    uint32_t large_percent; /* the share of puts with values of up to value_size_max */
     uint64_t pause_us;      /* the average time between two requests of a client */
     bool quiet;             /* send no new requests */
     struct sim_event flooded;
@@ -106,12 +106,12 @@ void workload_begin(struct workload *workload);
 /* Runs one turn of a client's host. */
 void workload_turn(struct workload *workload, const struct sim_host *host);
 
-/* Kills a client, which restarts later. The links follow the actors. */
+/* Kills a client, which restarts later. Actors are numbered first, then links. */
 void workload_crash(struct workload *workload, size_t number);
-/* Lets all clients send as many writes as possible. After `us`, most clients die, so that their
- * writes are not repeated. */
+/* Makes all clients send as many writes as possible. After `us`, most clients are killed, so that
+ * they do not retry their writes. */
 void workload_flood(struct workload *workload, uint64_t us);
-/* Starts all clients that are down, and restarts those that know no present member. */
+/* Starts all clients that are down, and restarts those that know none of the current members. */
 void workload_heal(struct workload *workload);
 struct sim_host *workload_host(struct workload *workload, size_t actor);
 
@@ -123,8 +123,9 @@ uint64_t workload_timeout_us(const struct workload *workload);
  * all keys for a delete-range. */
 const struct operation_note *workload_send_request(struct workload *workload,
                                                    enum operation operation);
-/* Sends a put of a new value of this size, at least VALUE_HEADER, from the first client. The keys
- * take turns. Returns false if that client has no room for another request. */
+/* Sends a put from the first client, with a new value of `value_size` bytes (at least
+ * VALUE_HEADER). Successive calls cycle through the keys. Returns false if that client has no room
+ * for another request. */
 bool workload_put(struct workload *workload, size_t value_size);
 /* Returns the machine of the client that workload_put uses. */
 struct sim_host *workload_put_host(const struct workload *workload);
@@ -135,13 +136,13 @@ void workload_probe(struct workload *workload);
 void workload_applied(struct workload *workload, uint64_t index, const struct command *command,
                       const struct model_reply *reply);
 
-/* Returns a copy of the bytes, which the workload frees with the note that has it. */
+/* Returns a copy of the bytes. The workload frees the copy along with the note that stores it. */
 struct slice workload_copy(struct slice bytes);
 
 /* Returns the name of a key. Key number key_count sorts after all others. */
 struct slice workload_key(const struct workload *workload, size_t key);
-/* Returns the database of a key. Of each two keys that only Redis clients use, which have the same
- * name, the second one is in another database. */
+/* Returns the database of a key. The keys that only Redis clients use come in pairs with the same
+ * name, and the second key of each pair is in database 1. */
 static inline uint8_t workload_database(size_t key)
 {
     return key >= KEY_COUNTERS && (key - KEY_COUNTERS) % 2 == 1 ? 1 : 0;
@@ -172,11 +173,11 @@ struct operation_note *workload_note(struct workload *workload, size_t actor);
 void workload_end(struct workload *workload, struct operation_note *note, enum outcome outcome,
                   int status);
 
-/* linearizable_log.c: checks a reply by the order of commits. */
+/* linearizable_log.c: checks a reply against the commit order. */
 void linearizable_log_check_reply(struct simulation *simulation, struct operation_note *note);
 /* linearizable_log.c: notes that a reply has proven this index to be committed. */
 void linearizable_log_note_committed(struct simulation *simulation, uint64_t index);
-/* linearizable_history.c: at the end, checks the history of each key by what clients saw. */
+/* linearizable_history.c: at the end of the run, checks each key's client-observed history. */
 void linearizable_history_check(struct simulation *simulation);
 
 #endif

@@ -1,4 +1,4 @@
-/* Notes the beginning and the end of each request, whichever client sends it. */
+/* Records the start and the end of each request, for all kinds of clients. */
 #include "sim/clients/workload.h"
 
 #include "base/memory.h"

@@ -1,8 +1,8 @@
 /*
- * Clients that share queues and collections. The first one only pushes elements and writes; the
- * others also wait for elements, on any server, with timeouts from a millisecond on, or without
- * one. Each has one request at a time. When the run ends, the first one pushes elements until no
- * client waits.
+ * Clients that share queues and collections. The first client only pushes elements and writes. The
+ * others also send blocking requests to any server, with a timeout of at least a millisecond or
+ * with none. Each client has one request in flight at a time. At the end of the run, the first
+ * client pushes elements until no client is blocked.
  */
 #include "sim/clients/client_kinds.h"
 

@@ -1,6 +1,6 @@
 /*
- * Requests for hashes, sets, sorted sets and lists, and what their replies must be. Each request is
- * one log entry, and the entry names its number:
+ * Requests for hashes, sets, sorted sets and lists, and their expected replies. Each request
+ * becomes one log entry, which contains the request's number:
  *
  *     RPUSH queue-a 17                            the element is the number
  *     BLPOP queue-a mark:18 2.5                   a second key that never exists
@@ -9,8 +9,9 @@
  *     MULTI, HSET marks client-1 20, ..., EXEC    the first command writes the number
  *
  * The model (model_collections.h) computes the reply to each entry, and the client must get exactly
- * this one. So an element that was taken for one client never reaches another, or none that still
- * waits. A request with an UNKNOWN error or a lost connection may be applied once or not at all.
+ * that reply. So an element that was popped for one client never goes to another, and is never lost
+ * while its client is still waiting. A request that ends with an UNKNOWN error or a lost connection
+ * may be applied at most once.
  */
 #ifndef SIM_COLLECTIONS_COLLECTION_REQUESTS_H
 #define SIM_COLLECTIONS_COLLECTION_REQUESTS_H
@@ -28,28 +29,27 @@ struct collection_request {
     size_t queue;        /* of a PUSH or WAIT */
     uint64_t timeout_ms; /* of a WAIT; 0: no timeout */
     struct buf bytes;
-    size_t reply_count; /* a transaction has several replies, the last one that of EXEC */
+    size_t reply_count; /* a transaction has several replies, of which EXEC's is the last */
     size_t answered;
     bool has_failed; /* An earlier reply was an error. */
     uint64_t began_us;
     uint64_t term;       /* the highest term when the request was made */
     uint64_t index_min;  /* The entry has a higher index. */
     uint64_t logged;     /* index of the entry that has executed it; 0: none has */
-    struct buf expected; /* the last reply, as that entry says */
+    struct buf expected; /* the expected last reply, according to that entry */
     enum outcome outcome;
-    bool is_too_new;   /* A member of the cluster does not know collections. */
-    bool has_met_hash; /* A BLMOVE has found an element, and a hash as its target. */
+    bool is_too_new;   /* A member of the cluster does not support collections. */
+    bool has_met_hash; /* A BLMOVE found an element, but its destination is a hash. */
     unsigned pushed;   /* elements of a PUSH */
-    bool is_owed; /* The server was asked to stop, and must first deliver the element that it has
-                     taken. */
+    bool is_owed; /* The server was asked to stop, and must first deliver any element it popped. */
     uint64_t silent_us; /* the wall time when the server began to hang; 0: it does not hang */
-    const struct sim_host *silent_host; /* that server's */
+    const struct sim_host *silent_host; /* the host of the hanging server */
 };
 
 /* The elements of a queue after the committed entries so far. */
 struct collection_queue {
     uint64_t count;
-    uint64_t since; /* the entry since which it has always had elements; 0: it is empty */
+    uint64_t since; /* the entry since which the queue has been non-empty; 0: it is empty */
 };
 
 struct collection_requests {
@@ -68,8 +68,8 @@ struct collection_request *collection_request_new(struct collection_requests *re
                                                   size_t client, enum request_kind kind,
                                                   size_t queue);
 
-/* Checks the replies at the front of the bytes, and returns how many bytes they have. The request
- * has an outcome when all have arrived. */
+/* Checks the replies at the start of `bytes`, and returns their size. The request gets its outcome
+ * once all of its replies have arrived. */
 size_t collection_request_check(struct collection_requests *requests,
                                 struct collection_request *request, struct slice bytes);
 

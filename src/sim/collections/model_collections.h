@@ -1,7 +1,7 @@
 /*
- * The correct behaviour of hashes, sets, sorted sets and lists, written from the description of
- * Redis's commands, with plain arrays. It knows the commands that the simulated clients send
- * (collection_requests.c), and no expiry of keys, since these clients set none.
+ * A model of hashes, sets, sorted sets and lists, written from the description of Redis's commands
+ * and stored in plain arrays. It implements only the commands that the simulated clients send
+ * (collection_requests.c). It omits key expiry, which these clients do not use.
  */
 #ifndef SIM_COLLECTIONS_MODEL_COLLECTIONS_H
 #define SIM_COLLECTIONS_MODEL_COLLECTIONS_H

@@ -40,7 +40,7 @@ struct sim_totals {
 bool sim_run_all(const struct sim_plan *plan, struct sim_totals *ret_totals,
                  struct simulation_options *ret_options, struct simulation_result *ret_failure);
 
-/* Executes one run in its own process, so that a failed assertion is a result, too. */
+/* Executes one run in a child process, so that a failed assertion is reported as a failed run. */
 void sim_run_apart(const struct simulation_options *options, struct simulation_result *ret_result);
 
 /* Finds the fewest faults and the shortest duration with which the run still fails

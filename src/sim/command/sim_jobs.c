@@ -1,6 +1,6 @@
 /*
- * Worker processes. Each executes every n-th run, and sends a message before and after it. So the
- * parent knows during which run a worker process has died.
+ * Worker processes. Each worker executes every n-th run and sends a message before and after each
+ * one. If a worker dies, the parent therefore knows which run it was executing.
  */
 #include "sim/command/sim.h"
 

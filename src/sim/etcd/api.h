@@ -75,7 +75,7 @@ enum { EVENT_IS_DELETE = 1, EVENT_PAIR, EVENT_PREVIOUS };
 /* Returns the path of a call, such as "/etcdserverpb.KV/Put". */
 const char *api_path(enum api_call call);
 
-/* Returns the name of a key. That of number API_KEYS lies behind all others. */
+/* Returns the name of a key. Key number API_KEYS sorts after all others. */
 struct slice api_key(size_t key);
 bool api_key_is_in(size_t key, struct slice first, struct slice end);
 
@@ -95,11 +95,11 @@ static inline int64_t api_revision(struct slice response)
     return api_number(protobuf_bytes(response, API_HEADER), API_HEADER_REVISION);
 }
 
-/* Reads on to the next message with this field number. Returns false at the end. */
+/* Advances to the next embedded message with this field number. Returns false at the end. */
 bool api_next(struct reader *message, uint32_t field, struct slice *ret_inner);
 
-/* Append a response or an event as text, in which the order of different fields does not show. What
- * depends on the server that has answered is left out. */
+/* These append a response or an event as canonical text, which does not depend on the order of
+ * different fields. Fields that vary with the responding server are omitted. */
 void api_describe(enum api_call call, struct slice response, struct buf *out);
 void api_describe_event(struct slice event, struct buf *out);
 

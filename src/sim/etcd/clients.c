@@ -1,7 +1,7 @@
 /*
- * Clients of etcd's API, which some runs have. Each has one connection to any server, with some
- * calls in flight and a stream of watches. It changes the server after an error, when a call takes
- * too long, and now and then without a reason.
+ * Clients of the etcd API, used in some runs. Each has one connection to any server, with several
+ * calls in flight and one watch stream. A client switches servers after an error, when a call takes
+ * too long, and occasionally at random.
  */
 #include "sim/clients/client_kinds.h"
 

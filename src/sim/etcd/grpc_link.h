@@ -1,6 +1,6 @@
 /*
- * A simulated process that makes calls of gRPC over one connection, with nghttp2's client. Its
- * bytes go through a redis_link, which connects to any server when there is something to send.
+ * A simulated process that makes gRPC calls over one connection, using nghttp2's client. The bytes
+ * go through a redis_link, which connects to any server when there is something to send.
  */
 #ifndef SIM_ETCD_GRPC_LINK_H
 #define SIM_ETCD_GRPC_LINK_H
@@ -13,10 +13,10 @@ struct nghttp2_session;
 enum { GRPC_OK = 0, GRPC_EXHAUSTED = 8, GRPC_PRECONDITION = 9, GRPC_UNAVAILABLE = 14 };
 
 struct grpc_call {
-    /* The user sets these two. They must neither start calls nor send. */
+    /* The caller sets these two callbacks. They must not start calls or send messages. */
     void (*on_message)(struct grpc_call *call, struct slice message);
     void (*on_end)(struct grpc_call *call);
-    bool needs_leader; /* The user may set this, too: the metadata `hasleader`. */
+    bool needs_leader; /* Optional, set by the caller: send the `hasleader` metadata. */
     const char *token; /* of Authenticate; NULL: none */
     int status;        /* at the end; GRPC_UNAVAILABLE if the server has sent none */
     char message[200]; /* the text of an error */

@@ -1,12 +1,13 @@
 /*
- * What etcd's clients have asked, and what the log has made of it. Checks each answer:
+ * Records the requests of the etcd clients and their results in the log. Checks each response:
  *
- *   - A write gets the answer that the model has given to its entry. It has one entry at most, and
- *     none if it was refused.
- *   - A read gets the answer of some moment. Unless it is serializable, that moment is not older
- *     than any answer or event that a client had got when the read was sent.
+ *   - A write gets the response that the model computed for its entry. It has at most one entry,
+ *     and none if it was rejected.
+ *   - A read gets the response that is correct at some moment (model.h). Unless the read is
+ *     serializable, that moment is at least as new as every response and event that any client had
+ *     received when the read was sent.
  *   - A keepalive gets the TTL that its lease had at such a moment.
- *   - A lease ends only after its time, by cluster time and by the true time.
+ *   - A lease expires only after its TTL has passed, in both cluster time and true time.
  */
 #ifndef SIM_ETCD_HISTORY_H
 #define SIM_ETCD_HISTORY_H
@@ -19,8 +20,8 @@ struct etcd_note {
     uint64_t number; /* counts from 1 */
     struct etcd_request request;
     size_t known;      /* etcd_history.known when it was sent */
-    size_t applied;    /* the moment that its entry has begun; 0: it has none */
-    struct buf answer; /* of the model, to this entry */
+    size_t applied;    /* the moment that its entry created; 0: it has no entry */
+    struct buf answer; /* the model's response to that entry */
     bool is_refused;
 };
 
@@ -38,7 +39,7 @@ struct etcd_history {
 void etcd_history_init(struct etcd_history *history, struct simulation *simulation);
 void etcd_history_done(struct etcd_history *history);
 
-/* Takes over a request that is about to be sent, and adds its number to its bytes. */
+/* Takes ownership of a request that is about to be sent, and adds its number to the encoding. */
 struct etcd_note *etcd_history_add(struct etcd_history *history, struct etcd_request request);
 
 /* Applies a committed entry with one of etcd's calls. */
@@ -47,7 +48,7 @@ void etcd_history_apply(struct etcd_history *history, const struct record *recor
 
 void etcd_history_check_response(struct etcd_history *history, const struct etcd_note *note,
                                  struct slice response);
-/* Checks a call that has ended with this status of gRPC, and without a response. */
+/* Checks a call that has ended with this gRPC status and no response. */
 void etcd_history_check_error(struct etcd_history *history, struct etcd_note *note, int status,
                               const char *message);
 

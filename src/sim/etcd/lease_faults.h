@@ -1,8 +1,8 @@
 /*
- * Faults that are aimed at leases, because random ones rarely combine in these ways:
+ * Faults that target leases, because random faults rarely combine in these ways:
  *
- *   - The disks of all followers stall, often while an expiry is being logged. A script then keeps
- * the leader from logging anything, and the leader may hang when the disks return.
+ *   - The disks of all followers stall, often while an expiry is being logged. A script then
+ *     keeps the leader from logging anything, and the leader may hang when the disks recover.
  *   - Leadership moves every few seconds.
  */
 #ifndef SIM_ETCD_LEASE_FAULTS_H
@@ -13,7 +13,7 @@
 struct lease_faults {
     struct redis_link scripts; /* Its ticks begin and end the stalls. */
     uint64_t stall_end_us;     /* 0: the disks are not stalled */
-    uint64_t script_us;        /* when it sends the script; UINT64_MAX: never */
+    uint64_t script_us;        /* when to send the script; UINT64_MAX: never */
     uint64_t rest_us;          /* No stall begins before this time. */
 
     struct grpc_link transfers;

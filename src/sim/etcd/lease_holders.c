@@ -1,11 +1,11 @@
 /*
- * Holders of etcd leases, which some runs have instead of etcd's other clients. Each one grants a
- * lease, renews it for a while, and dies. It begins again when the lease has ended.
+ * Holders of etcd leases, which replace the other etcd clients in some runs. Each holder acquires a
+ * lease, renews it for a while, and dies. It starts over when the lease has expired.
  *
  *   - A lease does not end before the TTL of an acknowledged keepalive has passed, counted in true
  *     time from the request.
- *   - A dead holder's lease ends within its TTL and a fixed margin, however often the leader
- *     changes. The time starts again after trouble that may restart all leases: see is_calm.
+ *   - A dead holder's lease expires within its TTL plus a fixed margin, however often the leader
+ *     changes. This deadline is reset after a disruption that may restart all TTLs: see is_calm.
  */
 #include "sim/clients/client_kinds.h"
 

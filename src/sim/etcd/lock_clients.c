@@ -1,13 +1,13 @@
 /*
- * Clients of etcd's auth and locks, which some runs have instead of those of clients.c. A stranger
- * enables auth at some time, and reads without a token before and after that. Two contenders take
- * turns with a lock, and log in when a server asks them to.
+ * Clients that test etcd authentication and locks, and replace those of clients.c in some runs. One
+ * client, the stranger, enables authentication at some point and reads without a token both before
+ * and afterwards. Two contenders compete for a lock, and log in when a server requires it.
  *
- *   - A server that has refused the stranger never answers it again, also after a restart. No
- *     linearizable read is answered after AuthEnable was.
+ *   - Once a server has rejected the stranger, it never serves the stranger again, even after a
+ *     restart. None of the stranger's linearizable reads succeeds after AuthEnable is acknowledged.
  *   - At the revision of a Lock's response, its key is the oldest one of the lock.
  *   - The holder's key stays the oldest one until the holder unlocks or its lease ends.
- *   - After the last fault, each contender's Lock gets an answer.
+ *   - After the last fault, each contender's Lock call gets a response.
  */
 #include "sim/clients/client_kinds.h"
 

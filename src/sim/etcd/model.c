@@ -1,6 +1,6 @@
 /*
- * A request runs on a copy of the keys and of the moment. If it has no error, the copies become the
- * next revision and the next moment.
+ * A request runs on copies of the keys and of the current moment. If it succeeds, the copies become
+ * the next revision and the next moment.
  */
 #include "sim/etcd/model.h"
 

@@ -1,8 +1,8 @@
 /*
- * The correct behaviour of etcd's keyspace, written from etcd's description. It uses no code of
- * src/state/etcd. It keeps all keys at every revision and forgets nothing, so that an answer can be
- * checked at any moment. A moment is the state after a committed entry that has one of etcd's
- * calls; moment 0 is the empty keyspace.
+ * A model of etcd's keyspace, written from etcd's description. It shares no code with
+ * src/state/etcd. It keeps all keys at every revision, so that a response can be checked at any
+ * moment. A moment is the state after a committed entry that contains an etcd call; moment 0 is the
+ * empty keyspace.
  */
 #ifndef SIM_ETCD_MODEL_H
 #define SIM_ETCD_MODEL_H
@@ -54,15 +54,15 @@ static inline const struct model_moment *etcd_model_now(const struct etcd_model 
     return &model->moments[model->moment_count - 1];
 }
 
-/* Applies the request of a committed entry, which begins a new moment. Appends the answer: the text
- * of api_describe, or that of an error. `request` must live as long as the model. */
+/* Applies the request of a committed entry, which creates a new moment. Appends the response to
+ * `answer`, as api_describe text or as an error text. `request` must live as long as the model. */
 void etcd_model_write(struct etcd_model *model, enum api_call call, struct slice request,
                       const struct record *record, struct buf *answer);
-/* Appends the answer that a request without changes gets at a moment. */
+/* Appends the response that a read-only request would get at `moment`. */
 void etcd_model_read(struct etcd_model *model, size_t moment, enum api_call call,
                      struct slice request, struct buf *answer);
 
-/* Returns the id of the lease that ends first, if its time is over at `time_ms`; otherwise 0. */
+/* Returns the id of the lease that expires first, or 0 if it has not expired at `time_ms`. */
 int64_t etcd_model_overdue_lease(const struct etcd_model *model, uint64_t time_ms);
 /* Ends a lease in a new moment. Returns how many keys it had. */
 size_t etcd_model_end_lease(struct etcd_model *model, int64_t id);

@@ -1,5 +1,5 @@
-/* Each random number is drawn in a statement of its own, since C leaves the order of arguments
- * open. */
+/* Each random number is drawn in a separate statement, because C does not specify the order in
+ * which function arguments are evaluated. */
 #include "sim/etcd/requests.h"
 
 #include <stdio.h>

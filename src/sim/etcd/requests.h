@@ -9,11 +9,11 @@
 struct etcd_request {
     enum api_call call;
     struct buf bytes;
-    bool has_writes; /* If not, it is answered without a log entry. */
+    bool has_writes; /* If false, the request is served without a log entry. */
     bool is_serializable;
 };
 
-/* Fills an empty request. The model only helps to choose numbers that are nearly right. */
+/* Fills an empty request. The model is used only to choose plausible numbers. */
 void etcd_request_draw(struct simulation *simulation, const struct etcd_model *model,
                        struct etcd_request *request);
 

@@ -1,9 +1,10 @@
 /*
- * The watches of one client, on one stream. Like etcd's own client, it believes the header of each
- * message: after a lost stream, a watch resumes behind that revision, at whatever server.
+ * The watches of one client, which share one stream. Like etcd's own client, the watcher trusts the
+ * revision in each message header: after losing the stream, a watch resumes after that revision, on
+ * any server.
  *
- * So one rule checks order, completeness and progress: a message with the revision R has exactly
- * the model's events from where the watch stood up to R.
+ * One rule therefore checks order, completeness and progress: a message with revision R must
+ * contain exactly the model's events from the watch's previous position up to R.
  */
 #ifndef SIM_ETCD_WATCHER_H
 #define SIM_ETCD_WATCHER_H
@@ -16,10 +17,10 @@ enum { WATCHER_WATCHES = 2 };
 struct sim_watch {
     enum { SIM_WATCH_NONE, SIM_WATCH_ASKED, SIM_WATCH_CREATED, SIM_WATCH_CANCELING } state;
     int64_t id;
-    struct buf request; /* without id and start; empty: the next one is drawn */
+    struct buf request; /* without id and start; empty: generate a new request */
     int64_t filter;     /* FILTER_PUTS, FILTER_DELETES, or -1 */
-    int64_t next; /* the first revision that it has not seen; 0: it begins when it is created */
-    int64_t known_revision;     /* the newest that a client had seen when the watch was asked for */
+    int64_t next;       /* the first revision not yet seen; 0: start when the watch is created */
+    int64_t known_revision;     /* the newest seen by any client when the watch was requested */
     const struct server *where; /* the server that has last sent it events */
 };
 
@@ -38,7 +39,7 @@ void watcher_done(struct watcher *watcher);
  * cancels one, or asks for progress. */
 void watcher_step(struct watcher *watcher, bool may_change);
 
-/* Whether each watch exists, and has got all events that the model has for it. */
+/* Whether every watch exists and has received all events that the model has for it. */
 bool watcher_is_up_to_date(const struct watcher *watcher);
 
 #endif

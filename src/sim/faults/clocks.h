@@ -1,18 +1,18 @@
 /*
- * Wrong clocks, and the checks of cluster time: the time in the log entries, by which keys expire.
+ * Clock faults, and the checks of cluster time, which is the time in log entries that expires keys.
  *
- * The simulator knows the true time. Faults let a machine's clocks run too fast or too slowly, and
- * nothing corrects them afterwards. So the simulator adds up how far the fastest clock may be ahead
- * and how far the slowest clock may be behind by now. Cluster time may be wrong by this much, which
- * is nothing without clock faults:
+ * The simulator knows the true time. Faults make a machine's clocks run fast or slow, and nothing
+ * corrects them afterwards. The simulator therefore tracks how far ahead the fastest clock and how
+ * far behind the slowest clock may be. Cluster time may be off by that much, which is zero in a run
+ * without clock faults:
  *
  *   - Cluster time never goes back from one entry to the next.
  *   - While one leader writes, cluster time advances at least as fast as the slowest clock.
  *   - No entry's time is ahead of the true time by more than the fastest clock may be.
- *   - No committed entry's time is behind by more than the slowest clock may be, plus the time
- * without a leader. If no wall clock has jumped, only the length of one election counts, because
- * voters tell the candidate their clocks. If the wall clock of a minority has jumped, a leader that
- * hears only from a quorum cannot know how much time has passed.
+ *   - No committed entry's time is behind by more than the slowest clock may be, plus the
+ *     time without a leader. If no wall clock has jumped, only the length of one election counts,
+ *     because voters report their clocks to the candidate. If the wall clocks of a minority have
+ *     jumped, a leader that hears only from a quorum cannot know how much time has passed.
  *   - At the end, when the leader hears from all members, cluster time is nearly right.
  *   - A key does not expire too early.
  *   - A read does not find a key that must have expired by the leader's time when the read was
@@ -39,10 +39,10 @@ struct stamp {
     uint64_t true_us;   /* the true time */
     uint64_t ahead_us;  /* how far the fastest clock may be ahead */
     uint64_t behind_us; /* how far the slowest clock may be behind */
-    /* The sum of the times between the last entry of one leader and the first entry of the next
-     * one, in this log. If no quorum reports it, the new leader cannot know this time. */
+    /* The total time in this log between the last entry of one leader and the first entry of the
+     * next. A new leader cannot know this time unless a quorum reports it. */
     uint64_t leaderless_us;
-    bool is_begin; /* The time is that at which a script began, which may take long. */
+    bool is_begin; /* The time is when a script started, which may be long before it is logged. */
 };
 
 struct clocks *clocks_new(struct simulation *simulation);
@@ -50,26 +50,26 @@ void clocks_free(struct clocks *clocks);
 
 /* Makes both clocks of the server's machine run faster by `ppm`. */
 void clocks_set_rate(struct clocks *clocks, const struct server *server, int32_t ppm);
-/* Makes the server's wall clock jump. Does nothing if only a minority of the clocks may jump in
- * this run, and this would be one too many. */
+/* Makes the server's wall clock jump. Does nothing if this run limits jumps to a minority of the
+ * clocks and this jump would exceed that limit. */
 void clocks_jump(struct clocks *clocks, const struct server *server, int64_t ms);
 /* Checks the time of a new entry. `previous` is the entry before it, or NULL. */
 void clocks_check_entry(struct clocks *clocks, struct record *record, const struct record *previous,
                         uint64_t time_ms, const char *who);
 /* Checks the time of a committed entry. */
 void clocks_check_commit(struct clocks *clocks, const struct record *record);
-/* Returns the present true time and the possible errors of the clocks. `time_ms` is 0. */
+/* Returns the current true time and the error bounds of the clocks. `time_ms` is 0. */
 struct stamp clocks_now(struct clocks *clocks);
 /* Checks that a key which expired with entry `record` had lived long enough since entry
  * `written`. */
 void clocks_check_expired(const struct clocks *clocks, const struct record *record,
                           const struct record *written, const struct model_expired *expired);
-/* Checks that a key which a read found had not expired when the read was sent. `anywhere` says that
- * any server may have answered. */
+/* Checks that a key found by a read had not expired when the read was sent. `anywhere` means that
+ * any server may have served the read. */
 void clocks_check_read(const struct clocks *clocks, const struct stamp *asked, struct slice key,
                        const struct version *version, bool anywhere);
-/* Returns the earliest simulated time at which a key can expire that was written at `us` or later
- * with a time to live of `ms`. */
+/* Returns the earliest simulated time at which a key can expire, if it was written at or after `us`
+ * with a TTL of `ms`. */
 uint64_t clocks_earliest_expiry(const struct clocks *clocks, uint64_t us, uint64_t ms);
 /* Checks cluster time at the end, when the leader hears from all members that are not damaged. */
 void clocks_check_end(struct clocks *clocks, const struct server *leader);

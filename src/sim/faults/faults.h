@@ -1,7 +1,8 @@
 /*
- * The faults of a run. The seed decides which kinds of faults happen, how often and how severe they
- * are. Every run has other kinds (swarm testing): with few kinds, a run gets into states that a run
- * with all kinds would never reach. The fault budget (quorums.h) keeps the cluster recoverable.
+ * The faults of a run. The seed decides which kinds of faults occur, how often, and how severe they
+ * are. Each run enables a different subset (swarm testing), because a run with few kinds reaches
+ * states that a run with all kinds never would. The fault budget (quorums.h) keeps the cluster
+ * recoverable.
  */
 #ifndef SIM_FAULTS_FAULTS_H
 #define SIM_FAULTS_FAULTS_H

@@ -1,12 +1,12 @@
 /*
- * The memory of a machine. All machines have the same size.
+ * The memory of a simulated machine. All machines have the same amount.
  *
  *     other programs │ a state of `room` bytes │ reserve, a tenth of all
  *                                              ▲         ▲ beyond it, the system kills the server
  *                                              └ from here on, the cluster must reject puts
  *
- * The reserve is for writes that are on their way when the limit is reached. Sometimes a server has
- * nothing left at all: then its state machine waits in the middle of an entry.
+ * The reserve is for writes that are in flight when the limit is reached. Sometimes a server has no
+ * free memory at all, and its state machine then waits in the middle of an entry.
  */
 #include "sim/faults/memory_faults.h"
 

@@ -3,10 +3,10 @@
  * replaces and moves members, and transfers leadership. Like `kvapp client member ...`, each
  * command is a new process with the client library, on a host of its own that has faults, too.
  *
- * The operator is careful. It never asks for a change after which the damaged disks would be a
- * majority of the voters. While a change has an unknown outcome, it removes nobody. It also starts
- * the servers that it adds, restarts those that get a new address, and turns off some of those that
- * it has removed.
+ * The operator never requests a change after which a majority of the voters would have damaged
+ * disks, and removes no member while the outcome of a change is unknown. It also starts the servers
+ * that it adds, restarts those that get a new address, and shuts down some of those that it has
+ * removed.
  */
 #ifndef SIM_FAULTS_OPERATOR_H
 #define SIM_FAULTS_OPERATOR_H
@@ -14,7 +14,7 @@
 #include "kvapp/raft.h"
 #include "sim/run.h"
 
-/* The operator. clang-format would take the singular for a keyword of C++. */
+/* The operator. The name is plural because clang-format treats `operator` as a C++ keyword. */
 struct operators;
 struct operators *operator_new(struct simulation *simulation);
 void operator_free(struct operators *operators);
@@ -23,8 +23,8 @@ void operator_free(struct operators *operators);
  * is still running. */
 void operator_inject(struct operators *operators, enum simulation_fault kind);
 
-/* Ask for one change, as somebody who watches the run wants it. They return false while another
- * change is running, or if this one is not possible. */
+/* These request one change on behalf of the viewer's user. They return false if another change is
+ * in progress or this one is not possible. */
 bool operator_add(struct operators *operators);
 bool operator_remove(struct operators *operators, uint64_t id);
 bool operator_transfer(struct operators *operators, uint64_t id);
@@ -32,7 +32,7 @@ bool operator_transfer(struct operators *operators, uint64_t id);
 /* Runs one turn of the operator's host. Returns false for other hosts. */
 bool operator_turn(struct operators *operators, const struct sim_host *host);
 
-/* Ends the series of changes. The operator still restarts servers where needed. */
+/* Stops making further changes. The operator still restarts servers where needed. */
 void operator_heal(struct operators *operators);
 
 /* Whether all commands of the operator have a reply. */

@@ -1,11 +1,12 @@
 /*
  * A Redis client that sends generated requests (requests.h) as pipelines, transactions and scripts.
- * It exists only in builds with tiny limits, where these need uploads, series and loans.
+ * It exists only in builds with tiny limits, where such requests exercise uploads, series and
+ * loans.
  *
- * The model does not know all commands, so the client has a database of its own, whose entries the
- * model skips. The servers must still survive them and agree on their digests. Each request must
- * get one reply, and each transaction must take effect completely and once, or after an error not
- * at all.
+ * The model does not implement all commands, so the client uses a separate database, whose entries
+ * the model skips. The servers must still apply those entries without crashing and agree on their
+ * digests. Each request must get exactly one reply. Each transaction must take effect completely
+ * and exactly once, or not at all if it returns an error.
  */
 #include "sim/clients/client_kinds.h"
 

@@ -15,12 +15,12 @@
 struct generator {
     struct prng *random;
     const char *focus;  /* the group of commands that is preferred; NULL: none */
-    size_t key_number;  /* All keys have this number, minus 1; 0: random numbers. */
+    size_t key_number;  /* if not 0, all keys use the number key_number - 1; 0: random numbers */
     uint64_t now_ms;    /* approximate cluster time, for absolute expiries */
     uint64_t stream_id; /* counts the explicit IDs of XADD; other commands name the newest ones */
     struct buf dump;    /* a reply to DUMP, which the caller may store here for RESTORE */
 
-    /* of the request that is being generated: */
+    /* The state of the request that is being generated: */
     const struct command_row *row;
     size_t repeats;    /* how often repeated arguments occur, and the value of `numkeys` */
     bool has_long_ids; /* The key is a stream whose IDs have the maximum length. */
@@ -38,10 +38,10 @@ static inline bool generate_one_in(struct generator *generator, size_t count)
     return generate_below(generator, count) == 0;
 }
 
-/* Chooses one of the rows of command_rows_at, preferably of the focus. */
+/* Chooses a row from command_rows_at, preferring commands in the `focus` group. */
 const struct command_row *generate_row(struct generator *generator);
 
-/* Chooses another focus. */
+/* Chooses a new `focus` group. */
 void generate_focus(struct generator *generator);
 
 /* Appends a request as sized strings, the command's name first. `syntax` is usually row->syntax. A
@@ -55,7 +55,7 @@ void generate_request(struct generator *generator, const struct command_row *row
 void generate_argument(struct generator *generator, struct slice name, struct slice type,
                        struct buf *out);
 
-/* A key that usually has the type of this group of commands; NULL: of any group. */
+/* A key that usually has the data type of the command group `group`; NULL: any group. */
 void generate_key(struct generator *generator, const char *group, struct buf *out);
 
 /* A value or element: usually short, and sometimes about as large as one of the limits. */

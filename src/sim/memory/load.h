@@ -1,6 +1,6 @@
 /*
- * Redis requests that need much memory, for pressure runs. Sizes are in bytes of data. Every
- * function appends whole requests, and counts them.
+ * Memory-intensive Redis requests for pressure runs. Sizes are in bytes of data. Every function
+ * appends complete requests to `out` and counts them.
  */
 #ifndef SIM_MEMORY_LOAD_H
 #define SIM_MEMORY_LOAD_H
@@ -12,7 +12,7 @@ struct load {
     struct simulation *simulation;
     size_t value_size;   /* of the strings, except for the large one */
     size_t element_size; /* of lists and sets */
-    uint64_t key_count;  /* After so many strings, the oldest ones are overwritten. */
+    uint64_t key_count;  /* After this many strings, the oldest ones are overwritten. */
     uint64_t next_key;
     uint64_t next_member;
     uint64_t added_size; /* of the set, if no SADD was refused */
@@ -35,12 +35,12 @@ extern const size_t load_kind_count;
 /* Appends an inline request. */
 __attribute__((format(printf, 2, 3))) void load_line(struct load *load, const char *format, ...);
 
-/* These write the next strings: with one SET each, with one MSET, and in a transaction. */
+/* These write the next strings using one SET each, one MSET, or a transaction, respectively. */
 void load_sets(struct load *load, size_t size);
 void load_mset(struct load *load, size_t size);
 void load_transaction_of_sets(struct load *load, size_t size);
 
-/* Stores one value that is the argument of a script. */
+/* Stores one value, which is passed as an argument to a script. */
 void load_script_argument(struct load *load, size_t size);
 
 /* These append to the list `events`, and to the set `seen`. */

@@ -1,8 +1,8 @@
 /*
- * The correct behaviour of the key-value store, written from the description of the commands. It
- * uses no code of src/state/machine, so that both do not share a bug. It keeps every version of
- * every key, so that a read can be checked at any index. When a key expires, this is a version,
- * too, at the first entry whose time has reached the expiry.
+ * A model of the key-value store, written from the description of the commands. It shares no code
+ * with src/state/machine, so that the two cannot share a bug. It keeps every version of every key,
+ * so that a read can be checked at any index. Expiry also creates a version, at the first entry
+ * whose time has reached the key's expiry time.
  */
 #ifndef SIM_MODEL_MODEL_H
 #define SIM_MODEL_MODEL_H
@@ -52,7 +52,7 @@ size_t model_expired(const struct model *model, const struct model_expired **ret
 
 const struct model_uploads *model_uploads_of(const struct model *model);
 
-/* Returns how many fields of hashes commands have found to be expired so far. */
+/* Returns the number of expired hash fields that commands have encountered so far. */
 uint64_t model_expired_fields(const struct model *model);
 
 /*

@@ -32,7 +32,7 @@ void model_sessions_done(struct model_sessions *sessions);
 struct model_session *model_session_find(const struct model_sessions *sessions, uint64_t id);
 void model_session_open(struct model_sessions *sessions, uint64_t id);
 
-/* Returns true if the write was applied before or is too old, and sets its reply. */
+/* Returns true and sets `reply` if the write is a duplicate or is too old. */
 bool model_session_knows(struct model_session *session, const struct command *command,
                          struct model_reply *reply);
 void model_session_keep(struct model_session *session, uint64_t sequence,

@@ -5,12 +5,13 @@
 #include "sim/run.h"
 #include "state/commands/command.h"
 
-/* Whether this run may get such a client. The checks of full memory, uploads and the change stream
- * need a model of all keys. */
+/* Whether this run may have such a client. A run has at most one, and none if it checks memory
+ * faults, uploads or the change stream, because those checks need a model of all keys. */
 bool unmodelled_client_may_run(const struct simulation *simulation);
 bool unmodelled_client_exists(const struct simulation *simulation);
 
-/* Whether the command is from the client with this database, to which all uploads belong. */
+/* Whether the command is from the client that uses `database`. All uploads count as that
+ * client's. */
 bool unmodelled_command(const struct command *command, uint8_t database);
 
 #endif

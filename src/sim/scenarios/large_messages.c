@@ -1,6 +1,6 @@
 /*
- * A client that publishes messages which need several parts between servers, and a subscriber at
- * any server. The messages come from pipelines and from transactions.
+ * A client that publishes messages so large that servers forward them in several parts, and a
+ * subscriber on any server. The messages are published from pipelines and from transactions.
  *
  * The subscriber must get each message whole and at most once. The messages of one connection must
  * arrive in order. To keep runs cheap, the servers use tiny parts.

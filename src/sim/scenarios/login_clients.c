@@ -1,12 +1,12 @@
 /*
- * An administrator and a visitor, which some runs have. The administrator creates users with the
- * password "old", and then changes it to "new". The visitor logs in as these users at any server,
- * with either password, and then reads a key.
+ * Tests password changes in some runs. An administrator creates users with the password "old", and
+ * then changes it to "new". A visitor logs in as these users on any server, with either password,
+ * and then reads a key.
  *
- *   - A server that has accepted a new password never refuses it again, and never accepts the old
- *     one again, also after a restart.
+ *   - Once a server has accepted a new password, it never rejects that password or accepts the old
+ *     one, even after a restart.
  *   - A restarted server without a leader may accept an old password if it has missed the change.
- *     That connection must not survive to read the present state.
+ *     Such a connection must be closed before it can read the current state.
  */
 #include "sim/clients/client_kinds.h"
 

@@ -1,9 +1,9 @@
 /*
  * A Redis replica, which moves to a random server every few seconds and asks to resume there.
  *
- * Whatever a server sends under a replication id and offset must equal the effects of the committed
- * entries, as the reference state machine has them. So all servers send the same bytes, and none of
- * an uncommitted write. The replica skips the RDB file of a full sync.
+ * The bytes that a server sends for a given replication id and offset must equal the effects of the
+ * committed entries, as computed by the reference state machine. So all servers send the same
+ * bytes, and never send an uncommitted write. The replica skips the RDB file of a full sync.
  */
 #include "sim/clients/client_kinds.h"
 

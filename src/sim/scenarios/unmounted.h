@@ -19,7 +19,7 @@ struct unmounted;
 struct unmounted *unmounted_new(struct simulation *simulation);
 void unmounted_free(struct unmounted *unmounted);
 
-/* Whether this fault has not happened in this run yet. */
+/* Whether this fault may still be injected. It happens at most once per run. */
 bool unmounted_may_inject(const struct unmounted *unmounted);
 /* Starts this fault. All other faults must have ended. */
 void unmounted_inject(struct unmounted *unmounted);

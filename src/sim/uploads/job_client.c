@@ -1,10 +1,10 @@
 /*
  * A Redis client that passes large jobs through a list, a hash and a stream, as job queues do. With
- * tiny limits the jobs are stored in blocks. Otherwise they are small, but are logged in parts,
- * because the client makes the parts of its connection small.
+ * tiny limits the jobs are stored in blocks. Otherwise they are small, but are still logged in
+ * parts, because the client lowers the part size of its connection.
  *
- * The client has a database of its own, which the model does not know, and compares each reply with
- * the only correct one. A step that gets an error is repeated, so it must have had no effect.
+ * The client uses a separate database, which the model ignores, and compares each reply with the
+ * only correct one. A step that fails is retried, so a failed step must have no effect.
  */
 #include "sim/clients/client_kinds.h"
 

@@ -18,7 +18,7 @@ struct model_uploads {
     size_t capacity;
     struct buf taken; /* struct buf: the bytes of uploads that commands have taken */
     uint64_t time_ms;
-    size_t expired_count; /* with the newest entry */
+    size_t expired_count; /* uploads that expired with the newest entry */
 };
 
 void model_uploads_done(struct model_uploads *uploads);
@@ -26,8 +26,9 @@ void model_uploads_done(struct model_uploads *uploads);
 /* Begins an entry with this cluster time. */
 void model_uploads_advance(struct model_uploads *uploads, uint64_t time_ms);
 
-/* Returns true if the command has its reply: it is about uploads only, or lacks one. Otherwise puts
- * the bytes of its upload into the command, if it has one. */
+/* Returns true and sets *ret_reply if the command only adds or drops parts, or if its upload is
+ * missing. Otherwise returns false, after filling in the command with the bytes of its upload, if
+ * it has one. */
 bool model_uploads_answer(struct model_uploads *uploads, uint64_t index, struct command *command,
                           struct model_reply *ret_reply);
 

@@ -1,8 +1,8 @@
 /*
- * A Redis client whose writes are logged in parts: values, transactions and the arguments of
- * scripts. They are small, since the client makes the parts of its connection small. It reads its
- * key after each write, which must have had its whole effect once, or with an error none.
- * Sometimes it leaves in the middle of a value.
+ * A Redis client whose writes are logged in parts: values, transactions and script arguments. The
+ * writes can be small, because the client lowers the part size of its connection. After each write,
+ * the client reads its key to check that the write took effect completely and exactly once, or not
+ * at all if it failed. Sometimes it disconnects in the middle of a value.
  */
 #include "sim/clients/client_kinds.h"
 

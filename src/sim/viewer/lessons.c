@@ -1,4 +1,4 @@
-/* The first pattern that matches counts. test/sim/test_lessons.py compares functions, files and
+/* The first matching pattern wins. test/sim/test_lessons.py compares the functions, files and
  * patterns with the trace events in src/raft. */
 #include "sim/viewer/lessons.h"
 

@@ -1,6 +1,7 @@
 /*
- * What a decision of Raft means: for each trace event of src/raft a sentence for people who learn,
- * where the paper or the thesis explains it, and the function that decides it here.
+ * Lessons explain Raft's decisions. Each trace event of src/raft has a sentence for readers who are
+ * learning Raft, the relevant section of the paper or thesis, and the function that makes the
+ * decision.
  */
 #ifndef SIM_VIEWER_LESSONS_H
 #define SIM_VIEWER_LESSONS_H
@@ -13,11 +14,11 @@ struct lesson {
     const char *function;
     const char *file;
     const char *sentence;
-    /* Another event of the same moment tells more, if there is one. */
+    /* If another event occurs at the same time, that event is more informative. */
     bool is_minor;
 };
 
-/* Returns the lesson of a trace event, or NULL. Its number is its place in the table. */
+/* Returns the lesson for a trace event, or NULL. *ret_number is its index in the table. */
 const struct lesson *lesson_find(struct slice text, size_t *ret_number);
 
 /* Appends the whole table as a JSON array of objects. */

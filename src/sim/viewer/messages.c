@@ -1,7 +1,7 @@
 /*
- * Each direction of a connection has a reader of its own, since a message may be sent in several
- * parts. Connections of clients have readers, too. Bytes of Redis's protocol are no frames, and
- * are ignored.
+ * Each direction of a connection has its own reader, since a message may be sent in several chunks.
+ * Client connections have readers too. Redis protocol traffic does not consist of frames and is
+ * ignored.
  */
 #include "sim/viewer/messages.h"
 

@@ -1,4 +1,4 @@
-/* Carries out what the audience, or a scene, wants to happen, and says so. */
+/* Executes and reports orders, which are the actions requested by the user or by a scene. */
 #ifndef SIM_VIEWER_ORDERS_H
 #define SIM_VIEWER_ORDERS_H
 
@@ -17,8 +17,8 @@ struct orders {
     uint64_t snapshots[SERVERS_MAX]; /* the newest snapshot of each server when it was stopped */
 };
 
-/* For a write, `other` is 1 if the value should be large. An order that is not possible now only
- * says why. */
+/* For a write, `other` is 1 to request a large value. If the order is not possible now, only
+ * reports the reason. */
 void orders_give(struct orders *orders, enum watch_verb verb, uint32_t server, uint32_t other);
 
 #endif

@@ -1,16 +1,16 @@
 /*
- * A server's event has all that a picture of it needs:
+ * A server event contains everything that the page needs to draw the server:
  *
  *     "state": "up", "starting", "paused", "down" or "removed"
  *     "role", "term", "vote", "leader"      0: no vote, no leader
- *     "voter"                               false: a learner, or no member
- *     "timeout"                             when its election timer runs out; 0: none runs
+ *     "voter"                               false: a learner, or not a member
+ *     "timeout"                             when its election timer expires; 0: not running
  *     "timeout_max"                         the longest time that this timer can run
  *     "commit", "base"                      entries up to `base` are only in a snapshot
  *     "durable"                             entries up to here are on its disk
  *     "from", "entries"                     the log from there on: [term, text] of each entry
  *
- * Only the entries that have changed are told, and only the last ones of a long log.
+ * Only entries that have changed are reported, and only the last few if the log is long.
  */
 #include "sim/viewer/report.h"
 

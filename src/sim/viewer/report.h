@@ -1,6 +1,6 @@
 /*
- * Tells the audience of a run what has changed: the state of servers, their logs, and the messages
- * between them. Looks at servers only between their turns, and changes nothing.
+ * Reports changes in a run to its audience (watch.h): the state of the servers, their logs, and the
+ * messages between them. Inspects servers only between their turns, and changes nothing.
  */
 #ifndef SIM_VIEWER_REPORT_H
 #define SIM_VIEWER_REPORT_H
@@ -13,16 +13,16 @@ struct report;
 struct report *report_new(const struct watch_recipe *recipe, struct watch_audience *audience);
 void report_free(struct report *report);
 
-/* Call it when the run has begun. Afterwards the report sees messages between servers. */
+/* Call this once the run has begun. From then on, the report observes messages between servers. */
 void report_begin(struct report *report, struct simulation *simulation);
 
-/* The trace that the run needs. */
+/* Returns the trace that the run must use. */
 const struct trace *report_trace(const struct report *report);
 
-/* Tells which servers and links have changed. */
+/* Reports the servers and links that have changed. */
 void report_cluster(struct report *report);
 
-/* Tells a sentence about the run; `kind` is one of those in sim/viewer/watch.h. */
+/* Reports a text event. `kind` is one of the event kinds in sim/viewer/watch.h. */
 void report_say(struct report *report, const char *kind, const char *text);
 
 /* How often a leader did not commit an entry of an earlier term that a majority has (§5.4.2). */

@@ -1,10 +1,10 @@
 /*
- * A run goes on in steps. After each turn of a process, and at least every LOOK_US while nothing
- * happens, the orders that are due are carried out, then the steps of the scene, and the audience
- * learns what has changed. Nothing here depends on when the audience waits, so a recipe always
- * gives the same run.
+ * A run advances in steps. After each turn of a process, and at least every LOOK_US when idle, the
+ * run executes the orders that are due, then the steps of the scene, and reports the changes to the
+ * audience. Nothing here depends on when the audience pauses, so a recipe always produces the same
+ * run.
  *
- * The steps of a scene end with the first order of the audience: it wants to go another way.
+ * The user's first order takes over from the scene, whose remaining steps are skipped.
  */
 #include "base/assert.h"
 #include "sim/clients/workload.h"

@@ -12,7 +12,7 @@ struct scene_player {
     uint64_t condition_us; /* when the condition of the next step was met; 0: not yet */
     uint64_t leader_term;  /* of the last leader that a step has waited for */
     uint64_t uncommitted;  /* report_uncommitted at the last step */
-    uint32_t parts[SCENE_PARTS_END - SCENE_FIRST]; /* their servers; 0: not known yet */
+    uint32_t parts[SCENE_PARTS_END - SCENE_FIRST]; /* the server in each role; 0: not known yet */
     uint32_t winners;
     uint64_t log_count; /* of the leader, at the last step */
     uint32_t noticed;   /* the server that has timed out or become candidate */

@@ -1,6 +1,6 @@
 /*
- * What a run begins with: a cluster of a certain size, and steps that lead to a situation from the
- * Raft paper. Each step waits for a condition, then gives an order and says why.
+ * A scene is the script of a run: a cluster size, and steps that lead to a situation from the Raft
+ * paper. Each step waits for a condition, then gives an order and explains it.
  */
 #ifndef SIM_VIEWER_SCENES_H
 #define SIM_VIEWER_SCENES_H
@@ -8,18 +8,17 @@
 #include "sim/viewer/watch.h"
 
 enum scene_condition {
-    SCENE_AFTER,     /* `delay_ms` after the step before */
-    SCENE_LEADS,     /* `delay_ms` after a leader has committed an entry of its term */
-    SCENE_TIMED_OUT, /* at the moment when a server asks for pre-votes */
-    SCENE_CANDIDATE, /* at the moment when a server asks for votes */
-    SCENE_COMMITTED, /* at the moment when an entry is committed that is newer than the step before
-                      */
-    SCENE_ELECTED,   /* at the moment when a server becomes leader */
-    SCENE_SPLIT,     /* `delay_ms` after two servers have become candidates in one term */
+    SCENE_AFTER,       /* `delay_ms` after the step before */
+    SCENE_LEADS,       /* `delay_ms` after a leader has committed an entry of its term */
+    SCENE_TIMED_OUT,   /* at the moment when a server asks for pre-votes */
+    SCENE_CANDIDATE,   /* at the moment when a server asks for votes */
+    SCENE_COMMITTED,   /* when an entry added since the previous step is committed */
+    SCENE_ELECTED,     /* at the moment when a server becomes leader */
+    SCENE_SPLIT,       /* `delay_ms` after two servers have become candidates in one term */
     SCENE_UNCOMMITTED, /* at the moment when a majority has an entry that is not committed yet */
 };
 
-/* Servers that a step names by their part in the scene. Smaller numbers mean the server itself. */
+/* The roles by which a step can refer to servers. Smaller values are plain server numbers. */
 enum scene_part {
     SCENE_FIRST = 100, /* the first leader */
     SCENE_SECOND,      /* the other servers, in the order of their numbers */
@@ -35,8 +34,9 @@ enum scene_part {
 struct scene_step {
     enum scene_condition condition;
     uint32_t delay_ms;
-    /* What a person should notice. {1} is the server that plays SCENE_FIRST, {a} SCENE_WINNER, and
-     * so on; {*} is the one that has timed out or become candidate. NULL: the order says enough. */
+    /* The text shown to the user. {1} stands for the server in the role SCENE_FIRST, {a} for
+     * SCENE_WINNER, and so on; {*} is the server that has timed out or become a candidate. NULL:
+     * the order needs no explanation. */
     const char *text;
     bool only_text; /* there is no order */
     enum watch_verb verb;
@@ -45,7 +45,7 @@ struct scene_step {
 };
 
 struct scene {
-    const char *name; /* in addresses and for --scene */
+    const char *name; /* used in URLs and for --scene */
     const char *title;
     const char *question; /* what the scene answers */
     uint64_t seed;

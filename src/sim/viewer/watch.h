@@ -1,19 +1,19 @@
 /*
- * A simulated cluster that somebody watches, and whose course they decide.
+ * A simulated cluster that a user watches and controls.
  *
- * A recipe says everything about a run: its scene or its seed, and the orders that somebody gave at
- * certain times. The same recipe always gives the same run. So there is no way back within a run:
- * whoever wants to go back starts a new one, with the orders up to that time.
+ * A recipe fully describes a run: its scene or seed, and the user's actions (orders) with their
+ * times. The same recipe always produces the same run. A run cannot go backwards; to rewind, start
+ * a new run with the orders up to the target time.
  *
- * A run tells its audience what happens, each event as a JSON object:
+ * A run reports each event to its consumer (struct watch_audience) as a JSON object:
  *
  *     {"at":US,"kind":"step","server":N,"text":TEXT,"lesson":N or null}    a line of a server's log
  *     {"at":US,"kind":"message","from":N,"to":N,"name":TEXT,"term":N,"arrives":US or null}
  *                                                       from or to 0: a client
  *     {"at":US,"kind":"server","server":N,"state":TEXT,"role":TEXT,...}    sim/viewer/report.c
  *     {"at":US,"kind":"link","from":N,"to":N,"state":"good", "slow" or "cut"}
- *     {"at":US,"kind":"scene" or "own","text":TEXT}     what a person should know now; "own": since
- *                                                       that person has changed the scene
+ *     {"at":US,"kind":"scene" or "own","text":TEXT}     narration for the user; "own": the user has
+ *                                                       changed the scene
  *     {"at":US,"kind":"order" or "client" or "end","text":TEXT}
  */
 #ifndef SIM_VIEWER_WATCH_H
@@ -21,19 +21,19 @@
 
 #include "sim/sim.h"
 
-/* ---- orders: X(NAME, "word in the address") ---- */
+/* ---- orders: X(NAME, "word in the URL") ---- */
 
 #define WATCH_VERBS(X)                                                                             \
     X(WRITE, "write")     /* a client writes a key */                                              \
-    X(KILL, "kill")       /* the process ends, as with kill -9 */                                  \
+    X(KILL, "kill")       /* the process is killed, as by kill -9 */                               \
     X(POWER, "power")     /* the machine loses power */                                            \
     X(START, "start")     /* the server starts again */                                            \
-    X(PAUSE, "pause")     /* the process stands still */                                           \
-    X(RESUME, "resume")   /* and goes on */                                                        \
+    X(PAUSE, "pause")     /* the process is suspended */                                           \
+    X(RESUME, "resume")   /* the process continues */                                              \
     X(CUT, "cut")         /* `server` and `other` cannot reach each other */                       \
     X(SLOW, "slow")       /* messages between them take ten times as long */                       \
     X(ISOLATE, "isolate") /* the server reaches no other server */                                 \
-    X(MEND, "mend")       /* the links of `server` are good again; 0: all links */                 \
+    X(MEND, "mend")       /* the links of `server` are restored; 0: all links */                   \
     X(DAMAGE, "damage")   /* a bit of the log flips on the disk of a server that is down */        \
     X(ADD, "add")         /* another server joins the cluster */                                   \
     X(REMOVE, "remove")   /* the server leaves the cluster */                                      \
@@ -66,19 +66,19 @@ struct scene;
 
 struct watch_recipe {
     struct simulation_options options; /* without watcher and trace, which watch_run sets */
-    const struct scene *scene; /* sim/viewer/scenes.h; NULL: the run of a seed, with clients and
-                                  faults by chance */
-    struct watch_order orders[WATCH_ORDERS_MAX]; /* in the order of time */
+    const struct scene
+        *scene; /* sim/viewer/scenes.h; NULL: a seeded run with random clients and faults */
+    struct watch_order orders[WATCH_ORDERS_MAX]; /* sorted by time */
     size_t order_count;
-    uint64_t from_us; /* the audience begins to watch here */
-    uint64_t told_us; /* it knows the events up to here already; 0: none */
+    uint64_t from_us; /* the time at which reporting starts */
+    uint64_t told_us; /* the audience already has the events up to this time; 0: none */
 };
 
 struct watch_audience {
-    /* `event` is one line, without its end. */
+    /* `event` is one line, without the newline. */
     void (*tell)(struct watch_audience *audience, struct slice event);
-    /* Called when the run has reached the time that the last call returned, and at its beginning.
-     * Returns until when it may go on, or WATCH_STOP. May wait. */
+    /* Called at the start of the run, and whenever the run reaches the time that the previous call
+     * returned. Returns the time up to which the run may advance, or WATCH_STOP. May block. */
     uint64_t (*wait)(struct watch_audience *audience, uint64_t now_us);
 };
 

@@ -1,13 +1,13 @@
 /*
  * Turns requests and replies into steps: what a request did to one key, as the client saw it.
  *
- * The state of a key is a number, and 0 if the key does not exist. For most keys it is the number
- * of the operation that wrote the value, for counters the value itself, and for keys with appended
- * pieces a hash of them. If a request sets an expiry, there is an additional step that removes the
- * key at any time after that, or never.
+ * The state of a key is a number, which is 0 if the key does not exist. For most keys it is the
+ * number of the operation that wrote the value, for counters the value itself, and for keys that
+ * are appended to a hash of the appended pieces. A request that sets an expiry adds a second step,
+ * which may remove the key at any later time, or never.
  *
- * Clients see revisions, whose meaning they do not know. A reply that contains both a revision and
- * a value tells which write the revision stands for (struct tokens).
+ * Revisions are opaque to clients. A reply that contains both a revision and a value reveals which
+ * write the revision belongs to (struct tokens).
  */
 #ifndef SIM_CHECKS_LINEARIZABLE_HISTORY_STEPS_H
 #define SIM_CHECKS_LINEARIZABLE_HISTORY_STEPS_H
@@ -28,8 +28,7 @@ enum step_kind {
     STEP_DELETE,  /* deleted the key, which existed */
     STEP_EXPIRE,  /* the key expired, if it existed; no request did this */
     STEP_ADD,     /* added `b` to the state, which is a number */
-    STEP_APPEND,  /* appended the piece `b`, which became piece number `a`, if the reply tells that
-                   */
+    STEP_APPEND,  /* appended the piece `b`; `a` is its position, if the reply gives it */
 };
 
 /* What one request did to a key. */
@@ -48,8 +47,8 @@ struct tokens {
     uint64_t count;
 };
 
-/* Finds the meaning of revisions for one key. An entry can write several keys with the same
- * revision. */
+/* Maps the revisions of one key to the writes that produced them. The map is per key, because an
+ * entry can write several keys at the same revision. */
 void tokens_learn(const struct simulation *simulation, size_t key, struct tokens *tokens);
 void tokens_done(struct tokens *tokens);
 

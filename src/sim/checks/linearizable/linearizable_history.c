@@ -1,6 +1,6 @@
 /*
- * Linearizability, second check: by what clients saw. It does not look at the log, so it also finds
- * errors that the log and the first check have in common.
+ * The second linearizability check, which uses only the history that clients observed. It ignores
+ * the log, so it also finds errors that the log and the first check have in common.
  *
  * For each key, it searches for an order of the requests that respects real time and explains every
  * reply. A request without a reply may take effect at any time after it was sent, or never. This is

@@ -1,13 +1,14 @@
 /*
- * Linearizability, first check: by the order of commits. It knows the log, so it is exact and fast.
+ * The first linearizability check, which uses the commit order. Because it has access to the log,
+ * it is exact and fast.
  *
  * A reply must match the state at some index between two bounds. The lower bound (`index_min`) is
  * the highest index that was known to be committed when the request was sent: every reply that
  * names an index raises it for later requests. The upper bound is the highest committed index when
  * the reply arrives.
  *
- * A stale read may return an older state. The reply says how old, and the lower bound is what was
- * committed that long before the request.
+ * A stale read may return an older state. Its reply gives the age of that state, and the lower
+ * bound is the index that was committed that long before the request.
  */
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"

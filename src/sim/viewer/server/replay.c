@@ -1,13 +1,13 @@
 /*
- * A socket connects this process with that of the run. The parent sends the time until which the
- * run may go on, and the run answers with its events, one in a line, and at last with the time that
- * it has reached:
+ * The run executes in a child process, connected to this one by a socket. The parent sends the time
+ * up to which the run may advance. The run replies with its events, one per line, followed by the
+ * time that it has reached:
  *
  *     parent ── u64 ──► run
  *     parent ◄── {"at":...}\n{"at":...}\n=1204393\n ── run
  *
- * To go back, the parent ends the process and starts another one, which repeats the run up to
- * there.
+ * To rewind, the parent terminates the child and starts a new one, which repeats the run up to the
+ * target time.
  */
 #include "sim/viewer/server/replay.h"
 

@@ -5,8 +5,8 @@
 #include "sim/viewer/watch.h"
 
 /*
- * Serves the page on this port of 127.0.0.1 until SIGINT or SIGTERM; 0: any free port. Begins with
- * the recipe. Returns the program's exit status.
+ * Serves the page on 127.0.0.1 until SIGINT or SIGTERM. If `port` is 0, uses any free port.
+ * `recipe` is the first run shown. Returns the program's exit status.
  */
 int watch_serve(const struct watch_recipe *recipe, uint16_t port);
 

@@ -1,15 +1,15 @@
 /*
- * The web server of the page. It answers one request on each connection.
+ * The viewer's web server. It serves one request per connection.
  *
  *     GET  /, /watch.js, ...                 the page
- *     GET  /run/FROM/UNTIL                   the events from number FROM on; the run first goes on
- *                                            until UNTIL, in simulated microseconds
- *     POST /order/AT/VERB/SERVER/OTHER       goes back to the time AT, and does this there
+ *     GET  /run/FROM/UNTIL                   the events from number FROM on; the run first advances
+ *                                            to UNTIL, in simulated microseconds
+ *     POST /order/AT/VERB/SERVER/OTHER       rewinds to time AT and executes the order there
  *     POST /scene/NAME                       begins another scene
  *
- * What belongs to the run needs the secret in the address that was printed: the page sends it as
- * "Authorization: Bearer SECRET". Pages of other sites do not know it. They cannot read this page
- * either, since requests must name this server by an address of this machine.
+ * Requests that access the run require the secret from the printed URL, which the page sends as
+ * "Authorization: Bearer SECRET". Pages from other sites do not know the secret. They cannot read
+ * this page either, because the Host header must be 127.0.0.1 or localhost.
  */
 #include "base/json.h"
 #include "base/memory.h"
