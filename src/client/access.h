@@ -22,8 +22,8 @@ struct access {
 /* Whether there are options for TLS or the login. */
 bool access_is_wanted(const struct kvapp_client_options *options);
 
-/* Reads the files of TLS. Returns 0, or KV_ERR_IO with a sentence in `reason`. `io` must live
- * longer than the result. */
+/* Reads the TLS files. Returns 0, or KV_ERR_IO with a message in `reason`. `io` must outlive the
+ * result. */
 int access_new(struct io *io, const struct kvapp_client_options *options, char *reason,
                size_t reason_size, struct access **ret_access);
 struct access *access_ref(struct access *access);

@@ -1,8 +1,10 @@
 /*
- * Looks at what the clients of all members do. Each member has a client of its own that knows only
- * this server, and all of them share the loop, so one silent server does not keep the others back.
+ * Collects client activity from all members. Each member is queried by a separate client that knows
+ * only that server. These clients share the loop, so an unresponsive server does not delay the
+ * others.
  *
- * A request is sent only once (request_is_write): an older server closes the connection.
+ * A request is never retried (request_is_write), because an older server closes the connection when
+ * it receives one.
  */
 #include "client/client.h"
 

@@ -1,6 +1,6 @@
 /*
- * Creating and freeing a client, requests that return at once, and blocking calls. A blocking call
- * submits its request and runs turns of the loop until `done` was called.
+ * Creating and freeing a client, requests that return immediately, and blocking calls. A blocking
+ * call submits its request and runs turns of the loop until `done` was called.
  */
 #include "client/client.h"
 

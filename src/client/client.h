@@ -1,5 +1,5 @@
 /*
- * The inside of the client library. README.md has its invariants.
+ * The internals of the client library. README.md has its invariants.
  */
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
@@ -15,9 +15,9 @@
 #include "kvapp/client.h"
 
 enum {
-    LEARNED_MAX = MEMBERS_MAX, /* servers that the cluster named and the program did not */
+    LEARNED_MAX = MEMBERS_MAX, /* servers learned from the cluster, not configured */
     ENDPOINTS_MAX = MEMBERS_MAX + LEARNED_MAX,
-    OUT_SIZE_MAX = 1024 * 1024, /* a send of this size gets no further requests */
+    OUT_SIZE_MAX = 1024 * 1024, /* no more requests are added to a send of this size */
 };
 
 /* A server that the client knows. */
@@ -37,8 +37,8 @@ struct endpoint {
 
     bool status_wanted; /* ask for the status with the next send */
     uint64_t status_id; /* id of the status request without a reply; 0: none */
-    bool can_trace;     /* The server has said that its version is new enough: trace.c. */
-    int status_refusal; /* why the server did not tell its status; 0: it was not refused */
+    bool can_trace;     /* The server's version supports tracing: trace.c. */
+    int status_refusal; /* why the status request was refused; 0: it was not */
 };
 
 /* A blocking call of kvapp_status. */
@@ -79,7 +79,7 @@ struct kvapp_client {
     uint64_t next_probe_us; /* when other servers may be asked again about a silent leader */
     struct status_call *status_call;
 
-    char user_name[257]; /* as a server has told it; empty: none has */
+    char user_name[257]; /* as reported by a server; empty: unknown */
     struct buf reply;    /* the data that the last blocking call returned */
     char error[1024];
     char last_problem[512];              /* why the last request got no final reply yet */
@@ -116,7 +116,7 @@ int client_upload(struct kvapp_client *client, const struct command *command,
  * them, for example to put a value under another key, so the caller frees them after that call. */
 struct buf client_take_last_reply(struct kvapp_client *client);
 
-/* Runs one turn for a blocking call. If the turn fails or the program interrupts the call, all
+/* Runs one turn for a blocking call. If the turn fails or the application interrupts the call, all
  * requests fail. */
 void client_wait(struct kvapp_client *client);
 
@@ -199,7 +199,7 @@ static inline struct endpoint *client_leader_endpoint(struct kvapp_client *clien
 void client_apply_decision(struct kvapp_client *client, enum route_kind route,
                            struct route_decision decision);
 
-/* Returns a server's reply as the program gets it. Its data are borrowed. */
+/* Returns a server's reply as the application sees it. Its data are borrowed. */
 struct kvapp_reply client_reply_of(const struct reply *from);
 
 /* Removes the request, then calls its `done`. */
@@ -234,7 +234,7 @@ bool client_can_send(struct kvapp_client *client);
 
 /* ---- timeouts.c ---- */
 
-/* Fails requests whose time is up, closes silent connections and sets the timer. It is the
+/* Fails requests that have timed out, closes silent connections and sets the timer. It is the
  * `check_timeouts` of a loop_user. */
 void client_check_timeouts(struct loop_user *user);
 
@@ -256,7 +256,7 @@ int client_new_for_server(struct kvapp_client *client, const char *address,
 
 /* Sends the login on a new connection, if there is one. */
 void login_begin(struct endpoint *endpoint);
-/* Handles its answer. Returns 0 or the error that closes the connection. */
+/* Handles the reply to the login. Returns 0 or the error that closes the connection. */
 int login_received(struct endpoint *endpoint, const struct client_response *response);
 /* Call it when the server has refused a request for lack of a login. */
 void login_was_missing(struct endpoint *endpoint);
@@ -265,8 +265,8 @@ void login_describe_denial(const struct access *access, char *text, size_t text_
 
 /* ---- trace.c ---- */
 
-/* Whether the endpoint may get requests. If they are traced, the server must first tell its version
- * on this connection. */
+/* Whether the endpoint may get requests. If they are traced, the server must first report its
+ * version on this connection. */
 static inline bool trace_is_ready(const struct endpoint *endpoint)
 {
     return endpoint->client->on_step == NULL || endpoint->can_trace ||
@@ -274,8 +274,8 @@ static inline bool trace_is_ready(const struct endpoint *endpoint)
 }
 /* A connection is open: asks for the server's version if requests are traced. */
 void trace_begin(struct endpoint *endpoint);
-/* The server has told its version, or refused to (`refusal`, or 0): lets the requests go, or ends
- * them. */
+/* Handles the server's version, or its refusal to report it (`refusal` is not 0). Then the waiting
+ * requests are either sent or failed. */
 void trace_take_version(struct endpoint *endpoint, struct slice version, int refusal);
 /* Handles a Timeline. Returns 0 or KV_ERR_MALFORMED. */
 int trace_received(struct endpoint *endpoint, struct slice payload);

@@ -8,7 +8,7 @@
  *        └─────────────────────── CLOSING ◄───────────────┘
  *
  * The event `on_closed` comes when the state becomes CLOSING. The socket is closed later, but the
- * owner can continue with another server at once. After a failed attempt to connect, CLOSING
+ * owner can continue with another server immediately. After a failed attempt to connect, CLOSING
  * becomes IDLE immediately.
  */
 #include "client/connection.h"

@@ -13,7 +13,7 @@ enum connection_state {
     CONNECTION_IDLE, /* not connected */
     CONNECTION_CONNECTING,
     CONNECTION_OPEN,
-    CONNECTION_CLOSING, /* the only event left is `idle` */
+    CONNECTION_CLOSING, /* the only event left is `on_idle` */
 };
 
 struct connection;

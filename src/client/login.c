@@ -1,7 +1,7 @@
 /*
- * The first request on a connection with TLS or a user. Others are sent when it has been answered.
- * So a server that refuses the client's certificate or password has received no write, and the
- * client never wonders whether one was applied.
+ * The login is the first request on a connection that has TLS or a user. Other requests wait for
+ * its reply. A server that rejects the client's certificate or password has therefore received no
+ * write, and no outcome is unknown.
  */
 #include "client/client.h"
 

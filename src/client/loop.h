@@ -7,7 +7,7 @@
  * 3. All clients that are marked now check their timeouts.
  *
  * Timeouts are only checked after io_run. Before it, io_now_us still shows the time of the last
- * turn, which may be long ago if the program was busy.
+ * turn, which may be long ago if the application was busy.
  */
 #ifndef CLIENT_LOOP_H
 #define CLIENT_LOOP_H

@@ -63,8 +63,8 @@ struct pending_request {
     void *context;
 };
 
-/* Returns true if sending the request twice could do harm. A write that already names its place in
- * a session (kvapp_cancel) can be sent any number of times. */
+/* Returns true if the request is not safe to send twice. A write that already has a session and
+ * sequence number (kvapp_cancel) can be sent any number of times. */
 bool request_is_write(const struct pending_request *pending);
 
 struct requests_chunk;

@@ -1,5 +1,5 @@
 /*
- * Fails requests whose time is up and closes connections to silent servers.
+ * Fails requests that have timed out, and closes connections to silent servers.
  *
  * For each endpoint the client watches one thing: the attempt to connect, the login, or the oldest
  * request without a reply. Two timeouts start with it:

@@ -1,7 +1,7 @@
 /*
- * Requests that are traced: the server tells what happened to them (protocol/native/timeline.h). An
- * older server would close the connection at such a request, so the client first asks for the
- * version.
+ * Request tracing: the server reports the steps of each request (protocol/native/timeline.h). An
+ * older server would close the connection on a traced request, so the client first asks for the
+ * server's version.
  */
 #include "client/client.h"
 

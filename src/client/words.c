@@ -1,5 +1,5 @@
 /*
- * kvapp_call: commands in the words of Redis's protocol.
+ * kvapp_call: commands given as Redis-style argument lists.
  *
  *     words ──► the command's row ──► a call ──► its result
  *                       └───► operations ──► replies ──► put into the form of a result

@@ -54,8 +54,8 @@ void archive_header_begin(struct archive_header *tail, const struct log_mark *ma
 /* Fills in the mark at which the object ends. */
 void archive_header_set_mark(struct archive_header *header, const struct log_mark *mark);
 
-/* Records the archiver's clock, which has shown these times before it asked for the mark and after
- * it got it. Does nothing below the feature level that allows format 2. */
+/* Records the archiver's clock, given its readings before requesting the mark and after receiving
+ * it. Does nothing below the feature level that allows format 2. */
 void archive_header_set_clock(struct archive_header *header, const struct log_mark *mark,
                               uint64_t before_ms, uint64_t after_ms);
 

@@ -49,7 +49,7 @@ struct history_state {
     struct buf membership; /* encoded; it has the feature level */
 };
 
-/* Both functions return false to end the reading, which is no error. */
+/* Either function may return false to stop reading, which is not an error. */
 struct history_visitor {
     /* Receives committed entries in order, without gaps. `is_void`: a VOID decision, which may come
      * after the last entry that is read, cancels the entry's command. The entry is borrowed. */
@@ -71,9 +71,9 @@ struct history_source {
     void (*free)(struct history *history);
 };
 
-/* Another log with the same entries, for those that a history has lost. */
+/* Another log with the same entries, which supplies those that the history has lost. */
 struct history_substitute {
-    /* Visits the entries after the state, as far as it has them. NULL: there is no substitute. */
+    /* Visits the available entries that follow `after`. NULL: there is no substitute. */
     void (*read)(void *context, uint64_t cluster_id, const struct history_state *after,
                  struct history_visitor *visitor);
     void *context;
@@ -81,7 +81,7 @@ struct history_substitute {
 
 struct history {
     const struct history_source *source;
-    const char *name;             /* the place as the user has written it; borrowed */
+    const char *name;             /* the location as the user specified it; borrowed */
     struct history_range *ranges; /* oldest first; indexes may repeat in different chains */
     size_t range_count;
     struct history_base *bases; /* ordered by range, then by index */
@@ -89,7 +89,7 @@ struct history {
     bool is_unchecked;   /* The ranges rely on files that have not been read. */
     uint64_t loss_count; /* how often a failed load or read has changed the lists */
     struct history_substitute substitute;
-    /* Is called when moment_load has found a time, to warn if a clock was wrong. May be NULL. */
+    /* Called when moment_load has resolved a time, to warn if a clock was wrong. May be NULL. */
     void (*on_time_found)(struct history *history);
     char error[HISTORY_ERROR_SIZE];
 };
@@ -99,7 +99,7 @@ void history_add_range(struct history *history, const struct history_range *rang
 /* Appends a base to the newest range. `name` is copied. */
 void history_add_base(struct history *history, struct history_point at, const char *name);
 
-/* Whether a gap may hide entries from `from` to `to`, which limit both the index and the time. */
+/* Whether a gap may hide entries between `from` and `to`, which bound both index and time. */
 bool history_has_gap(const struct history *history, struct history_point from,
                      struct history_point to);
 

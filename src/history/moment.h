@@ -13,7 +13,7 @@
 
 enum moment_kind {
     MOMENT_REVISION,      /* after the entry with this index */
-    MOMENT_TIME,          /* after the last entry that is not later; in ms since 1970 */
+    MOMENT_TIME,          /* after the last entry up to this time, in ms since 1970 */
     MOMENT_ETCD_REVISION, /* after the write that etcd's keyspace gave this revision */
     MOMENT_END,           /* after the last entry of the range; for moment_load, the newest range */
 };
@@ -41,8 +41,8 @@ struct moment {
 
 /*
  * Builds the state of the target in moment->state. Returns false with history->error, which does
- * not list the ranges. A revision that several chains have is an error unless `chain` is set. An
- * etcd revision is by default one of the newest chain. Call moment_done in any case.
+ * not list the ranges. A revision that several chains have is an error unless `chain` is set. By
+ * default, an etcd revision is looked up in the newest chain. Call moment_done in any case.
  */
 bool moment_load(struct moment *moment, struct history *history, struct moment_target target);
 

@@ -19,9 +19,9 @@ enum grpc_found {
     GRPC_FOUND_MALFORMED,
 };
 
-/* Looks at the start of a body. A message that it finds, compressed or not, is borrowed, and ends
- * GRPC_PREFIX_SIZE bytes later than its size says. Of one that is too large, it returns only the
- * size. */
+/* Parses the message at the start of a body. The message, compressed or not, is borrowed, and
+ * occupies GRPC_PREFIX_SIZE bytes plus its size. For a message that is too large, only the size is
+ * returned. */
 enum grpc_found grpc_find_message(struct slice body, size_t size_max, struct slice *ret_message);
 
 /* Writes what precedes a message of this size. */
@@ -30,7 +30,7 @@ void grpc_write_prefix(uint8_t prefix[GRPC_PREFIX_SIZE], bool is_compressed, uin
 /* Parses the header grpc-timeout, such as "250m". The result is at least 1. */
 bool grpc_parse_timeout(struct slice text, uint64_t *ret_us);
 
-/* Appends a text as the header grpc-message has it: percent-encoded. */
+/* Appends a text percent-encoded, for the grpc-message header. */
 void grpc_put_status_text(struct buf *out, const char *text);
 
 #endif

@@ -1,5 +1,5 @@
-/* Browsers open no page at the ports of some other protocols. One of these is 10080, the default
- * HTTP port of a server. */
+/* Browsers block the ports of some other protocols. One of these is 10080, a server's default HTTP
+ * port. */
 #ifndef PROTOCOL_HTTP_BROWSER_PORTS_H
 #define PROTOCOL_HTTP_BROWSER_PORTS_H
 

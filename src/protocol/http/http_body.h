@@ -7,7 +7,7 @@
 enum http_body_state {
     HTTP_BODY_ENDED,
     HTTP_BODY_BYTES,     /* of the whole body, or of a chunk */
-    HTTP_BODY_CHUNK_END, /* the empty line behind the bytes of a chunk */
+    HTTP_BODY_CHUNK_END, /* the empty line after the bytes of a chunk */
     HTTP_BODY_CHUNK_SIZE,
     HTTP_BODY_TRAILERS,
     HTTP_BODY_MALFORMED,
@@ -21,8 +21,8 @@ struct http_body {
 
 struct http_body http_body_of(const struct http_request *request);
 
-/* Appends the content of the next bytes to `out`, unless that is NULL. Returns how many bytes it
- * has used: not those after the body, nor those of an incomplete line. */
+/* Decodes `bytes` and appends the content to `out`, unless that is NULL. Returns the number of
+ * bytes consumed, which excludes an incomplete line and anything after the body. */
 size_t http_body_take(struct http_body *body, struct slice bytes, struct buf *out);
 
 #endif

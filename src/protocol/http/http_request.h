@@ -17,21 +17,21 @@ enum http_method { HTTP_GET, HTTP_HEAD, HTTP_OPTIONS, HTTP_OTHER };
 struct http_request {
     enum http_method method;
     struct slice path;          /* without the query */
-    struct slice query;         /* behind the "?" */
+    struct slice query;         /* after the "?" */
     struct slice host;          /* "host" or "host:port"; empty: the client does not name one */
     struct slice authorization; /* the header's value; empty: there is none */
     struct slice browse_login;  /* the value of Kvapp-Login, which has the form of a query */
     bool is_persistent;         /* The client may send another request on this connection. */
     bool expects;               /* Before it sends the body, the client waits for a reply. */
-    bool is_by_script;          /* X-Requested-With: the script of a web page asks, not a person. */
+    bool is_by_script;          /* X-Requested-With: sent by a web page's script */
     bool accepts_html;          /* Accept begins with text/html, as when a browser navigates. */
-    bool is_post;               /* which is one of HTTP_OTHER */
+    bool is_post;               /* `method` is then HTTP_OTHER */
     bool is_version_1_0;
     bool has_origin; /* A browser sends the request for a web page. */
     struct slice origin;
     /* bytes that follow the headers; UINT64_MAX: not known, because of a Transfer-Encoding */
     uint64_t body_size;
-    bool is_chunked; /* That encoding is the one that http_body.h reads. */
+    bool is_chunked; /* The Transfer-Encoding is "chunked": see http_body.h. */
     /* Metadata for etcd's gateway. */
     bool needs_leader;
     struct slice grpc_timeout;
@@ -63,11 +63,11 @@ int http_request_decode(struct slice bytes, struct http_request *ret_request, si
  * no such parameter. A "%" without two hexadecimal digits stands for itself. */
 bool http_query_find(struct slice query, const char *name, struct buf *out);
 
-/* Returns the words for a status, such as "Not Found". */
+/* Returns the reason phrase for a status, such as "Not Found". */
 const char *http_reason(int status);
 
-/* Finds the name and the password that a client sent (RFC 7617). They lie in *out. Returns false if
- * it sent none. */
+/* Decodes the Basic credentials of a request (RFC 7617). The results point into *out. Returns false
+ * if there are none. */
 bool http_request_login(const struct http_request *request, struct buf *out, struct slice *ret_user,
                         struct slice *ret_password);
 

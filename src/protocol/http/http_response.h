@@ -1,4 +1,4 @@
-/* Reads an HTTP/1.1 response from bytes that arrive in any pieces. Pure. */
+/* An incremental parser for HTTP/1.1 responses. It does no I/O. */
 #ifndef PROTOCOL_HTTP_HTTP_RESPONSE_H
 #define PROTOCOL_HTTP_HTTP_RESPONSE_H
 
@@ -19,26 +19,26 @@ enum http_response_state {
 
 enum { HTTP_ETAG_SIZE = 128 };
 
-/* It begins with zeros. */
+/* A zeroed struct is ready to parse a response. */
 struct http_response {
     bool is_for_connect; /* The caller sets it: the response ends with its headers. */
     enum http_response_state state;
     unsigned status;
-    uint64_t size;        /* of the body, once the headers are there; UINT64_MAX: not told */
+    uint64_t size;        /* of the body, set after the headers; UINT64_MAX: unknown */
     uint64_t range_start; /* from Content-Range */
-    uint64_t range_total; /* the size of the whole resource; 0: not told */
+    uint64_t range_total; /* the size of the whole resource; 0: unknown */
     char etag[HTTP_ETAG_SIZE];
     char region[64]; /* where the bucket is, if the server says so */
     char retry_after[32];
     char date[32];
-    bool is_delete_marker; /* A bucket with versions has only hidden the object. */
+    bool is_delete_marker; /* A versioned bucket has only hidden the object. */
     bool is_chunked;
     uint64_t left;   /* bytes of the body or of the chunk */
     struct buf line; /* the incomplete one */
 };
 
-/* Consumes `bytes` up to the next piece of the body, and returns that piece. Returns an empty one
- * when the bytes are used up, and once the response is complete or malformed. */
+/* Consumes `bytes` through the next chunk of the body, and returns that chunk. Returns an empty
+ * slice when the bytes are used up, and once the response is complete or malformed. */
 struct slice http_response_next(struct http_response *response, struct reader *bytes);
 
 /* The server has closed the connection in an orderly way, which ends a body without a size. */

@@ -1,6 +1,6 @@
 /*
- * What the clients of a server do: the keys that they use most, and how long their commands take.
- * The byte format is in activity.c and docs/PROTOCOL.md.
+ * Client activity on a server: the most used keys, and command latencies. The byte format is in
+ * activity.c and docs/reference/native-admin.md.
  */
 #ifndef PROTOCOL_NATIVE_ACTIVITY_H
 #define PROTOCOL_NATIVE_ACTIVITY_H
@@ -20,7 +20,7 @@ enum activity_kind {
     ACTIVITY_PREFIX_MEMORY,  /* bytes and number of the keys with this prefix */
     ACTIVITY_TYPE_MEMORY,    /* the same for the keys of the type with this name */
     ACTIVITY_MEMORY_SCAN,    /* records that the last four kinds cover, and all records */
-    ACTIVITY_OMITTED,        /* none; the database has keys, but the user may not enter it */
+    ACTIVITY_OMITTED,        /* none; the database has keys, but the user may not select it */
     ACTIVITY_KINDS,
 };
 
@@ -38,7 +38,7 @@ struct activity_response {
     uint64_t request_id;
     uint64_t id;        /* of the server that replies */
     uint64_t time_us;   /* on the server's own clock */
-    uint64_t window_us; /* how long the reads and writes were counted; 0: the server begins now */
+    uint64_t window_us; /* how long the reads and writes were counted; 0: counting starts now */
     uint64_t reads;     /* of keys */
     uint64_t writes;
     uint64_t keys;    /* in the Redis databases that the user may select */

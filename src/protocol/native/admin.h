@@ -1,7 +1,7 @@
 /*
  * Requests of operators on the client port: list or change the members, transfer leadership, take a
  * snapshot, raise the feature level, void an entry, ask for problems. The byte format is in admin.c
- * and docs/PROTOCOL.md.
+ * and docs/reference/native-admin.md.
  */
 #ifndef PROTOCOL_NATIVE_ADMIN_H
 #define PROTOCOL_NATIVE_ADMIN_H
@@ -78,8 +78,8 @@ struct admin_member {
 /* A problem of the cluster or of one member. */
 struct admin_finding {
     uint64_t member;       /* the member that has the problem */
-    struct slice problem;  /* a name for programs, such as "disk_full"; borrowed */
-    struct slice sentence; /* the cause and the cure; borrowed */
+    struct slice problem;  /* a machine-readable name, such as "disk_full"; borrowed */
+    struct slice sentence; /* the cause and the remedy; borrowed */
 };
 
 struct admin_health {

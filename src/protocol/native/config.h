@@ -1,6 +1,6 @@
 /*
  * Options of a running server: clients list, change and save them. The byte format is in config.c
- * and docs/PROTOCOL.md.
+ * and docs/reference/native-admin.md.
  */
 #ifndef PROTOCOL_NATIVE_CONFIG_H
 #define PROTOCOL_NATIVE_CONFIG_H

@@ -12,8 +12,8 @@
  * bytes 0...15. The payload's hash covers the payload, and its seed is bytes 0...7 read as a
  * number.
  *
- * The header has a hash of its own so that the receiver notices a damaged size at once. Otherwise
- * it would wait for a payload that never ends and take all later frames for a part of it.
+ * The header has its own hash so that the receiver detects a corrupt size immediately. Otherwise it
+ * could wait for a payload that never ends, and mistake all later frames for part of it.
  *
  * The first byte is neither a letter nor a type of RESP, so a server recognizes the protocol of a
  * new connection by it.
@@ -107,7 +107,7 @@ int frame_decode(struct slice bytes, struct frame *ret_frame, size_t *ret_size);
 size_t frame_begin(struct buf *out, uint8_t type);
 void frame_end(struct buf *out, size_t position);
 
-/* As frame_end, if the payload continues with these parts, which are sent from where they are. */
+/* As frame_end, for a payload that continues with `rest`, which is sent without being copied. */
 enum { FRAME_PARTS_MAX = 4 };
 void frame_end_before(struct buf *out, size_t position, const struct slice *rest, size_t count);
 

@@ -19,7 +19,7 @@ struct frame_reader {
  *
  *     FRAME_READER_PAUSE   the frame was handled, but the next one has to wait
  *     FRAME_READER_RETRY   the frame has to wait: the next push passes it again
- *     a negative KV_ERR_*  the connection is of no more use
+ *     a negative KV_ERR_*  the connection is no longer usable
  */
 typedef int (*frame_reader_fn)(void *context, const struct frame *frame);
 enum { FRAME_READER_PAUSE = 1, FRAME_READER_RETRY = 2 };

@@ -3,19 +3,19 @@
 #define PROTOCOL_NATIVE_HEALTH_PROBLEM_H
 
 enum health_problem {
-    HEALTH_STARTING,      /* The server still loads its data. */
+    HEALTH_STARTING,      /* The server is still loading its data. */
     HEALTH_STOPPING,      /* The server was told to stop, or has failed. */
     HEALTH_NO_MEMBER,     /* The server does not belong to the cluster yet, or not any more. */
     HEALTH_NO_LEADER,     /* No leader is known, or this server cannot ask it. */
-    HEALTH_REPAIRING,     /* The server lost its log, and has no vote until it has it again. */
-    HEALTH_DISK_FULL,     /* The log cannot get its next file. */
+    HEALTH_REPAIRING,     /* The server lost its log, and cannot vote until it is repaired. */
+    HEALTH_DISK_FULL,     /* The log's next segment cannot be allocated. */
     HEALTH_MEMORY_FULL,   /* Puts are refused, since a member has too little memory. */
     HEALTH_MEMORY_LOW,    /* Puts will soon be refused. */
     HEALTH_MEMBER_AWAY,   /* leader: a member is not connected */
     HEALTH_MEMBER_BEHIND, /* leader: a member lacks entries that were committed seconds ago */
-    HEALTH_AUDIT,         /* The record of who did what is not written. */
-    HEALTH_LOG,           /* The log of the program is not written. */
-    HEALTH_CERTIFICATE,   /* Others refuse a server because of its certificate, or soon will. */
+    HEALTH_AUDIT,         /* The audit log cannot be written. */
+    HEALTH_LOG,           /* The server's message log cannot be written. */
+    HEALTH_CERTIFICATE,   /* A server's certificate is rejected, or soon will be. */
     HEALTH_OPEN,          /* Other machines reach the server without TLS or a password. */
     HEALTH_NO_ADMIN,      /* leader: no user can manage users. Everything is still served. */
     HEALTH_OTHER_CLUSTER, /* Servers that are meant to be one cluster are not. */
@@ -31,7 +31,7 @@ enum health_problem {
     HEALTH_PROBLEM_COUNT,
 };
 
-/* Returns a name for programs, such as "disk_full". */
+/* Returns a machine-readable name, such as "disk_full". */
 const char *health_problem_name(enum health_problem problem);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * The native protocol's messages between clients and servers. docs/PROTOCOL.md specifies it for
- * authors of other clients.
+ * The native protocol's messages between clients and servers. docs/reference/native-protocol.md
+ * specifies them for authors of other clients.
  */
 #ifndef PROTOCOL_NATIVE_NATIVE_H
 #define PROTOCOL_NATIVE_NATIVE_H
@@ -22,10 +22,10 @@ struct read_request {
     struct slice command;
 };
 
-/* Makes the connection that of a user. A client_response follows, with the user's name as data. */
+/* Logs the connection in as a user. The reply is a client_response with the user's name as data. */
 struct login_request {
     uint64_t request_id;
-    struct slice user; /* empty: the user stays, and the client only asks for the name */
+    struct slice user; /* empty: only asks for the current user's name */
     struct slice password;
 };
 
@@ -38,7 +38,7 @@ struct client_response {
 /* The reply to a read that may be stale. */
 struct stale_response {
     uint64_t request_id;
-    uint64_t age_ms;        /* how old the state can be at most; UINT64_MAX: unknown */
+    uint64_t age_ms;        /* upper bound on the state's age; UINT64_MAX: unknown */
     uint64_t applied_index; /* the last entry applied to the state that was read */
     struct reply reply;
 };

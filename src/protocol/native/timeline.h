@@ -1,5 +1,5 @@
 /*
- * What happens to one request, step by step, by the clock of the server that the client asked.
+ * The trace of one request: its steps, timed by the clock of the server that the client asked.
  *
  *     write      received ─► proposed ─► stored, acknowledged ─► committed ─► applied
  *     read       received ─► confirmed
@@ -15,11 +15,11 @@
 
 #include "protocol/native/frame.h"
 
-/* The numbers are in the protocol. */
+/* These values are part of the wire format. */
 enum step_kind {
     STEP_RECEIVED,
     STEP_FORWARDED,       /* to the leader */
-    STEP_LEADER_ANSWERED, /* the server that had forwarded the request */
+    STEP_LEADER_ANSWERED, /* The leader's reply has reached the forwarding server. */
     STEP_FOUND_NOTHING,   /* The client waits for an element. */
     STEP_OFFERED,         /* There is an element for the client. */
     STEP_PROPOSED,        /* as a log entry */
@@ -27,17 +27,17 @@ enum step_kind {
     STEP_ACKNOWLEDGED,    /* The entry is on the disk of another server. */
     STEP_COMMITTED,
     STEP_APPLIED,
-    STEP_HELD,       /* The reply waits until waiting clients have taken what was written. */
+    STEP_HELD,       /* The reply is held until blocked clients have taken the elements. */
     STEP_CONFIRMED,  /* A quorum has confirmed which state is the newest. */
-    STEP_LEASE,      /* The leader's lease has. */
-    STEP_READ_INDEX, /* The leader has told a follower. */
+    STEP_LEASE,      /* The leader's lease has confirmed the read. */
+    STEP_READ_INDEX, /* The leader has sent the read index to a follower. */
     STEP_ANSWERED,
     STEP_KINDS,
 };
 
 struct step {
     enum step_kind kind;
-    uint64_t server;   /* that did it */
+    uint64_t server;   /* the server that performed the step */
     uint64_t after_us; /* since the request was received */
 };
 
@@ -47,7 +47,7 @@ enum {
     STEP_TEXT_SIZE = 96,
 };
 
-/* Zero-initialised, it is empty. */
+/* A zeroed struct is empty. */
 struct timeline {
     uint64_t started_us;     /* when the request was received */
     struct buf steps;        /* as in a message */
@@ -59,7 +59,7 @@ struct timeline {
 struct timeline *timeline_new(uint64_t started_us);
 void timeline_free(struct timeline *timeline);
 
-/* Makes it the timeline of a new request. */
+/* Resets the timeline for a new request. */
 void timeline_begin(struct timeline *timeline, uint64_t started_us);
 
 /* Returns how long the client has waited for elements or replicas so far. A wait for an element
@@ -69,14 +69,15 @@ uint64_t timeline_waited_us(const struct timeline *timeline, uint64_t now_us);
 /* `at_us` is a time of the same clock as started_us. */
 void timeline_add(struct timeline *timeline, enum step_kind kind, uint64_t server, uint64_t at_us);
 
-/* Adds the steps of another server, which got the request with the last step and has answered now.
- * Their times count from its arrival there. The ways there and back are taken as equally long. */
+/* Adds the steps of another server, to which the request was sent at the last step and whose reply
+ * has just arrived. Their times are relative to the request's arrival at that server. The network
+ * delay is assumed to be the same in both directions. */
 void timeline_add_remote(struct timeline *timeline, struct slice steps, uint64_t now_us);
 
 /* Whether the bytes are at most STEPS_MAX whole steps of known kinds. */
 bool steps_are_valid(struct slice steps);
 
-/* Reads the next step of encoded ones; false at the end. */
+/* Decodes the next step. Returns false at the end. */
 bool step_next(struct reader *steps, struct step *ret_step);
 
 /* Says what happened, such as "acknowledged by server 2". */

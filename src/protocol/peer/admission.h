@@ -1,6 +1,7 @@
 /*
- * A server with an empty data directory asks another one what it has, and to be admitted in place
- * of the server that lost its data. docs/PROTOCOL.md has the layouts.
+ * A server with an empty data directory asks a peer whether the peer has data, and requests
+ * admission in place of the member that lost its data. docs/reference/peer-protocol.md has the
+ * layouts.
  */
 #ifndef PROTOCOL_PEER_ADMISSION_H
 #define PROTOCOL_PEER_ADMISSION_H
@@ -8,11 +9,11 @@
 #include "protocol/native/frame.h"
 
 struct admission_request {
-    uint64_t cluster_id;  /* of the cluster that the sender would begin; not 0 */
-    struct slice address; /* of the sender; a member has the same one */
+    uint64_t cluster_id;  /* of the cluster that the sender would create; not 0 */
+    struct slice address; /* the sender's; it replaces the member with this address */
 };
 
-/* What the asked server has. */
+/* What the responding server's data directory contains. */
 enum admission_state {
     ADMISSION_EMPTY = 0,    /* an empty data directory, too */
     ADMISSION_NEW = 1,      /* the directory of a new cluster, which has had no leader yet */
@@ -23,7 +24,7 @@ enum admission_state {
 
 struct admission_response {
     enum admission_state state;
-    uint64_t cluster_id; /* of the asked server's cluster, or of the one that it would begin */
+    uint64_t cluster_id; /* of the responder's cluster, or of the one that it would create */
     uint64_t id;         /* 0 unless the sender is admitted */
     struct slice text;
 };

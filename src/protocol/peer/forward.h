@@ -14,7 +14,7 @@
  * With the single byte FORWARD_REPLICAS in place of a command, the follower asks which entries the
  * leader's followers have. The reply has the last index of each as its data, in any order.
  *
- * With FORWARD_LOAN a server asks for a piece of a large string that the other one has lent in a
+ * With FORWARD_LOAN a server asks for a chunk of a large string that the receiver has lent in a
  * reply (state/commands/large/loans.h). The reply has the bytes as its data, or the status
  * NOT_FOUND.
  *
@@ -25,7 +25,7 @@
  *
  *     FORWARD_AHEAD u8 │ tag u64 │ size u64 │ offset u64 │ loan u64 │ bytes
  *
- * Behind the byte FORWARD_ADMIN stands the payload of an operator's request (admin.h). A reply
+ * The byte FORWARD_ADMIN is followed by the payload of an operator's request (admin.h). A reply
  * without an error has the payload of the response as its data.
  */
 #ifndef PROTOCOL_PEER_FORWARD_H
@@ -35,7 +35,8 @@
 #include "protocol/native/frame.h"
 #include "state/commands/command.h"
 
-/* No operation of the store has these numbers, and no script. */
+/* No store operation uses these numbers. FORWARD_REPLICAS equals SCRIPT_KILL, but has no second
+ * byte. */
 enum { FORWARD_ADMIN = 240, FORWARD_AHEAD = 248, FORWARD_LOAN = 249, FORWARD_REPLICAS = 252 };
 
 enum { LOAN_PIECE_MAX = LIMIT(256 * 1024, 2048) };
@@ -60,7 +61,7 @@ struct forward_request {
     struct slice command;
     uint64_t term;     /* The leader logs the tag with the command, and only in this term. 0: the
                           cluster is too old for that */
-    bool has_users;    /* The follower has checked the rights of its client. Only with a term. */
+    bool has_users;    /* The follower checked the client's permissions. Only with a term. */
     uint64_t users;    /* the users_digest of the users that it knew then */
     bool is_traced;    /* The response should have the leader's steps. Only with a term. */
     bool takes_stream; /* The follower can stream a large reply itself. Only with a term. */
@@ -85,7 +86,7 @@ int loan_question_decode(struct slice command, struct loan_question *ret_questio
 void ahead_chunk_encode(const struct ahead_chunk *chunk, struct buf *out);
 int ahead_chunk_decode(struct slice command, struct ahead_chunk *ret_chunk);
 
-/* Takes the first part off a response that does not fit a frame. Returns false if it fits. */
+/* Splits the first part off a response that does not fit a frame. Returns false if it fits. */
 bool forward_response_split(struct forward_response *response, struct forward_response *ret_part);
 
 /* Collects the parts of a response in `parts`. Returns false if more will come. Otherwise the

@@ -126,8 +126,8 @@ int snapshot_bytes_decode(struct slice payload, struct snapshot_bytes *ret_piece
 void snapshot_status_encode(const struct snapshot_status *status, struct buf *out);
 int snapshot_status_decode(struct slice payload, struct snapshot_status *ret_status);
 
-/* The digest of the leader's state (kv.h) after a committed entry. A follower with another digest
- * at that index has another state. */
+/* The digest of the leader's state (kv.h) after a committed entry. A follower whose digest differs
+ * at that index has diverged. */
 struct state_digest {
     uint64_t index; /* not 0 */
     uint64_t digest;
@@ -146,7 +146,7 @@ int peer_clock_decode(struct slice payload, uint64_t *ret_wall_ms);
 void users_applied_encode(uint64_t index, struct buf *out);
 int users_applied_decode(struct slice payload, uint64_t *ret_index);
 
-/* What a server of a cache tells the others: node/memory/key_uses.h. */
+/* The key usage statistics that the servers of a cache exchange: node/memory/key_uses.h. */
 struct peer_key_uses {
     uint64_t table; /* not 0 */
     uint64_t held;
@@ -170,7 +170,7 @@ enum peer_memory_kind {
 enum peer_disk {
     PEER_DISK_HAS_SPACE = 0,
     PEER_DISK_FULL = 1,   /* Only the present segment has room left, for writes that free space. */
-    PEER_DISK_PACKED = 2, /* Not even that has room. */
+    PEER_DISK_PACKED = 2, /* The present segment is full too. */
     PEER_DISK_COUNT,
 };
 
@@ -182,7 +182,7 @@ struct peer_memory {
     uint64_t available;   /* how much of `size` is left */
     uint64_t state_max;   /* the largest state that fits; the leader rejects puts when its own state
                              is larger */
-    enum peer_disk disk;  /* LEVEL_FULL_DISKS: older servers must not get another value than 0 */
+    enum peer_disk disk;  /* LEVEL_FULL_DISKS: must be 0 when sent to older servers */
     uint64_t system_free; /* LEVEL_WORK: what the limits of the system leave; 0: not reported */
 };
 

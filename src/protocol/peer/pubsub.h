@@ -1,6 +1,7 @@
 /*
  * Publish/subscribe between servers. Each server tells the others what its clients have subscribed
- * to, and sends them the messages for their subscribers. docs/PROTOCOL.md has the layouts.
+ * to, and sends them the messages for their subscribers. docs/reference/peer-protocol.md has the
+ * layouts.
  */
 #ifndef PROTOCOL_PEER_PUBSUB_H
 #define PROTOCOL_PEER_PUBSUB_H
@@ -22,8 +23,8 @@ struct subscription_change {
 };
 
 struct subscriptions_message {
-    uint64_t tag;         /* 0: needs no answer, since more changes follow */
-    bool is_first;        /* of a connection: what the sender said before is not valid any more */
+    uint64_t tag;         /* 0: needs no reply, since more changes follow */
+    bool is_first;        /* first on a connection: replaces all earlier changes */
     uint32_t count;       /* of changes */
     struct slice changes; /* encoded; subscription_change_next reads them */
 };
@@ -34,10 +35,10 @@ struct publication {
     enum channel_kind kind; /* not CHANNEL_PATTERN */
     struct slice channel;
     struct slice message;
-    uint64_t index;  /* of the log entry that has this message of a script; 0: none has it */
+    uint64_t index;  /* of the log entry that contains this script message; 0: none */
     uint32_t number; /* of the message in that entry, from 0 */
-    /* A message above PUBLICATION_SIZE_MAX is split into parts, which each have a piece of its
-     * channel and text. Since LEVEL_MESSAGE_PARTS. */
+    /* A message above PUBLICATION_SIZE_MAX is split into parts, each with a chunk of its channel
+     * and text. Since LEVEL_MESSAGE_PARTS. */
     bool is_continued; /* The next publication has more of the message. */
     bool continues;    /* The previous publication has the bytes before these. */
 };

@@ -1,6 +1,6 @@
 /*
- * What servers tell each other about themselves for the web page of the cluster.
- * docs/PROTOCOL.md has the layouts.
+ * The status reports that servers exchange for the cluster's web page.
+ * docs/reference/peer-protocol.md has the layouts.
  */
 #ifndef PROTOCOL_PEER_REPORT_H
 #define PROTOCOL_PEER_REPORT_H

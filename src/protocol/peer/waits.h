@@ -1,6 +1,6 @@
 /*
  * Waits between servers: a client waits for an element of a list, sorted set or stream (BLPOP), and
- * the leader must know of it. docs/PROTOCOL.md has the layouts.
+ * the leader must know of it. docs/reference/peer-protocol.md has the layouts.
  */
 #ifndef PROTOCOL_PEER_WAITS_H
 #define PROTOCOL_PEER_WAITS_H
@@ -14,7 +14,7 @@ struct wait_message {
     uint64_t applied;   /* the server has applied the log up to here, and the wait was not served */
     uint64_t waited_ms; /* how long the client has waited */
     bool is_again;      /* An earlier leader, or an earlier connection, may have known of it. */
-    bool is_over;       /* The client's time is up: was the wait served before? */
+    bool is_over;       /* The client timed out: asks whether the wait was already served. */
     bool takes_offers;  /* The leader offers elements, and the server takes them. Only servers of
                            earlier versions let the leader take elements for their clients, and only
                            they use the other two flags and `applied`. */
@@ -22,10 +22,11 @@ struct wait_message {
 };
 
 enum wait_end_reason {
-    WAIT_GIVEN_UP = 0,   /* to the leader: the client does not wait any more */
-    WAIT_ENDED = 1,      /* to the server: the wait has left the queue, and will not be served */
-    WAIT_TELL_AGAIN = 2, /* to the server: the leader cannot know whether the wait was served
-                            before; the server tells it again when it has applied more */
+    WAIT_GIVEN_UP = 0, /* to the leader: the client does not wait any more */
+    WAIT_ENDED = 1,    /* to the server: the wait has left the queue, and will not be served */
+    /* to the server: the leader cannot know whether the wait was served before; the server resends
+     * it after applying more entries */
+    WAIT_TELL_AGAIN = 2,
     WAIT_END_REASONS,
 };
 
@@ -46,7 +47,7 @@ enum wait_offer_reason {
 /* The leader tells the server of a waiting client what has happened to a key. */
 struct wait_offer {
     uint64_t id;
-    uint32_t key; /* its place among the keys for which the client waits */
+    uint32_t key; /* its index among the keys for which the client waits */
     enum wait_offer_reason reason;
 };
 

@@ -8,7 +8,7 @@
  *
  * Lengths are strict decimal numbers, and every limit is checked before memory is taken. The same
  * bytes give the same result and the same error, however the network split them. A line is
- * therefore too long from a fixed byte on, not when that many bytes have arrived without its end.
+ * therefore rejected by its length, whether or not its end has already arrived.
  */
 #ifndef PROTOCOL_RESP_RESP_DECODE_H
 #define PROTOCOL_RESP_RESP_DECODE_H
@@ -23,7 +23,7 @@ enum {
     RESP_ARGUMENTS_MAX = INT32_MAX,          /* as in Redis */
     /* as in Redis */
     RESP_ARGUMENT_SIZE_MAX = 512 * 1024 * 1024,
-    /* the same for clients that have to log in first, so that a stranger cannot fill the memory */
+    /* the limits for unauthenticated clients, so that they cannot exhaust memory */
     RESP_STRANGER_ARGUMENTS_MAX = 10,
     RESP_STRANGER_ARGUMENT_SIZE_MAX = 16 * 1024,
 };
@@ -66,7 +66,7 @@ void resp_decoder_done(struct resp_decoder *decoder);
 
 /* Returns the bytes that the decoder has allocated. */
 size_t resp_decoder_memory(const struct resp_decoder *decoder);
-/* Frees them if no request has begun. The arguments of the last request become invalid. */
+/* Frees that memory if no request has begun. The last request's arguments become invalid. */
 void resp_decoder_shrink(struct resp_decoder *decoder);
 
 /*
@@ -98,8 +98,8 @@ struct slice resp_decoder_name(const struct resp_decoder *decoder, struct slice 
 /* Treats the array that has begun, if any, as too large. `bytes` are those of the last call. */
 void resp_decoder_discard(struct resp_decoder *decoder, struct slice bytes);
 
-/* Gives up the request whose large argument was reported, and is ready for a new one. Returns where
- * the bytes of that argument begin. */
+/* Abandons the request whose large argument was reported, and resets the decoder for a new one.
+ * Returns the offset at which that argument's bytes begin. */
 size_t resp_decoder_leave(struct resp_decoder *decoder);
 
 #endif

@@ -46,8 +46,8 @@ void resp_map(const struct resp_writer *writer, size_t count);  /* RESP2: a flat
 void resp_set(const struct resp_writer *writer, size_t count);  /* RESP2: an array */
 void resp_push(const struct resp_writer *writer, size_t count); /* RESP2: an array */
 
-/* Returns the sentence of an error for Redis clients, which may be NULL. If memory is short, it
- * begins with the same words as Redis's error. */
+/* Returns an error's sentence for Redis clients: `sentence` itself, which may be NULL, or, if
+ * `is_out_of_memory`, a copy in `ret_text` that is prefixed with the text of Redis's OOM error. */
 enum { OUT_OF_MEMORY_SIZE = 256 };
 const char *resp_error_sentence(const char *sentence, bool is_out_of_memory,
                                 char ret_text[OUT_OF_MEMORY_SIZE]);

@@ -1,8 +1,8 @@
 /*
  * An administrator is a user who can log in and run ACL SETUSER, and so can get every permission.
  *
- * The owner of a server names one as NAME:HASH. HASH is the SHA-256 of the password in hexadecimal
- * digits, so the text can be stored in a file without the password.
+ * The server's operator specifies an administrator as NAME:HASH. HASH is the SHA-256 of the
+ * password in hexadecimal digits, so the text can be stored in a file without the password.
  */
 #ifndef STATE_ACCESS_ADMINISTRATOR_H
 #define STATE_ACCESS_ADMINISTRATOR_H
@@ -27,8 +27,8 @@ struct administrator {
     char password[1 + PASSWORD_HASH_SIZE + 1]; /* the rule: "#" and the hash */
 };
 
-/* Parses NAME:HASH. Returns NULL, or the problem. The problem never quotes the text, which may
- * contain a password by mistake. */
+/* Parses NAME:HASH. Returns NULL, or an error message. The message never quotes the input, which
+ * may contain a password by mistake. */
 const char *administrator_parse(struct slice text, struct administrator *ret_administrator);
 
 /* The same for a name and a hash. */

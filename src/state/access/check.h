@@ -4,7 +4,7 @@
 
 #include "state/access/user.h"
 
-/* If each selector of a user misses something else, the last one of these counts. */
+/* If a user's selectors deny a request for different reasons, the highest value is reported. */
 enum access_result {
     USER_MAY,
     USER_LACKS_COMMAND,
@@ -22,17 +22,17 @@ struct access_request {
     struct key_places keys;
 };
 
-/* Returns what the command does with its key number `index`: key_uses in
- * state/commands/command_row.h. Without arguments: what it may do. */
+/* Returns how the command uses its key number `index`: see key_uses in
+ * state/commands/command_row.h. Without arguments, returns how it may use the key. */
 const char *access_key_use(const struct command_row *row, const struct slice *arguments,
                            size_t count, size_t index);
 
-/* *ret_place: the argument that is the key or channel which the user must not use; else 0. */
+/* Sets *ret_place to the index of the argument with the denied key or channel, or to 0. */
 enum access_result user_check(const struct user *user, const struct access_commands *commands,
                               const struct access_request *request, size_t *ret_place);
 
-/* Whether the user may make this request, and use every key with a prefix besides: those that a
- * command finds by itself. `use`: bits of enum key_permission. */
+/* Whether one selector allows this request and also every key with `prefix`. This is for commands
+ * that access keys which are not among their arguments. `use`: bits of enum key_permission. */
 bool user_check_prefix(const struct user *user, const struct access_commands *commands,
                        const struct access_request *request, struct slice prefix, unsigned use);
 
@@ -43,8 +43,9 @@ bool user_may_read_key(const struct user *user, struct slice key);
 bool user_may_read_key_with(const struct user *user, const struct command_set *commands,
                             struct slice key);
 
-/* For a key that fails that check: finds a bound before which all larger keys are forbidden,
- * too. It is empty if the next key may be readable. Returns false if no larger key is. */
+/* Given a key that user_may_read_key_with denies, finds a bound such that all keys between the key
+ * and the bound are denied too. The bound is empty if the next key may be readable. Returns false
+ * if no larger key is readable. */
 bool user_next_readable(const struct user *user, const struct command_set *commands,
                         struct slice key, struct slice *ret_bound);
 

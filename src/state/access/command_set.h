@@ -1,7 +1,7 @@
 /*
- * The commands that the rules of users name, their categories, and sets of commands.
+ * The commands that ACL rules can name, their categories, and sets of commands.
  *
- * A command has the number of its place among all names, in their order. The numbers differ between
+ * A command's number is its position in the sorted list of names. The numbers differ between
  * versions of kvapp, so they are never stored.
  */
 #ifndef STATE_ACCESS_COMMAND_SET_H
@@ -40,22 +40,23 @@ void access_commands_add(struct access_commands *commands, const struct command_
 /* Adds the commands of Redis that are missing, and notes which ones Redis has. */
 void access_commands_add_redis(struct access_commands *commands);
 
-/* Return the number of a command, in any case of letters, or of a row; or ACCESS_NONE. */
+/* These return the number of a command, given its name (case-insensitive) or row; or
+ * ACCESS_NONE. */
 int access_command_named(const struct access_commands *commands, struct slice name);
 int access_command_of(const struct access_commands *commands, const struct command_row *row);
 
 /* Whether the command has subcommands. */
 bool access_has_subcommands(const struct access_commands *commands, int command);
 
-/* Returns the name of a category, such as "read", or NULL after the last one. They have the order
- * of ACL CAT. */
+/* Returns the name of a category, such as "read", or NULL after the last one. Categories are
+ * ordered as in ACL CAT. */
 const char *access_category_name(size_t category);
 
-/* Returns the number of a category, in any case of letters, or ACCESS_NONE. */
+/* Returns the number of a category, matched case-insensitively, or ACCESS_NONE. */
 int access_category_named(struct slice name);
 
-/* Returns a bit for each category of a command. They follow from its flags and its group, unless
- * the row has categories in place of the group's. */
+/* Returns a command's categories as a bit mask. They are derived from its flags and its group.
+ * Categories that the row lists replace those of the group. */
 uint32_t access_categories(const struct command_row *row);
 
 /* ---- sets ---- */

@@ -1,7 +1,7 @@
 /*
- * Writes a user's rules. The rules about commands can be those that were given, or, for ACL LIST,
- * those that redis-server finds: starting with all commands or none, it applies the category that
- * makes the set most alike, again and again, and then corrects single commands.
+ * Formats a user's rules. Command rules are written either as they were given or, for ACL LIST, as
+ * redis-server derives them: start with all commands or none, repeatedly apply the category that
+ * brings the set closest to the user's, and then correct individual commands.
  */
 #include "state/access/user.h"
 

@@ -1,7 +1,7 @@
 /*
- * All commands of redis-server 7.0.15, as its COMMAND INFO shows them. The rules of users may name
- * them, so that rules which were written for Redis work here, and they count for what ACL LIST
- * shows. If kvapp has the command, its row decides, and a test compares the categories.
+ * All commands of redis-server 7.0.15, as its COMMAND INFO shows them. ACL rules may name any of
+ * them, so that rules written for Redis work here, and ACL LIST takes them into account. If kvapp
+ * implements a command, its row takes precedence, and a test compares the categories.
  */
 #include "state/access/command_set.h"
 

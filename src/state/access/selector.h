@@ -1,7 +1,7 @@
 /*
  * A selector: which commands, keys and channels may be used together. Every user has one, and may
- * have more, which stand in parentheses in its rules. A request needs only one selector that allows
- * all of it.
+ * have more, which are written in parentheses in its rules. A request needs only one selector that
+ * allows all of it.
  *
  * The rules are those of Redis's ACL SETUSER:
  *
@@ -24,7 +24,7 @@ enum access_error {
     ACCESS_BAD_HASH,
     ACCESS_HAS_SUBCOMMAND, /* a first argument of a subcommand */
     ACCESS_TOO_LARGE,
-    /* The next ones depend on what the user may do already. */
+    /* The following errors depend on the user's current rules. */
     ACCESS_HAS_ALL_KEYS,
     ACCESS_HAS_ALL_CHANNELS,
     ACCESS_NO_SUCH_PASSWORD,
@@ -56,8 +56,9 @@ void selector_done(struct selector *selector);
 void selector_copy(struct selector *selector, const struct selector *from);
 
 /*
- * Changes the selector by one rule. Without a table (NULL) any name of a command is right, and
- * `allowed` stays empty: so the state machine keeps rules, whichever commands a version has.
+ * Applies one rule to the selector. If `commands` is NULL, any command name is accepted and
+ * `allowed` stays empty. The state machine uses this to store rules regardless of which commands a
+ * version has.
  */
 enum access_error selector_apply(struct selector *selector, struct slice rule,
                                  const struct access_commands *commands);
@@ -65,15 +66,14 @@ enum access_error selector_apply(struct selector *selector, struct slice rule,
 /* Computes `allowed` and `first_arguments` again, from the rules that the selector keeps. */
 void selector_compile(struct selector *selector, const struct access_commands *commands);
 
-/* Appends the patterns as rules, separated by blanks; nothing if all keys or channels are allowed.
- */
+/* These append the patterns as space-separated rules; nothing if everything is allowed. */
 void selector_put_keys(const struct selector *selector, struct buf *out);
 void selector_put_channels(const struct selector *selector, struct buf *out);
 
-/* Whether the text has a blank or a zero byte. Names and patterns must not have any. */
+/* Whether the text contains whitespace or a zero byte, which names and patterns must not. */
 bool access_has_blanks(struct slice text);
 
-/* Compares two texts. Upper and lower case are equal. */
+/* Whether two strings are equal, ignoring case. */
 bool access_is_same_word(struct slice one, struct slice other);
 
 #endif

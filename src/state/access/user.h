@@ -1,5 +1,5 @@
 /*
- * A user: whether and how somebody may log in, and what this user may do.
+ * An ACL user: its credentials and its permissions.
  *
  * The rules are those of Redis's ACL SETUSER: those of a selector (selector.h), and
  *
@@ -7,7 +7,8 @@
  *     #hash !hash                             adds or removes a password, as its SHA-256
  *     (rules) clearselectors                  adds a selector, or removes all that were added
  *
- * A password itself is no rule here: user_prepare_rules replaces it before anything is stored.
+ * Plaintext passwords are not accepted here: user_prepare_rules hashes them before anything is
+ * stored.
  */
 #ifndef STATE_ACCESS_USER_H
 #define STATE_ACCESS_USER_H
@@ -23,15 +24,15 @@ enum {
 
 enum user_flag {
     USER_ON = 1 << 0,
-    USER_NO_PASSWORD = 1 << 1, /* Any password is right. */
-    /* These two only show in the description, since there is no RESTORE. */
+    USER_NO_PASSWORD = 1 << 1, /* Any password is accepted. */
+    /* These two only appear in the user's description. RESTORE ignores them. */
     USER_SKIPS_SANITIZING = 1 << 2,
     USER_SANITIZES = 1 << 3,
 };
 
 struct user {
     unsigned flags;             /* bits of enum user_flag */
-    struct buf passwords;       /* their hashes, one behind the other */
+    struct buf passwords;       /* their hashes, concatenated */
     struct selector *selectors; /* The first one has the rules outside of parentheses. */
     size_t selector_count;
 };
@@ -41,8 +42,7 @@ struct user *user_new(void);
 struct user *user_copy(const struct user *user);
 void user_free(struct user *user); /* may be NULL */
 
-/* The user of clients that have not logged in, as long as nobody has changed it: it may do
- * everything. */
+/* The user of clients that have not logged in. Its initial rules allow everything. */
 extern const char user_default_name[];
 extern const char user_default_rules[];
 
@@ -53,14 +53,14 @@ enum access_error user_apply(struct user *user, struct slice rule,
 /* Returns a user with these rules, which user_put_rules has written. */
 struct user *user_from_text(struct slice rules);
 
-/* Finds out what the rules mean for the commands of this server. Names that it does not know, since
- * a later version has written them, mean nothing. */
+/* Resolves the rules against this server's commands. Unknown command names, which a later version
+ * may have written, are ignored. */
 void user_compile(struct user *user, const struct access_commands *commands);
 
 /*
- * Appends rules that make the same user of a new one. Without a table of commands, they are those
- * that were given, so they do not depend on the version; with one, they are the shortest that
- * redis-server finds, as ACL LIST shows them.
+ * Appends rules that recreate the user. If `commands` is NULL, the command rules are those that
+ * were given, so they do not depend on the version. Otherwise they are shortened as redis-server
+ * does for ACL LIST.
  */
 void user_put_rules(const struct user *user, const struct access_commands *commands,
                     struct buf *out);
@@ -69,8 +69,8 @@ void user_put_rules(const struct user *user, const struct access_commands *comma
 void selector_put_commands(const struct selector *selector, const struct access_commands *commands,
                            struct buf *out);
 
-/* Returns the name of a flag of Redis that the user has, such as "on" or "off", or NULL. Their
- * places are below USER_FLAG_NAMES. */
+/* Returns the name of the Redis flag number `place`, such as "on" or "off", or NULL if the user
+ * does not have that flag. `place` is less than USER_FLAG_NAMES. */
 enum { USER_FLAG_NAMES = 5 };
 const char *user_flag_name(const struct user *user, size_t place);
 
@@ -79,7 +79,7 @@ const char *access_error_text(enum access_error error);
 
 /* ---- passwords ---- */
 
-/* Writes the SHA-256 of a password, with a zero byte. */
+/* Writes the SHA-256 of a password as a NUL-terminated string. */
 void password_hash(struct slice password, char ret_hash[PASSWORD_HASH_SIZE + 1]);
 
 /* Whether somebody may log in as the user with this password. */
@@ -87,13 +87,13 @@ bool user_accepts(const struct user *user, struct slice password);
 /* The same for the result of password_hash. */
 bool user_accepts_hash(const struct user *user, const char *hash);
 
-/* Whether any password is right. */
+/* Whether the user is enabled and accepts any password. */
 bool user_is_open(const struct user *user);
 
 /*
- * Appends the rules of a request, each sized, as they may be logged: with hashes in the place of
- * passwords, and with the parts of a selector in one rule. Returns false if a parenthesis is
- * missing; *ret_open is then the place of the rule that opened it.
+ * Appends the rules of a request, each sized, in the form that is logged: passwords are replaced by
+ * hashes, and the arguments of a selector are joined into one rule. Returns false if a parenthesis
+ * is not closed; *ret_open is then the index of the rule that opened it.
  */
 bool user_prepare_rules(const struct slice *rules, size_t count, struct buf *out, size_t *ret_open);
 

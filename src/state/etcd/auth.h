@@ -6,7 +6,8 @@
  *     'r' │ name   a role: its permissions, in the order of their keys
  *     'u' │ name   a user: its roles in order, the hash of its password, and its stamp
  *
- * Readers take the items and not the map, so a frozen copy serves while an entry has paused.
+ * The read functions take the items rather than the map, so that they can use a frozen copy while
+ * an entry is paused.
  */
 #ifndef STATE_ETCD_AUTH_H
 #define STATE_ETCD_AUTH_H
@@ -26,12 +27,13 @@ enum { AUTH_LISTED = 2, AUTH_USER_HASH, AUTH_USER_STAMP };
 enum { PERMISSION_TYPE = 1, PERMISSION_KEY, PERMISSION_RANGE_END };
 enum { PERMITS_READ, PERMITS_WRITE, PERMITS_BOTH };
 
-/* The request of ETCD_CALL_AUTH. A server makes it from that of its client, without passwords. */
+/* The request of ETCD_CALL_AUTH. A server derives it from the client's request, without
+ * passwords. */
 enum auth_change_field {
     AUTH_CHANGE_OPERATION = 1,
     AUTH_CHANGE_NAME = 10,
     AUTH_CHANGE_ARGUMENT,    /* the hash of a password, a role, or a Permission */
-    AUTH_CHANGE_SECRET,      /* random bytes, of which the cluster keeps the first */
+    AUTH_CHANGE_SECRET,      /* random bytes; the first secret offered is kept */
     AUTH_CHANGE_ADMINISTERS, /* The client may administer the cluster. */
 };
 
@@ -94,11 +96,12 @@ bool auth_permits_request(const struct items *auth, struct slice user, enum etcd
                           struct slice request);
 
 /*
- * Checks a call when it is executed, since the server that has let it in may have had older users.
- * Only here are the keys of leases known: a user must be able to write all of them.
+ * Checks permissions again when a call is executed, because the server that accepted it may have
+ * had stale users. The keys of a lease are known only at this point; the user needs write
+ * permission for all of them.
  *
- * `caller` is empty if auth was disabled for that server. Else it has the stamp of the password by
- * which the user has logged in (u64; 0: by a certificate), and the name.
+ * `caller` is empty if auth was disabled on that server. Otherwise it contains the stamp of the
+ * password with which the user logged in (u64; 0 for a certificate), followed by the name.
  */
 enum etcd_error auth_check_call(const struct map *map, struct slice caller, enum etcd_kind kind,
                                 struct slice request);

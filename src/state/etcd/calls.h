@@ -32,28 +32,28 @@ enum etcd_call_number {
     ETCD_CALL_LEASE_GRANT,
     ETCD_CALL_LEASE_REVOKE,
     ETCD_CALL_LEASE_KEEP_ALIVE,
-    /* The leader logs these two by itself. Field 1 of the request limits their work. */
-    ETCD_CALL_END_LEASES, /* revokes leases whose time is over, each in a revision of its own */
+    /* The leader logs these two automatically. Field 1 of the request limits their work. */
+    ETCD_CALL_END_LEASES, /* revokes expired leases, each in its own revision */
     ETCD_CALL_SWEEP,      /* removes history that is compacted */
     ETCD_CALL_AUTH,       /* changes users and roles: see auth.h */
     ETCD_CALL_END,
 };
 
-/* Returns the call for a request that has passed the check with this summary. A Range is no call:
- * see range.h. */
+/* Returns the call for a request that has passed the check with this summary. A Range is not a
+ * call: see range.h. */
 enum etcd_call_number etcd_call_for(enum etcd_kind kind, const struct etcd_summary *summary);
 
 /*
- * Returns a CALL or READ_CALL. Its arguments are in `arguments`, which is cleared first. A grant of
- * the id 0 gets an unused id that follows from `random`; other calls ignore that number.
+ * Returns a CALL or READ_CALL. Its arguments are in `arguments`, which is cleared first. A lease
+ * grant with id 0 gets an unused id derived from `random`; other calls ignore that number.
  */
 struct command etcd_call_make(enum etcd_call_number number, struct slice request, uint64_t random,
                               struct buf *arguments);
 /* The same without the arguments, for command_begin_arguments. */
 struct command etcd_call_head(enum etcd_call_number number, uint64_t random);
 
-/* Returns the bytes of the values that the puts of a CALL keep (`ignore_value`), and so store once
- * more; 0 for any other call. If `map` is NULL, returns the most that they can have. */
+/* Returns the total size of the values that the puts of a CALL keep (`ignore_value`) and therefore
+ * store again; 0 for any other call. If `map` is NULL, returns an upper bound. */
 uint64_t etcd_call_kept_size(const struct map *map, const struct command *call);
 
 /* The reply to a revoke has this field, with the id, if keys of the lease remain to be deleted. It

@@ -1,4 +1,4 @@
-/* Says what a logged call does, for people who look into a log. */
+/* Describes a logged call in human-readable form, for inspecting a log. */
 #ifndef STATE_ETCD_DESCRIBE_H
 #define STATE_ETCD_DESCRIBE_H
 

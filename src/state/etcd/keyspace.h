@@ -3,7 +3,7 @@
  * These functions take the map of the state machine (kv_map), and change nothing.
  *
  * Iterators and the slices that they return point into the map, so they must not be kept across an
- * entry or a turn. To go on later, begin a new iterator behind the last result.
+ * entry or a turn. To resume later, begin a new iterator after the last result.
  */
 #ifndef STATE_ETCD_KEYSPACE_H
 #define STATE_ETCD_KEYSPACE_H
@@ -34,21 +34,21 @@ int64_t etcd_revision_after_changes(const struct map *map, uint64_t count);
 struct etcd_sizes {
     uint64_t keys;
     uint64_t bytes;         /* the memory of the whole keyspace */
-    uint64_t history_bytes; /* the part of it that has older versions and changes */
-    uint64_t changes_bytes; /* the part of that with the changes, to which each deletion adds */
+    uint64_t history_bytes; /* the share of `bytes` for old versions and changes */
+    uint64_t changes_bytes; /* the share of that for changes; deletions add to it */
 };
 
 struct etcd_sizes etcd_sizes(const struct map *map);
 
-/* Whether the map has anything of the keyspace. */
+/* Whether the map contains any item of the keyspace. */
 bool etcd_is_used(const struct map *map);
 
-/* Whether an item that a snapshot has in one of the keyspace's databases can be one of them. */
+/* Whether an item that was loaded from a snapshot into one of the keyspace's databases is valid. */
 bool etcd_item_is_sound(unsigned database, struct slice key, struct slice value,
                         const struct item_facts *facts);
 
-/* For a state from a backup: continues at this revision, or a billion higher if it has reached that
- * already, and compacts to there. So every watch from before is cancelled. */
+/* For a state restored from a backup: advances the keyspace to `revision`, or by a billion if it
+ * has already reached `revision`, and compacts up to there. This cancels every earlier watch. */
 void etcd_continue_restored(struct map *map, int64_t revision);
 
 /* ---- changes ---- */
@@ -102,7 +102,7 @@ int64_t etcd_lease_seconds_left(const struct etcd_lease *lease, uint64_t now_ms)
 /* Returns when the first lease ends, or UINT64_MAX. */
 uint64_t etcd_leases_first_end_ms(const struct map *map);
 
-/* Goes through all leases, or through the keys of one. */
+/* Iterates over all leases, or over the keys of one lease. */
 struct etcd_lease_walk {
     const struct map *map;
     int64_t id;
@@ -112,11 +112,11 @@ struct etcd_lease_walk {
 /* Takes logarithmic time. */
 uint64_t etcd_leases_count(const struct map *map);
 
-/* Begins behind the lease `after`; 0: with the first. The order is that of ids without sign. */
+/* Starts after the lease `after`, or at the first if that is 0. Ids are ordered as unsigned. */
 void etcd_leases_begin(struct etcd_lease_walk *walk, const struct map *map, int64_t after);
 bool etcd_leases_next(struct etcd_lease_walk *walk, struct etcd_lease *ret_lease);
 
-/* Begins behind the key `after`; empty: with the first. The order is that of the keys. */
+/* Iterates in key order, starting after the key `after`, or at the first if that is empty. */
 void etcd_lease_keys_begin(struct etcd_lease_walk *walk, const struct map *map, int64_t id,
                            struct slice after);
 bool etcd_lease_keys_next(struct etcd_lease_walk *walk, struct slice *ret_key);

@@ -10,13 +10,13 @@
  *                'l' │ id                     ttl u64 │ end_ms u64
  *     FACTS      "facts"                      revision u64 │ compacted u64 │ swept u64
  *
- * `until` is the revision that replaced or deleted a version. So the version is that of the
- * revisions from its own to the one before `until`, and a delete needs no item of its own. A value
- * moves from KEYS to HISTORY, and is never in both.
+ * `until` is the revision that replaced or deleted a version. A version is thus visible from its
+ * own revision to `until` - 1, and a delete needs no item of its own. A value moves from KEYS to
+ * HISTORY, and is never in both.
  *
- * Keys of items sort as their parts do. An escaped key has 255 behind each zero byte. `until`,
- * `revision` and `sub` have the number of their bytes, and then these bytes, the highest first.
- * `end_ms` and `id` have eight bytes in this order.
+ * Item keys sort by their components. Escaping inserts 255 after each zero byte. `until`,
+ * `revision` and `sub` are encoded as a byte count followed by that many big-endian bytes. `end_ms`
+ * and `id` are eight big-endian bytes.
  */
 #ifndef STATE_ETCD_LAYOUT_H
 #define STATE_ETCD_LAYOUT_H
@@ -46,14 +46,14 @@ static inline bool keyspace_is_loading(const struct keyspace *keyspace)
 
 /* ---- items ---- */
 
-/* Returns the items of a database, also if it was not created yet. */
+/* Returns the items of a database, even if it has not been created yet. */
 const struct items *layout_items(const struct map *map, unsigned database);
 
 /* Selects the database, and finds the key in it for a write. Returns its item, or NULL. */
 const struct item *layout_locate(struct map *map, unsigned database, struct slice key,
                                  struct item_place *ret_place);
 
-/* Stores an item that is no version. `stamp` is at least 1, and becomes its revisions. */
+/* Stores an item that is not a key version. `stamp` is at least 1, and becomes its revisions. */
 void layout_put(struct map *map, unsigned database, struct slice key, struct slice value,
                 uint64_t stamp);
 
@@ -91,7 +91,7 @@ bool pair_find(const struct map *map, struct slice key, int64_t revision, struct
 bool pair_find_older(const struct map *map, struct slice key, int64_t revision,
                      struct pair *ret_pair);
 
-/* Appends the pair as a field. pair_size returns how many bytes it has without tag and size. */
+/* Appends the pair as a field. pair_size returns its size without the tag and length. */
 void pair_put(const struct pair *pair, uint32_t field, struct buf *out);
 size_t pair_size(const struct pair *pair);
 
@@ -124,7 +124,7 @@ struct change change_of(const struct item *item);
 /* Stores a change with the cluster time of the map. `scratch` is overwritten. */
 void change_store(struct map *map, const struct change *change, struct buf *scratch);
 
-/* Moves the place to this change, or to the first one behind it. */
+/* Moves the place to this change, or to the first one after it. */
 void change_seek(const struct map *map, int64_t revision, uint64_t sub,
                  struct elements_place *ret_place);
 bool change_next(const struct map *map, struct elements_place *place, struct change *ret_change);

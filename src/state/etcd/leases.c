@@ -1,6 +1,7 @@
 /*
- * Leases. The end of each is a cluster time in the state, so every leader knows it. A lease whose
- * end has passed exists until an entry ends it, and a keepalive before that entry renews it.
+ * Leases. Each lease's expiry is stored in the state as a cluster time, so every leader knows it.
+ * An expired lease exists until an entry ends it, and a keepalive before that entry still renews
+ * it.
  *
  * From LEVEL_WORK on, a lease whose deletions exceed the entry's memory budget ends in steps, with
  * one revision each. In between it has a TTL of 0, so it cannot be renewed, and the leader

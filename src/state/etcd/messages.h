@@ -1,6 +1,6 @@
 /*
  * Decodes the requests about keys, and walks through the operations of a Txn. Slices point into the
- * request. Malformed bytes read as zeros: request.c rejects them before.
+ * request. Malformed bytes read as zeros: request.c has already rejected them.
  */
 #ifndef STATE_ETCD_MESSAGES_H
 #define STATE_ETCD_MESSAGES_H
@@ -81,7 +81,7 @@ enum { TXN_COMPARE = 1, TXN_SUCCESS = 2, TXN_FAILURE = 3 };
 bool next_repeated(struct reader *message, uint32_t number, struct slice *ret_message);
 
 /*
- * A walk has these steps for a Txn, and the same in place of an operation that is a Txn itself:
+ * A walk yields these steps for a Txn. A nested Txn yields the same in place of an OPERATION:
  *
  *     BEGINS │ OPERATION ... of success │ FAILURE_BEGINS │ OPERATION ... of failure │ ENDS
  */

@@ -1,16 +1,17 @@
 /*
  * Reads that may take many turns: Range and HashKV. A cursor holds no pointer into the state, and
- * its memory is limited, whatever the size of the answer. Entries may be applied between its steps,
- * because history keeps its revision as it was. A step takes about a millisecond at most.
+ * its memory is limited, whatever the size of the response. Entries may be applied between its
+ * steps, because the history preserves the cursor's revision. A step takes about a millisecond at
+ * most.
  *
  *     etcd_range_new ──► etcd_range_step ──done──► one small message
  *                              │ not done: etcd_range_rewind
  *                              ▼
  *                        etcd_range_measure, until done ──► announce the size
  *                              ▼
- *                        etcd_range_step, until done ──► the pieces
+ *                        etcd_range_step, until done ──► the chunks
  *
- * RangeStream needs no size: each piece that is not empty is a RangeResponse of its own.
+ * RangeStream needs no size: each non-empty chunk is a RangeResponse of its own.
  *
  * A frozen tree would let a slow client hold memory. The cost of remembering only a key is that a
  * Compact beyond the cursor's revision ends the response with an error.
@@ -32,8 +33,8 @@ void etcd_range_free(struct etcd_range *range); /* Takes NULL. */
 /* Returns the bytes that it keeps between steps in order to sort. */
 size_t etcd_range_memory(const struct etcd_range *range);
 
-/* Whether the request has no filter, and no order but that of ascending keys. etcd's RangeStream
- * takes no others. A sort target without an order passes, as in etcd. */
+/* Whether the request has no filter and no sort order other than ascending by key. etcd's
+ * RangeStream accepts only such requests. As in etcd, a sort target without an order is allowed. */
 bool etcd_range_is_plain(const struct etcd_range *range);
 
 struct etcd_progress {
@@ -47,16 +48,17 @@ struct etcd_progress {
 };
 
 /*
- * Appends the next fields `kvs` of the RangeResponse, perhaps none. It stops behind the one with
- * which it has appended `size_max` bytes. The last step also appends `more` and `count`.
+ * Appends the next fields `kvs` of the RangeResponse, perhaps none. Stops after the field that
+ * brings the appended size to `size_max` bytes or more. The last step also appends `more` and
+ * `count`.
  */
 struct etcd_progress etcd_range_step(struct etcd_range *range, const struct map *map,
                                      size_t size_max, struct buf *out);
 
-/* Lets the next etcd_range_step begin the answer again, at the same revision. */
+/* Makes the next etcd_range_step restart the response, at the same revision. */
 void etcd_range_rewind(struct etcd_range *range);
 
-/* Finds, in steps, how many bytes the whole answer has. */
+/* Computes the size of the whole response, in steps. */
 struct etcd_progress etcd_range_measure(struct etcd_range *range, const struct map *map);
 
 /* ---- HashKV ---- */

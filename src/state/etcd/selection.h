@@ -1,6 +1,6 @@
 /*
- * Sorts the keys of a Range with limited memory and in small steps. Each pass through the keys
- * keeps the first ones behind those of the previous pass, as many as fit:
+ * Sorts the keys of a Range with limited memory and in small steps. Each pass over the keys selects
+ * as many as fit of those that sort directly after the previous pass's:
  *
  *     selection_begin_pass ──► selection_offer, each pair ──► selection_sort_step, until true
  *            ▲                                                         │
@@ -28,13 +28,13 @@ struct selection {
     uint64_t wanted;
     bool is_cut; /* This pass had more pairs than it could keep. */
     size_t size;
-    /* A heap with the last candidate on top; behind it those that are sorted already. */
+    /* A heap with the last-sorting candidate on top, followed by the candidates already sorted. */
     struct candidate **candidates;
     size_t heap_count;
     size_t count;
     size_t capacity;
     size_t taken;               /* candidates that selection_next has returned */
-    struct candidate *previous; /* the last one of them, also of an earlier pass; or NULL */
+    struct candidate *previous; /* the last one returned, in any pass; or NULL */
 };
 
 /* The pass keeps at most `wanted` pairs, at least 1. */

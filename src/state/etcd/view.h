@@ -21,7 +21,7 @@ struct view {
     struct key_room older_room;
 };
 
-/* Begins behind the key `after`, which is in the span; if it is empty, with the first key. */
+/* Starts after the key `after`, which is in the span, or at the first key if `after` is empty. */
 void view_begin(struct view *view, const struct keyspace *keyspace, struct span span,
                 int64_t revision, struct slice after);
 

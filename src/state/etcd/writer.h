@@ -15,7 +15,7 @@
 struct writer {
     struct store *store;
     struct keyspace keyspace; /* with the changes so far */
-    int64_t before;           /* the revision without them */
+    int64_t before;           /* the revision before these changes */
     uint64_t changes;
     uint64_t put_size;  /* bytes of the keys and values that were put */
     uint64_t unlinked;  /* weight that deletions have removed from the keys of leases */

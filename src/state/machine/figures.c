@@ -1,7 +1,7 @@
 /*
- * Figures about the state. While a call is suspended, its changes must not be seen yet, and the
- * trees may be in the middle of a change. So these functions then return what was kept before the
- * call. The counts may be some entries older than the applied index, its time and its digest.
+ * Statistics about the state. While a call is suspended, its changes must not be visible yet, and
+ * the trees may be inconsistent. These functions then return the values saved before the call. The
+ * counts may lag a few entries behind the applied index, its time and its digest.
  */
 #include "state/commands/admin/users.h"
 #include "state/etcd/auth.h"

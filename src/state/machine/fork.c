@@ -1,4 +1,4 @@
-/* Forks: what scripts run on. */
+/* Forks: private copies of the state machine, on which scripts run. */
 #include "state/commands/executor/fork_notes.h"
 #include "state/machine/state.h"
 

@@ -17,7 +17,7 @@
 /* The frozen state of a fork after some entries. */
 struct fork_result;
 
-/* Makes a new fork of `kv` note what its results need. */
+/* Sets up a new fork of `kv` to record what fork_result_take needs. */
 void fork_result_prepare(struct kv *fork, const struct kv *kv);
 
 /* Notes that the fork's present entry is logged as a PURGE, because it has no effects. */

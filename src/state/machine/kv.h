@@ -53,27 +53,27 @@ void kv_drop_content(struct kv *kv);
 /*
  * Frees memory of deleted data, about `nodes` tree nodes with their items. Returns true when
  * nothing is left to free. Each applied entry frees one node too, so calling this is optional. It
- * may also be called while a call is suspended, which perhaps waits for this memory.
+ * may also be called while a call is suspended, since that call may be waiting for the memory.
  */
 bool kv_lazy_free_step(struct kv *kv, size_t nodes);
 
 struct relocation;
 
-/* Where kv_pack_step goes on. A zeroed struct is the beginning. */
+/* Where kv_pack_step resumes. A zeroed struct starts at the first key. */
 struct kv_pack_cursor {
     unsigned database;
     uint64_t rank;
 };
 
-/* Makes the next keys take less memory (elements_pack). Returns true behind the last key. Only
- * kv_memory tells a difference. Entries may be applied between two steps. */
+/* Repacks the next keys to save memory (elements_pack). Returns true after the last key. The only
+ * visible effect is on kv_memory. Entries may be applied between steps. */
 bool kv_pack_step(struct kv *kv, struct kv_pack_cursor *cursor, struct relocation *relocation);
 
 /*
  * Applies the entry `index`, which must follow the last applied one; the first index is 1.
  * `command` is the entry's payload. It is empty for an entry without a command, which only moves
  * the applied index. `time_ms` is the leader's time; cluster time is the largest one so far.
- * Applying cannot fail: a wrong command gets an error as its reply. The reply's data are valid
+ * Applying cannot fail: an invalid command gets an error as its reply. The reply's data are valid
  * until the next call.
  */
 void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice command,
@@ -85,10 +85,10 @@ void kv_apply(struct kv *kv, uint64_t index, uint64_t time_ms, struct slice comm
  *
  *     kv_keep_figures ──► kv_apply ──pauses──► kv_suspend(true) ──► the functions for figures below
  *                            ▲                                         │ return what was kept
- *                            └──goes on── kv_suspend(false) ◄──────────┘
+ *                            └──resumes── kv_suspend(false) ◄──────────┘
  */
 void kv_keep_figures(struct kv *kv);
-/* A cheaper kv_keep_figures, which leaves out the counts, the memory and what is known of users. */
+/* A cheaper kv_keep_figures, which omits the counts, the memory and the facts about users. */
 void kv_keep_position(struct kv *kv);
 void kv_suspend(struct kv *kv, bool is_suspended);
 bool kv_is_suspended(const struct kv *kv);
@@ -128,8 +128,8 @@ uint64_t kv_total_work(const struct kv *kv);
 /* Returns the CPU time that the work of the present call may have taken so far, even on a slow
  * machine. A watchdog adds this to its limit. It may be called in a signal handler. */
 uint64_t kv_explained_ms(const struct kv *kv);
-/* While a query has paused: lets its reply grow by so many bytes at most. A larger one ends the
- * query with KV_ERR_REPLY_TOO_LARGE. */
+/* While a query is paused: allows its reply to grow by at most `size` more bytes. Beyond that, the
+ * query fails with KV_ERR_REPLY_TOO_LARGE. */
 void kv_limit_reply(struct kv *kv, size_t size);
 
 /* While a call is suspended, this is the last entry before the call. */
@@ -146,9 +146,9 @@ static inline uint64_t kv_skipped_revisions(const struct kv *kv)
     return kv_revision(kv) - kv_applied_index(kv);
 }
 
-/* Moves the applied index as if `count` entries without a command had been applied, all of the
- * present cluster time. The revision equals the index again, and must not go back. The stream
- * of changes gets a `reset`: consumers may know of lost writes. */
+/* Advances the applied index as if `count` empty entries had been applied at the current cluster
+ * time. The revision equals the index again, and must not decrease. The change stream gets a
+ * `reset`, because consumers may have seen writes that were lost. */
 void kv_skip_entries(struct kv *kv, uint64_t count);
 
 /* Whether the next entry may continue the last one (series.c). No snapshot can be taken now. */
@@ -157,19 +157,19 @@ bool kv_is_in_series(const struct kv *kv);
 /* Returns the work that the last entry caused beyond reading its own bytes: see work_budget.h. */
 uint64_t kv_applied_work(const struct kv *kv);
 
-/* What the last call of kv_apply or kv_query has met. It is for statistics only and belongs neither
- * to the state nor to its digest. */
-/* Returns what was counted in the last entry or query. */
+/* Returns the counters of the last entry or query. They are for statistics only, and are not part
+ * of the state or its digest. */
 const struct map_counts *kv_last_counts(const struct kv *kv);
 
 /*
- * For requests that wait for an element of a list, sorted set or stream (node/waits/waits.h). A
- * call that serves one names it by a number. kv_served_wait returns that of the last applied entry,
- * or 0.
+ * Returns the id of the wait that the last applied entry served, or 0. A wait is a request that
+ * blocks on a list, sorted set or stream (node/waits/waits.h); the call that serves it carries its
+ * id.
  */
 uint64_t kv_served_wait(const struct kv *kv);
 
-/* Begins or ceases to note the keys that are written, which may also be for clients with copies. */
+/* Starts or stops recording written keys for one consumer: blocked clients or client-side
+ * caching. */
 void kv_note_written(struct kv *kv, enum map_waits waits, bool notes);
 
 /* Returns the keys that were noted since the last call: records of database u8 and key (size u32,
@@ -181,21 +181,20 @@ const struct map *kv_map(const struct kv *kv);
 /* The same during a suspended call. The caller must know that its part of the map is consistent. */
 const struct map *kv_map_unchecked(const struct kv *kv);
 
-/* Returns what commands work on, for the questions of state/commands/waits.h. No call is suspended.
- */
+/* Returns the store, for the queries of state/commands/waits.h. No call may be suspended. */
 struct store *kv_store(struct kv *kv);
 
-/* Returns what happened to keys in the last entry: records of database u8, event and key, both
- * sized. Valid until the next entry. There are only those that clients want: kv_notify. */
+/* Returns the keyspace events of the last entry: records of database u8, event and key, both sized.
+ * Valid until the next entry. Only the classes in kv_notify are recorded. */
 struct slice kv_last_events(const struct kv *kv);
 
-/* Whether the last entry has added to the stream of changes (state/values/changes.h). */
+/* Whether the last entry has added to the change stream (state/values/changes.h). */
 bool kv_has_new_changes(const struct kv *kv);
 
 /* Returns which events are noted: bits of enum event_class (state/values/events.h). */
 uint32_t kv_notify(const struct kv *kv);
 
-/* Returns a setting of the cluster. It may be asked while a call is suspended. */
+/* Returns a setting of the cluster. May be called while a call is suspended. */
 const struct setting *kv_setting(const struct kv *kv, enum setting_id id);
 
 /* Returns the policy in effect, which is POLICY_NOEVICTION while the cluster follows a Redis. */
@@ -237,14 +236,14 @@ struct kv_key_counts kv_database_counts(const struct kv *kv, unsigned database);
 uint64_t kv_expiring_count(const struct kv *kv);
 uint64_t kv_session_count(const struct kv *kv);
 
-/* Whether clients are served that do not log in: the user `default` is on and needs no password. */
+/* Whether clients are served without a login: the user `default` is on and has no password. */
 bool kv_needs_no_password(const struct kv *kv);
 
 /* Returns what the cluster remembers of its backups: state/commands/admin/backups.h. */
 void kv_backups(const struct kv *kv, struct backup_summary *ret_summary);
 
-/* Returns the last applied entry that is no note of a backup, or a later one. A snapshot with this
- * entry has all that clients have written. */
+/* Returns the index of the last applied entry that is not a backup note, or a later index. A
+ * snapshot at this index contains all client writes. */
 uint64_t kv_index_before_notes(const struct kv *kv);
 
 /*
@@ -295,7 +294,7 @@ void kv_fork_release_reply(struct kv *fork);
  * does not have, or NULL. The fork must then be discarded with the effects of that request. */
 const struct reply *kv_fork_refusal(const struct kv *fork);
 
-/* Begins the entry behind the last one, with its time, and forgets the effects so far. */
+/* Begins the next entry at `time_ms`, and discards the effects recorded so far. */
 void kv_fork_begin(struct kv *fork, uint64_t time_ms);
 
 /*
@@ -313,8 +312,9 @@ void kv_fork_execute(struct kv *fork, struct slice commands, bool is_for_script,
  */
 struct slice kv_fork_effects(const struct kv *fork);
 
-/* A fork adds nothing to the stream of changes. Returns whether its present entry has written that
- * stream, as XREADGROUP does, behind other entries. Then the store could get another result. */
+/* Whether the fork's current entry is not its first and has written to the change stream, as
+ * XREADGROUP does. A fork does not append its changes to that stream, so the store could get a
+ * different result. */
 bool kv_fork_lacks_changes(const struct kv *fork);
 
 /* Whether these writes would do more if their replies had more room, as in a JOIN without
@@ -335,8 +335,8 @@ void kv_fork_limit_replies(struct kv *fork, size_t size);
 uint64_t kv_fork_effects_count(const struct kv *fork);
 
 /*
- * Forgets the newest effects, so that only the first `count` are left. The fork itself still has
- * what they have changed, so it must not be used any more.
+ * Discards all but the first `count` effects. The fork still contains their changes, so it must not
+ * be used any more.
  */
 void kv_fork_keep_effects(struct kv *fork, uint64_t count);
 
@@ -391,7 +391,7 @@ int kv_load_end(struct kv_load *load, uint64_t index, uint64_t digest, struct kv
 /* Returns kv_memory of what was loaded so far. */
 uint64_t kv_load_memory(const struct kv_load *load);
 
-/* Gives up loading. Takes NULL. */
+/* Aborts loading. Accepts NULL. */
 void kv_load_free(struct kv_load *load);
 
 /* ---- what the node must know of etcd's keyspace ---- */

@@ -36,7 +36,9 @@ struct memory_scan {
     struct breakdown breakdown; /* Its names lack the prefix. */
     uint64_t visited;           /* records: keys, and old versions of etcd keys */
     uint64_t counted;           /* those of them that are in the breakdown */
-    struct buf next; /* after an early end: `from` for the rest, part of a key that counts */
+    /* If the scan ended early, the `from` that resumes it: a prefix of a key that passed the
+     * filter. */
+    struct buf next;
 
     unsigned keyspace;
     struct buf prefix;

@@ -1,7 +1,7 @@
 /*
  * Sessions are in a hash table with chains, and in a list by time of use. Each session stores its
  * replies in a ring, ordered by sequence number. A write in order adds its reply at the end, and a
- * late one shifts the replies behind it. An acknowledgement removes replies from the front, and a
+ * late one shifts the replies after it. An acknowledgement removes replies from the front, and a
  * binary search finds duplicates. The ring grows and shrinks with its content and is at least a
  * quarter full, except for very small ones.
  *

@@ -47,7 +47,8 @@ struct sessions_frozen;
 enum {
     REPLY_DATA_MAX = LIMIT(1024, 256), /* bytes of data that a session stores with one reply */
     SESSION_DATA_MAX = LIMIT(256 * 1024, 2048), /* the same for all replies of a session */
-    REPLIES_SIZE_PER_DATA = 4, /* all sessions: one byte of data for so many of replies_size_max */
+    /* the data limit of all sessions is replies_size_max divided by this */
+    REPLIES_SIZE_PER_DATA = 4,
 };
 
 /* All sessions. The struct must not be moved, since lists point into it. */

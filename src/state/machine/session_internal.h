@@ -74,8 +74,8 @@ struct session *sessions_add(struct sessions *sessions, struct session **link, u
 void sessions_change_end(struct sessions *sessions, struct session *session);
 
 /*
- * While a snapshot is written, these keep its sessions: call them before changing a session, before
- * moving it in the list by time of use, and instead of freeing it.
+ * These preserve the sessions of a snapshot in progress. Call them, respectively, before changing a
+ * session, before moving it in the `recent` list, and instead of freeing it.
  */
 void sessions_preserve(struct sessions *sessions, struct session *session);
 void sessions_unlink(struct sessions *sessions, struct session *session);

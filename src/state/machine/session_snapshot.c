@@ -7,13 +7,13 @@
  *
  * Each snapshot has a number, and each session the number of the last snapshot that contains it. In
  * the list by time of use, the sessions that were not written yet keep their order. They come
- * before those that were opened or used since. So all of them are at `at` or behind it, mixed with
+ * before those that were opened or used since. So all of them are at or after `at`, mixed with
  * sessions that only lost a reply:
  *
  *     recent    written │ at: not written, or changed and saved │ used since: saved or new
  *
- * Before a session changes that was not written yet, a copy of it goes to `saved`. If it ends, the
- * session itself goes there.
+ * Before an unwritten session changes, a copy of it is added to `saved`. If it ends, the session
+ * itself goes there.
  */
 #include "base/limits.h"
 #include "base/memory.h"

@@ -8,11 +8,11 @@
 #include "state/machine/kv.h"
 #include "state/machine/session.h"
 
-/* Expired keys that one entry removes, which takes about 30 µs. An entry that is no batch creates
+/* Expired keys that one entry removes, which takes about 30 µs. An entry other than a batch creates
  * fewer keys than that. PURGE removes expired keys that accumulate. */
 enum { EXPIRED_PER_ENTRY = 16 };
 
-/* What may be asked while a call is suspended. */
+/* The values that can be read while a call is suspended. */
 struct kv_figures {
     uint64_t applied;
     uint64_t revision;
@@ -37,13 +37,13 @@ struct kv {
     uint64_t series_index; /* the entry of the last of them */
     uint64_t total_work;   /* of all entries and queries */
     uint64_t applied_work; /* what the last entry has spent of its work budget */
-    bool has_new_changes;  /* The last entry has added to the stream of changes. */
+    bool has_new_changes;  /* The last entry has added to the change stream. */
     uint64_t forked_index; /* of a fork: the last entry that the store had applied */
     bool is_suspended;     /* A call has paused in the middle: kv_suspend. */
     struct kv_figures figures;
-    struct backup_summary backups; /* a figure, too; it is kept only when it has changed */
+    struct backup_summary backups; /* like `figures`, but saved only when it changes */
     uint64_t backups_digest;
-    /* The last run of entries that were notes of backups: the entry before it, and its last one. */
+    /* The latest run of backup notes: the index before the run, and its last index. */
     uint64_t before_notes;
     uint64_t last_note;
 };
@@ -77,12 +77,12 @@ uint64_t kv_state_digest(const struct kv *kv, uint64_t databases, uint64_t sessi
  * The pieces are one STATE, then the items in the order of their databases and keys, then the
  * sessions. No piece is empty.
  *
- * Format 6 has strings in blocks, and backups, settings and etcd's keyspace, in databases behind
- * those of clients. Format 5 has libraries of functions, in such a database, and fields of hashes
- * that expire. Format 4 has users, in such a database. Format 3 has none of these. Format 2 has
- * only the first database, only strings, and no data of stored replies. A state is written in the
- * oldest format that has everything in it, so that older versions can restore its backups. Format
- * 1, which had no expiries, is not supported any more.
+ * Format 6 has strings in blocks, and backups, settings and etcd's keyspace, in hidden databases
+ * after those of clients. Format 5 has libraries of functions, in such a database, and fields of
+ * hashes that expire. Format 4 has users, in such a database. Format 3 has none of these. Format 2
+ * has only the first database, only strings, and no data of stored replies. A state is written in
+ * the oldest format that has everything in it, so that older versions can restore its backups.
+ * Format 1, which had no expiries, is not supported any more.
  */
 enum {
     PIECE_STATE = 1,
@@ -127,7 +127,7 @@ void join_execute(struct store *store, const struct command *join, struct reply 
 /* Executes or keeps a BATCH that is part of a series. */
 void series_execute(struct kv *kv, const struct command *batch, struct reply *reply);
 
-/* Forgets what was kept, unless the entry that is being applied has kept more. */
+/* Discards the buffered batches, unless the current entry has added to them. */
 void series_end(struct kv *kv);
 
 #endif

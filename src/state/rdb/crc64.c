@@ -1,6 +1,6 @@
 /*
- * The checksum of Redis's serialised form: a CRC of 64 bits with the polynomial of Jones
- * (0xad93d23594c935a9), whose bits come in reverse order. The table has the remainder of each byte.
+ * The checksum of RDB files and DUMP payloads: a bit-reflected CRC-64 with the Jones polynomial
+ * (0xad93d23594c935a9). The table holds the remainder of each byte.
  */
 #include "state/rdb/crc64.h"
 

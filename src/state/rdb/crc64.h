@@ -1,4 +1,4 @@
-/* The checksum of Redis's serialised form. */
+/* The checksum of RDB files and DUMP payloads. */
 #ifndef STATE_RDB_CRC64_H
 #define STATE_RDB_CRC64_H
 

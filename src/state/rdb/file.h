@@ -18,19 +18,19 @@ struct rdb_key {
 struct rdb_visitor {
     /* Must read the value: rdb_read_value. False ends rdb_read_file. */
     bool (*key)(struct rdb_visitor *visitor, struct rdb_input *input, const struct rdb_key *key);
-    /* A library of functions: the text of its program, which is empty if input->skipped is set. */
+    /* A function library's source code, which is empty if input->skipped is set. */
     bool (*function)(struct rdb_visitor *visitor, struct slice text);
     /* A fact about the file, such as "redis-ver" "7.0.15". */
     void (*fact)(struct rdb_visitor *visitor, struct slice name, struct slice value);
-    /* What a module has stored besides its keys. It was skipped. */
+    /* Reports a module's auxiliary data, which was skipped. */
     void (*module_data)(struct rdb_visitor *visitor, const char *module);
 };
 
 /* Reads a whole file. Returns false if a function of the visitor did, or with input->error. */
 bool rdb_read_file(struct rdb_input *input, struct rdb_visitor *visitor);
 
-/* Whether the bytes end like those of DUMP, with a version and the right checksum. Then the input
- * has the value, and *ret_type is its type. */
+/* Whether the bytes end with a valid DUMP footer: a version and the correct checksum. If so, sets
+ * up `input` to read the value, and sets *ret_type to its type. */
 bool rdb_open_dump(struct rdb_input *input, struct slice bytes, uint8_t *ret_type);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * The numbers of Redis's serialised form, which RDB files and DUMP share.
+ * The constants of Redis's serialization format, which RDB files and DUMP payloads share.
  */
 #ifndef STATE_RDB_FORMAT_H
 #define STATE_RDB_FORMAT_H
@@ -27,7 +27,7 @@ enum rdb_type {
     RDB_STREAM_2 = 19,       /* also knows how many entries were added */
     RDB_SET_LISTPACK = 20,
     RDB_STREAM_3 = 21, /* also knows when consumers were active */
-    /* The next four have fields that expire. Valkey's hash 22 is another one than Redis's. */
+    /* The next four have fields that expire. Valkey's type 22 differs from Redis's. */
     RDB_HASH_EXPIRING_EARLY = 22,
     RDB_HASH_LISTPACK_EXPIRING_EARLY = 23,
     RDB_HASH_EXPIRING = 24,
@@ -43,14 +43,14 @@ enum rdb_type {
     RDB_TYPES,
 };
 
-/* Valkey uses these numbers for other types than Redis. */
+/* These numbers denote different types in Valkey than in Redis. */
 enum rdb_valkey_type {
     RDB_VALKEY_HASH_EXPIRING = 22,
     RDB_VALKEY_PATH_HASH = 23,
     RDB_VALKEY_SET_EXPIRING = 24,
 };
 
-/* In a file, the byte that stands before a value may also be one of these. */
+/* In a file, one of these opcodes may appear in place of a type byte. */
 enum rdb_opcode {
     RDB_NO_EVICTION = 241, /* Redis 8.12 never evicts the next key. */
     RDB_TEMPLATE = 242,    /* template.h; for Valkey 9.2, a command */

@@ -1,12 +1,12 @@
 /*
- * A size says in its first two bits how it is written, or that the string is a number or
+ * The first two bits of a length select its encoding, or mark the string as an integer or as
  * compressed:
  *
  *     00LLLLLL                 6 bits
  *     01LLLLLL LLLLLLLL        14 bits
  *     10000000, 10000001       32 or 64 bits follow, the highest first
  *     110000NN                 a string that is a number, in 1, 2 or 4 bytes
- *     11000011                 a compressed string: its size there, its own size, and the bytes
+ *     11000011                 a compressed string: compressed size, original size, and the bytes
  */
 #include "state/rdb/input.h"
 

@@ -1,7 +1,7 @@
 /*
- * Reads the parts of Redis's serialised form: numbers, sizes and strings. Nothing in the bytes is
- * trusted. After the first error, every function returns zeros and empty strings, so a decoder may
- * look at `error` once after it has read something; only loops over a count must look each time.
+ * Reads the primitives of the RDB format: numbers, lengths and strings. The input is untrusted.
+ * After the first error, every function returns zero or an empty string, so a decoder can check for
+ * an error once at the end. Only loops over a count must check in each iteration.
  */
 #ifndef STATE_RDB_INPUT_H
 #define STATE_RDB_INPUT_H
@@ -16,25 +16,25 @@ struct rdb_templates {
 
 struct rdb_input {
     struct slice window; /* bytes that were not read yet */
-    /* Returns the bytes behind the window, which is empty, and which may be overwritten; none at
-     * the end. NULL: the window has everything. */
+    /* Called when the window is empty. Returns the next bytes, or none at the end of the input, and
+     * may overwrite the previous ones. NULL: the window holds the whole input. */
     struct slice (*more)(struct rdb_input *input);
 
     /* Longer strings are skipped: `skipped` notes the size of the longest one, and the string
      * itself is empty. */
     uint64_t string_max;
     uint64_t skipped;
-    uint64_t packed_max; /* the same for a string that contains many elements; it is an error */
+    uint64_t packed_max; /* the limit for packed strings; exceeding it is an error */
 
     bool is_valkey; /* Valkey 9 or later wrote the bytes: some types mean something else. */
     struct rdb_templates templates; /* rdb_read_file frees them. */
 
-    uint64_t position; /* of the end of the window in everything that is read */
+    uint64_t position; /* offset of the window's end in the whole input */
     uint64_t checksum; /* of the bytes before `summed` */
     const uint8_t *summed;
     bool has_error;
     char error[256];  /* why the bytes cannot be read, with the position */
-    const char *cure; /* what a user can do about it; NULL: the bytes are damaged or incomplete */
+    const char *cure; /* the remedy; NULL: the input is damaged or incomplete */
 };
 
 /* Begins to read these bytes, which may be empty if there are `more`. */
@@ -45,7 +45,7 @@ void rdb_input_begin(struct rdb_input *input, struct slice bytes,
 void rdb_fail(struct rdb_input *input, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Notes the cure for the error that follows, unless there was an error before. */
+/* Sets the remedy for the next error, unless an error has already occurred. */
 static inline void rdb_cure(struct rdb_input *input, const char *cure)
 {
     input->cure = input->has_error ? input->cure : cure;
@@ -60,17 +60,18 @@ static inline uint64_t rdb_position(const struct rdb_input *input)
 /* Returns the checksum of everything that was read. */
 uint64_t rdb_checksum(struct rdb_input *input);
 
-/* Reads so many bytes. */
+/* Reads exactly `size` bytes. */
 void rdb_read(struct rdb_input *input, void *out, size_t size);
 
 uint8_t rdb_read_u8(struct rdb_input *input);
 uint32_t rdb_read_u32(struct rdb_input *input); /* little-endian, as the next one */
 uint64_t rdb_read_u64(struct rdb_input *input);
 
-/* Reads a size or another number that takes the fewer bytes the smaller it is. */
+/* Reads a length, or another number in the same variable-length encoding. */
 uint64_t rdb_read_length(struct rdb_input *input);
 
-/* Reads a string. It is in `room`, which is overwritten, or in the window if nothing follows it. */
+/* Reads a string. The result points into `room`, which is overwritten, or into the window if that
+ * holds the whole input. */
 struct slice rdb_read_string(struct rdb_input *input, struct buf *room);
 
 /* The same for a string that contains many elements. */

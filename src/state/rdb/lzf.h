@@ -1,8 +1,8 @@
 /*
- * The compression of strings in Redis's serialised form. Debian's liblzf has no static library, and
- * the format is small.
+ * The compression of strings in the RDB format. Debian's liblzf has no static library, and the
+ * format is small.
  *
- *     000LLLLL                      the next L + 1 bytes stand for themselves
+ *     000LLLLL                      the next L + 1 bytes are literals
  *     LLLooooo oooooooo             L + 2 bytes, which begin o + 1 bytes before this place
  *     111ooooo LLLLLLLL oooooooo    the same for L + 9 bytes, so the L above is 1 to 6
  */

@@ -2,7 +2,7 @@
  *     ziplist      size u32 │ last u32 │ count u16 │ element │ … │ 255
  *       element    size of the previous one: u8, or 254 and u32 │ kind │ bytes or number
  *     listpack     size u32 │ count u16 │ element │ … │ 255
- *       element    kind │ bytes or number │ size of both: 1 to 5 bytes, for those who go backward
+ *       element    kind │ bytes or number │ size of both: 1 to 5 bytes, for backward iteration
  *     integers     bytes of each u32 │ count u32 │ number │ …
  *     zipmap       count u8 │ field │ value │ … │ 255
  *       field      size: u8, or 254 and u32 │ bytes

@@ -27,10 +27,10 @@ struct packed_element {
 
 void packed_begin(struct packed *packed, enum packed_kind kind, struct slice bytes);
 
-/* Returns the next element. Returns false behind the last one, or if the string is damaged. */
+/* Returns the next element. Returns false after the last one, or if the string is damaged. */
 bool packed_next(struct packed *packed, struct packed_element *ret_element);
 
-/* Behind an element of a listpack stands its size. Returns how many bytes that has. */
+/* Returns the size of the back-length field that follows a listpack element of `size` bytes. */
 size_t listpack_backward_size(size_t size);
 
 #endif

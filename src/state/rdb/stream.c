@@ -8,8 +8,8 @@
  *     pending    id │ delivered u64 │ number of deliveries
  *     consumer   name │ seen u64 │ [active u64] │ ids of its pending entries
  *
- * Numbers are lengths (rdb_read_length), but for ids that sort and u64. What stands in brackets
- * came with later versions.
+ * Numbers are encoded as lengths (rdb_read_length), except for sortable ids and u64 fields. Fields
+ * in brackets were added in later versions.
  */
 #include "state/rdb/value.h"
 

@@ -1,6 +1,6 @@
 /*
- * Reads a value of Redis's serialised form, however it is packed, as a sequence of elements. Each
- * element is a fixed number of strings:
+ * Reads an RDB value, whatever its encoding, as a sequence of elements. Each element is a fixed
+ * number of strings:
  *
  *     string        the value
  *     list, set     the element
@@ -16,7 +16,7 @@
 #include "state/rdb/format.h"
 #include "state/rdb/input.h"
 
-/* What a value is for users. */
+/* The type of a value as users see it, regardless of its encoding. */
 enum rdb_kind {
     RDB_KIND_STRING,
     RDB_KIND_LIST,
@@ -31,7 +31,7 @@ enum rdb_kind {
 };
 
 /*
- * The parts of a stream. Facts come behind the entries; consumers belong to the group before them,
+ * The parts of a stream. Facts come after the entries; consumers belong to the group before them,
  * and pending entries to the consumer before them.
  *
  *     entry      'E' │ id │ names and values in turn, each with its size u32
@@ -55,7 +55,7 @@ struct rdb_sink {
     bool (*take)(struct rdb_sink *sink, const struct slice *strings, size_t count);
 };
 
-/* Returns what a type of value is. For an unknown one, notes an error. */
+/* Returns the kind of an RDB type. Records an error if the type is unknown. */
 enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type);
 
 /* "string", "zset", as Redis's TYPE says it. */

@@ -1,5 +1,5 @@
 /*
- * Writes the parts of Redis's serialised form, as Redis 7.0 reads them.
+ * Writes the primitives of the RDB format, as Redis 7.0 reads them.
  */
 #ifndef STATE_RDB_WRITE_H
 #define STATE_RDB_WRITE_H
@@ -31,7 +31,7 @@ void listpack_put(struct buf *listpack, struct slice string);
 void listpack_put_number(struct buf *listpack, int64_t number);
 void listpack_end(struct buf *listpack, size_t count);
 
-/* Puts the end of what DUMP returns: version and checksum. `begin` is where it begins in `out`. */
+/* Appends a DUMP footer: version and checksum. `begin` is the payload's offset in `out`. */
 void rdb_put_footer(struct buf *out, size_t begin, uint16_t version);
 
 #endif

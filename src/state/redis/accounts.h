@@ -1,9 +1,9 @@
 /*
- * The users as this server knows them: those of the state, with what their rules mean for its
- * commands. The state has them as text, and only those that have changed are read again.
+ * This server's view of the ACL users: the users in the state, compiled for its commands. The state
+ * stores them as text, and only those that have changed are parsed again.
  *
- * Connections keep a reference to their account. It stays the same until its rules change; then the
- * connection gets the new one (login.c).
+ * Each connection holds a reference to its account. When the user's rules change, the connection is
+ * switched to a new account (front/users/login.c).
  */
 #ifndef STATE_REDIS_ACCOUNTS_H
 #define STATE_REDIS_ACCOUNTS_H
@@ -42,8 +42,8 @@ struct accounts {
     struct items stored;        /* a frozen copy of the users from which they were made */
     struct list outdated;       /* connections whose account was replaced or deleted */
     uint64_t digest;            /* of the users in the state from which they were made */
-    bool is_certain;            /* That state was not older than the server's start. */
-    bool is_known; /* The same, or it had all that this server had applied before its start. */
+    bool is_certain;            /* The users are at least as recent as this server's start. */
+    bool is_known;              /* `is_certain`, or the server has finished its replay. */
     /* Replaces `nopass` of `default` until the cluster has the password of this server's options:
      * "#" and a hash; empty: nothing does. */
     char interim_password[1 + PASSWORD_HASH_SIZE + 1];
@@ -87,8 +87,8 @@ enum access_result accounts_check(const struct accounts *accounts, const struct 
                                   const struct command_row *row, const struct resp_request *request,
                                   size_t *ret_place);
 
-/* Whether a SORT with patterns may be executed, which can read any key. Appends redis-server's
- * error if not. */
+/* Whether the user may run a SORT with patterns, which can read any key. If not, appends
+ * redis-server's error. */
 bool accounts_check_sort(const struct accounts *accounts, const struct account *account,
                          const struct command_row *row, const struct resp_request *request,
                          const struct resp_writer *writer);

@@ -1,4 +1,4 @@
-/* What users were not allowed to do on this server, for ACL LOG. */
+/* The requests and logins that this server has denied, for ACL LOG. */
 #ifndef STATE_REDIS_ACL_LOG_H
 #define STATE_REDIS_ACL_LOG_H
 
@@ -19,7 +19,7 @@ struct acl_event {
 
 struct acl_entry;
 
-/* Zero-initialised, it is empty, and stays so until count_max is set. */
+/* A zeroed log is empty, and records nothing until count_max is set. */
 struct acl_log {
     struct acl_entry *newest;
     size_t count;

@@ -32,7 +32,7 @@ struct command_stats_table {
 
 void command_stats_init(struct command_stats_table *table, const struct redis_index *index);
 void command_stats_done(struct command_stats_table *table);
-/* Removes all numbers. */
+/* Resets all statistics. */
 void command_stats_clear(struct command_stats_table *table);
 /* Frees the histograms. */
 void command_stats_free(struct command_stats *stats);
@@ -41,7 +41,7 @@ void command_stats_free(struct command_stats *stats);
 struct command_stats *command_stats_of(const struct command_stats_table *table,
                                        const struct command_row *row);
 
-/* Counts `count` requests that ended alike. */
+/* Counts `count` requests with the same outcome. */
 void command_stats_add(struct command_stats *stats, enum command_outcome outcome,
                        uint64_t duration_us, uint64_t count);
 

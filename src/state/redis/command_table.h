@@ -1,7 +1,7 @@
 /*
  * The table of Redis's commands. One row says everything that is known of a command
- * (state/commands/command_row.h). A row stands beside its function: those of commands about keys in
- * src/state/commands, and those about connections, the server and scripts in src/front/redis.
+ * (state/commands/command_row.h). Each row is defined next to its function: commands on keys in
+ * src/state/commands, and commands for connections, the server and scripts in src/front/redis.
  */
 #ifndef STATE_REDIS_COMMAND_TABLE_H
 #define STATE_REDIS_COMMAND_TABLE_H
@@ -95,7 +95,7 @@ static inline bool redis_runs_script(const struct command_row *row)
     return redis_id(row) >= REDIS_EVAL && redis_id(row) <= REDIS_FCALL_RO;
 }
 
-/* Whether a command may change anything. Messages count, as in Redis, which replicates them. */
+/* Whether a command may change anything. Publishing counts, because Redis replicates it. */
 static inline bool redis_may_write(const struct command_row *row)
 {
     return (row->flags & ROW_WRITES) != 0 || redis_id(row) == REDIS_PUBLISH ||
@@ -103,7 +103,7 @@ static inline bool redis_may_write(const struct command_row *row)
            (redis_runs_script(row) && (row->flags & ROW_READS) == 0);
 }
 
-/* The rows that the files of this folder define. */
+/* The rows that the files in this directory define. */
 extern const struct command_rows redis_command_rows;
 extern const struct command_rows redis_container_rows;
 extern const struct command_rows redis_refused_rows;
@@ -119,13 +119,14 @@ struct redis_index {
     uint16_t places[REDIS_PLACES]; /* a position in `rows` plus 1; 0: the place is free */
 };
 
-/* Collects the rows of src/state/commands, of this folder, and of `tables`, which end with NULL. */
+/* Collects the rows of src/state/commands, of this directory, and of `tables`, which end with
+ * NULL. */
 void redis_index_init(struct redis_index *index, const struct command_rows *const *tables);
 
 /*
- * Returns the row of a request's command, in any case of letters. For a container it returns the
- * row of the subcommand, or the container's own if the subcommand is missing. Returns NULL if the
- * command or the subcommand is unknown.
+ * Returns the row of a request's command, ignoring case. For a container it returns the row of the
+ * subcommand, or the container's own if the subcommand is missing. Returns NULL if the command or
+ * the subcommand is unknown.
  */
 const struct command_row *redis_find(const struct redis_index *index,
                                      const struct resp_request *request);
@@ -148,7 +149,7 @@ size_t redis_row_index(const struct redis_index *index, const struct command_row
 /* ---- checking a request ---- */
 
 /*
- * Returns true if the command is known and has a right number of arguments. Otherwise appends
+ * Returns true if the command is known and has a valid number of arguments. Otherwise appends
  * redis-server's error. `row` is the result of redis_find.
  */
 bool redis_check(const struct redis_index *index, const struct command_row *row,
@@ -168,7 +169,7 @@ unsigned redis_slot(struct slice key);
 
 /* ---- describing commands: cmd_command.c, argument_spec.c ---- */
 
-/* Answers HELP of a container. */
+/* Replies to the HELP subcommand of a container. */
 extern redis_describe_function redis_describe_container;
 
 /* Appends the arguments in the form of COMMAND DOCS. The row has a syntax. */
@@ -176,7 +177,7 @@ void redis_put_arguments(const struct command_row *row, const struct resp_writer
 
 /* ---- reading arguments ---- */
 
-/* Compares an argument with `text`, which is in lower case. Upper and lower case are equal. */
+/* Compares an argument with `text`, which is in lower case. Ignores the argument's case. */
 static inline bool redis_argument_is(struct slice argument, const char *text)
 {
     return slice_is_word(argument, text);

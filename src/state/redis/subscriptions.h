@@ -1,20 +1,19 @@
 /*
- * Who has subscribed to what: the clients of this server one by one, and for each other server the
- * number of its subscribers.
+ * The pub/sub subscriptions: individually for this server's clients, and as subscriber counts for
+ * each other server.
  *
  *     subscriber ◄── subscription ──► channel ◄── remote channel ──► remote server
  *
  * A pattern is a channel of the kind CHANNEL_PATTERN. Two patterns are equal if their texts are.
  *
- * Other servers have to learn how many subscribers this one has. For that, channels whose number
- * has changed are kept in the order of their last change, and each server that is told has a cursor
- * in this list:
+ * Other servers need this server's subscriber counts. Channels whose count has changed are
+ * therefore listed in the order of their last change, and each peer has a cursor in this list:
  *
  *     told │ changes:  b ─ (cursor of server 2) ─ d ─ a ─ (cursor of server 3) ─ c
  *
- * A channel in front of all cursors is known to every server and belongs to `told`. It can then be
- * freed when nobody has subscribed to it any more. A server that connects is told everything, so
- * all channels become changes behind its cursor.
+ * A channel before all cursors is known to every peer and belongs to `told`, where it can be freed
+ * once it has no subscribers. A peer that connects must be sent everything, so all channels become
+ * changes after its cursor.
  */
 #ifndef STATE_REDIS_SUBSCRIPTIONS_H
 #define STATE_REDIS_SUBSCRIPTIONS_H
@@ -64,7 +63,7 @@ struct subscription {
     uint64_t after_index;
 };
 
-/* Another server, as far as it has told what its clients have subscribed to. */
+/* The subscriptions that another server has reported. */
 struct remote_server {
     struct list channels; /* struct remote_channel */
 };
@@ -154,12 +153,12 @@ bool subscriptions_forget_remote(struct subscriptions *subscriptions, struct rem
 /* Puts a cursor in front of all channels. The cursor must not be in the list. */
 void subscriptions_begin_changes(struct subscriptions *subscriptions, struct change *cursor);
 
-/* Moves the cursor behind the next channel, and returns that. Returns NULL at the end. The next
- * call of subscriptions_settle may free the channel. */
+/* Advances the cursor past the next channel, and returns that channel. Returns NULL at the end. The
+ * next call of subscriptions_settle may free the channel. */
 const struct channel *subscriptions_next_change(struct subscriptions *subscriptions,
                                                 struct change *cursor);
 
-/* Takes the cursor of a server that is not told any more out of the list. */
+/* Removes the cursor of a server that no longer receives changes. */
 void subscriptions_end_changes(struct change *cursor);
 
 /* Looks at up to `count` changes that every server knows, and frees channels that nobody needs.

@@ -1,5 +1,5 @@
 /*
- * The store's replies as a client of Redis expects them, and the errors.
+ * Renders the store's replies and errors as Redis clients expect them.
  */
 #include "state/redis/translate.h"
 

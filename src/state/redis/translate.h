@@ -1,6 +1,6 @@
 /*
- * Turns requests of Redis's clients into commands of the store (state/commands/translation.h), and
- * the store's replies into theirs (state/commands/rendering.h).
+ * Translates Redis requests into commands of the store (state/commands/translation.h), and the
+ * store's replies into Redis replies (state/commands/rendering.h).
  */
 #ifndef STATE_REDIS_TRANSLATE_H
 #define STATE_REDIS_TRANSLATE_H
@@ -10,13 +10,13 @@
 #include "state/redis/command_table.h"
 
 /* As command_translate. The request has passed redis_check. Appends the commands and the notes, and
- * sets *ret_form. Returns false if the request is wrong; then it has only appended an error,
- * and set the form's flags to FORM_EXCEEDS_LIMIT or 0. */
+ * sets *ret_form. Returns false if the request is invalid; then it has only appended an error, and
+ * set the form's flags to FORM_EXCEEDS_LIMIT or 0. */
 bool redis_translate(const struct command_row *row, const struct resp_request *request,
                      const struct translation_context *context, const struct resp_writer *writer,
                      struct buf *commands, struct buf *notes, struct reply_form *ret_form);
 
-/* Where a reply lacks the string of a loan. */
+/* The position in a reply at which a loan's string is to be inserted. */
 struct reply_gap {
     size_t at; /* offset in the writer's buffer */
     struct loan loan;

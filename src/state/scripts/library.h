@@ -9,7 +9,7 @@
 
 /*
  * Runs the text of a library to learn its functions. Appends its name, sized, and its record.
- * Returns false if the text is wrong; then it has appended redis-server's error to the writer.
+ * Returns false and appends redis-server's error to the writer if the text is invalid.
  */
 bool library_load(struct lua_interpreter *interpreter, struct slice text, struct buf *record,
                   const struct resp_writer *writer);

@@ -1,6 +1,6 @@
 /*
- * The environment of scripts: Lua's libraries without those functions that would leave it, and
- * those of Redis. Scripts can read all of these tables and change none.
+ * The script sandbox: Lua's libraries, minus the functions that could escape it, and Redis's
+ * libraries. All of these tables are read-only for scripts.
  */
 #include "state/scripts/lua_internal.h"
 #include "state/scripts/script_header.h"

@@ -23,14 +23,14 @@ struct run {
     struct script_state *state;
     const struct resp_writer *writer;
     size_t answer_end;  /* the size that the writer's buffer may reach */
-    bool exceeds_size;  /* The answer, or the memory of a library, is too large. */
+    bool exceeds_size;  /* The reply, or the memory of a library, is too large. */
     struct prng random; /* for math.random */
     unsigned version;   /* of RESP, for the replies that the script gets: redis.setresp() */
     struct lua_memory memory;
-    size_t limit;     /* on its memory, when it last asked */
-    bool takes_reply; /* A reply is becoming Lua values, of which none is garbage. */
+    size_t limit;     /* the memory limit, as last queried */
+    bool takes_reply; /* A reply is being converted to Lua values, so none is garbage. */
     uint64_t steps;
-    uint64_t looked_steps; /* steps at the last look at the clock */
+    uint64_t looked_steps; /* `steps` when the clock was last checked */
     uint64_t steps_max;    /* of a run without a state; 0: no limit */
     struct buf *functions; /* what the library that is being loaded has registered; NULL: none is */
     size_t interval;       /* instructions between two calls of the hook */
@@ -65,7 +65,7 @@ bool run_continues(lua_State *lua, uint64_t steps);
 /* Returns how many bytes a run may hold now: see struct lua_limit. */
 size_t run_limit(const struct lua_interpreter *interpreter, size_t held, size_t wanted);
 
-/* Returns how many bytes an answer may have under this limit: `most`, or fewer. */
+/* Returns the largest reply size that this memory limit allows, at most `most`. */
 size_t run_answer_room(size_t limit, size_t most);
 
 /* Call these around a request of the script. They limit its reply and its writes to the memory that
@@ -83,13 +83,13 @@ void run_open_collector(lua_State *lua);
 /* Frees all garbage now. */
 void run_collect(lua_State *lua);
 
-/* Whether the run has more than `size` bytes that are no garbage. May collect. */
+/* Whether the run holds more than `size` bytes of live data. May collect garbage. */
 bool run_holds_more(lua_State *lua, size_t size);
 
-/* Ends the run if the present function of C cannot allocate so many bytes. */
+/* Ends the run if the current C function cannot allocate `size` bytes. */
 void run_need(lua_State *lua, uint64_t size);
 
-/* Limits the answer to the memory that the script has left. */
+/* Limits the script's reply to the memory that the script has left. */
 void run_begin_answer(struct run *run);
 
 /* Pushes interpreter->reply, and frees that buffer if it is large. */
@@ -107,7 +107,7 @@ void scratch_push(lua_State *lua);
 /* Opens the libraries that every script gets. To be called once in a new state, by lua_cpcall. */
 int open_environment(lua_State *lua);
 
-/* Opens those other libraries that a script with this text can reach. Each run copies them. */
+/* Opens the optional libraries that a script with this text can reach. Each run copies them. */
 void open_optional_libraries(lua_State *lua, struct slice text);
 
 /* Compiles a script, or code that a script has made. Returns 0 and pushes a function, or returns
@@ -117,7 +117,7 @@ int script_compile(lua_State *lua, struct slice text);
 /* As luaL_loadbuffer, but counts steps. */
 int compile_text(lua_State *lua, struct slice text, const char *name);
 
-/* Replaces the table on top of the stack by an empty one, through which scripts read it. */
+/* Replaces the table on top of the stack with a read-only proxy. */
 void protect_table(lua_State *lua);
 
 /* Makes it an error to read a field that the table on top of the stack does not have. */
@@ -131,7 +131,7 @@ void open_redis(lua_State *lua);
 /* Pushes the table `redis` that a library has while it is loaded. */
 void push_library_functions(lua_State *lua);
 
-/* Raises an error without the place in the script, as Redis does in some functions. */
+/* Raises an error without a source position, as Redis does in some functions. */
 int raise_text(lua_State *lua, const char *text);
 
 /* ---- lua_library.c ---- */
@@ -142,7 +142,7 @@ int register_function(lua_State *lua);
 /* As script_compile, for the text of a library. */
 int library_compile(lua_State *lua, struct slice text);
 
-/* Runs the compiled library on top of the stack. An error that it raises is a text. */
+/* Runs the compiled library on top of the stack. Any error that it raises is a string. */
 void library_register(lua_State *lua);
 
 /* Pushes a function that the library has registered. Returns false if there is none. */
@@ -174,16 +174,17 @@ bool put_value(lua_State *lua, unsigned depth, const struct resp_writer *writer)
  * metatables, whose functions would run here without a limit. */
 const char *text_field(lua_State *lua, const char *name);
 
-/* The field that the errors of redis.pcall() have, as in Redis. They are counted already. */
+/* The field that marks an error from redis.pcall(), as in Redis. Such errors are already
+ * counted. */
 extern const char error_is_of_call[];
 
-/* If the error in the table on top of the stack is that of a call, it is counted as the script's,
- * and not as that of the call. */
+/* If the error table on top of the stack came from a call, counts the error for the script instead
+ * of for that call. */
 void count_error_once(lua_State *lua, const char *error);
 
 /* ---- lua_limits.c, lua_json.c ---- */
 
-/* Replaces the functions of the library `string` that search. */
+/* Replaces the pattern-matching functions of the `string` library. */
 void open_patterns(lua_State *lua);
 
 /* Limits the functions of a library that could run too long, or take too much memory. */

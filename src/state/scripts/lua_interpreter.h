@@ -25,14 +25,14 @@ struct lua_limit {
     void *context;
 };
 
-enum { LUA_MEMORY_MIN = 3 * 1024 * 1024 }; /* that a run may hold whatever its limit is */
+enum { LUA_MEMORY_MIN = 3 * 1024 * 1024 }; /* bytes that a run may always hold */
 
 /* Memory that successive runs reuse. May be zero-initialised. */
 struct lua_interpreter {
-    uint64_t (*busy_us)(void); /* processor time; NULL in the simulator: only instructions count */
+    uint64_t (*busy_us)(void); /* CPU time; NULL in the simulator: only instructions count */
     uint64_t steps_max;        /* the limit without busy_us; 0: the default */
     struct lua_limit limit;
-    size_t freed;            /* The runs above LUA_MEMORY_MIN add their size when they end. */
+    size_t freed;            /* total size of ended runs that exceeded LUA_MEMORY_MIN */
     uint8_t *arena;          /* see lua_memory.h */
     struct buf image;        /* of the arena with a new state; empty: there is none */
     struct lru_cache images; /* with a compiled script or a loaded library, by its text */
@@ -44,7 +44,7 @@ struct lua_interpreter {
     struct buf functions;  /* what a library registers when it is loaded for a call */
     uint64_t load_count;   /* calls of lua_interpreter_load */
     bool has_met_limit;    /* A script or library was refused for its size, memory or time. */
-    bool stops_loading;    /* A pauser may set it. Then loading fails with a timeout. */
+    bool stops_loading;    /* If set during a pause, loading fails with a timeout. */
 };
 
 /* Sets the limit, and reserves the address space that the first run would otherwise have to find.
@@ -57,7 +57,7 @@ void lua_interpreter_done(struct lua_interpreter *interpreter);
 
 struct lua_script {
     struct slice text;
-    struct slice function; /* the text is a library: calls this function of it; empty: a script */
+    struct slice function; /* the function to call if `text` is a library; empty for a script */
     const struct slice *keys;
     size_t key_count;
     const struct slice *arguments;
@@ -72,8 +72,8 @@ bool lua_interpreter_check(struct lua_interpreter *interpreter, struct slice tex
 
 /*
  * Runs the text of a library, and appends the functions that it registers, as records
- * (state/commands/functions.h). May pause (base/pause.h). Returns false if the
- * text is wrong; then it has appended an error.
+ * (state/commands/functions.h). May pause (base/pause.h). Returns false and appends an error if the
+ * text is invalid.
  */
 bool lua_interpreter_load(struct lua_interpreter *interpreter, struct slice text,
                           struct buf *functions, const struct resp_writer *writer);

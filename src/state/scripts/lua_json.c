@@ -1,7 +1,7 @@
 /*
- * The library cjson takes memory from the system, which would be lost if Lua left its functions by
- * an error, as when a script's memory is used up. So these functions first make sure that there is
- * enough.
+ * cjson allocates from the system allocator, and would leak that memory if a Lua error unwound its
+ * functions, as when a script runs out of memory. These wrappers therefore check first that enough
+ * memory is available.
  */
 #include "state/scripts/lua_internal.h"
 

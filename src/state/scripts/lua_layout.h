@@ -1,6 +1,6 @@
 /*
- * The beginnings of the structs for which Lua installs no header. Lua 5.1 has had its last
- * release, so they no longer change.
+ * The leading fields of Lua's internal structs, for which Lua installs no header. Lua 5.1 has had
+ * its last release, so they no longer change.
  */
 #ifndef STATE_SCRIPTS_LUA_LAYOUT_H
 #define STATE_SCRIPTS_LUA_LAYOUT_H

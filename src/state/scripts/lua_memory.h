@@ -21,7 +21,7 @@
 
 enum {
     ARENA_SIZE = 16 * 1024 * 1024,
-    ARENA_STEP = 1024 * 1024, /* by which its writable part grows; a multiple of any page size */
+    ARENA_STEP = 1024 * 1024, /* growth of the writable part; a multiple of any page size */
     SIZE_CLASSES = 80,
     BLOCK_ALIGNMENT = 16,
     SMALL_CLASSES = 8, /* 16, 32, ... 128 bytes. From there on, each doubling has four sizes. */
@@ -34,13 +34,13 @@ struct lua_memory {
     size_t quick_end;                /* Below this `top`, small blocks are taken without checks. */
     void *free_blocks[SIZE_CLASSES]; /* of the arena; each begins with the address of the next */
     struct list outside;             /* the blocks from malloc */
-    bool stays_inside;               /* It is to become an image, which has only the arena. */
+    bool stays_inside;               /* Allocate only from the arena, to build an image. */
     size_t used;                     /* bytes that Lua has asked for and not freed */
     size_t outside_size;             /* bytes of the blocks from malloc, with their overhead */
     size_t outside_count;
     uint8_t *chunk;    /* the unused rest of the newest chunk, */
     size_t chunk_left; /* and its size */
-    size_t due;        /* With more than this, it is time to collect. */
+    size_t due;        /* the value of `used` above which to collect */
 };
 
 /* Only the first step of a new arena is writable, because `ulimit -d` also counts unused pages. */
@@ -92,7 +92,7 @@ static inline size_t lua_memory_size(const struct lua_memory *memory)
 /* Makes the next collection due before Lua has allocated `size` more bytes. */
 void lua_memory_collect_within(struct lua_memory *memory, size_t size);
 
-/* Whether it is time to collect. Says so once. */
+/* Whether a collection is due. If so, also schedules the next one. */
 bool lua_memory_take_due(struct lua_memory *memory);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * Lua keeps each string once, in a hash table. Lua 5.1 hashes at most 32 of a string's bytes, so
- * texts that differ only elsewhere, such as JSON with an id in it, get into one chain. Then reading
- * n of them takes n² comparisons. Redis has changed the hash in its own copy of Lua.
+ * Lua interns all strings in a hash table. Lua 5.1 hashes at most 32 of a string's bytes, so texts
+ * that differ only elsewhere, such as JSON with an id in it, get into one chain. Then reading n of
+ * them takes n² comparisons. Redis has changed the hash in its own copy of Lua.
  *
  * We use Debian's Lua. The linker puts find_string in the place of the function that makes strings
  * (--wrap in meson.build), which works with the static library only.

@@ -2,12 +2,12 @@
  * The library struct of Redis's scripts: numbers and strings as the bytes of a C struct, and back.
  * A format is a sequence of these options:
  *
- *     b B h H l L T    integers of 1, 2, 8 and 8 (size_t) bytes; a small letter: with a sign
+ *     b B h H l L T    integers of 1, 2, 8 and 8 (size_t) bytes; lower case: signed
  *     iN IN            integers of N bytes, 4 without N
  *     f d              floating-point numbers of 4 and 8 bytes
  *     x                a zero byte
  *     cN               N bytes of a string. N = 0: all of it; unpacked: as many as the last value
- *     s                a string with a zero byte behind it
+ *     s                a string with a terminating zero byte
  *     < >              little-endian (as at the beginning), big-endian
  *     !N               aligns integers and floating-point numbers to N bytes, 8 without N
  */

@@ -26,9 +26,9 @@ struct pattern_search {
     struct slice text;
     const char *pattern; /* without the anchor "^" */
     bool is_anchored;
-    /* Called after some thousand comparisons of bytes, with their number. It need not return. */
+    /* Called every few thousand byte comparisons, with their count. It need not return. */
     void (*spend)(struct pattern_search *search, uint64_t comparisons);
-    uint64_t comparisons; /* since then */
+    uint64_t comparisons; /* since the last call of `spend` */
 
     /* The result: */
     const char *error; /* Lua's message if the pattern is malformed, or NULL */

@@ -31,8 +31,8 @@
  * of its text, which is at that offset in the enclosing request. Job queues pipeline dozens of
  * calls of one script that has tens of kilobytes.
  *
- * SCRIPT_KILL u8 │ u8, 1 for a function, else 0: ends what runs at the moment. The answer comes at
- * once, and nothing is logged.
+ * SCRIPT_KILL u8 │ u8, 1 for a function, else 0: kills the running script or function. The reply is
+ * immediate, and nothing is logged.
  *
  * SCRIPT_UPLOADED u8 │ reference: a large request is in this upload
  * (state/commands/large/uploads.h).
@@ -58,12 +58,12 @@ enum script_flag {
     SCRIPT_SHARES_TEXT = 1 << 3,
 };
 
-/* Who runs a script, and how. */
+/* The user and the options with which a script runs. */
 struct script_caller {
     bool read_only;
     bool calls_function; /* The text is the name of a function. */
     uint8_t database;    /* the one that the client has selected */
-    struct slice user;   /* empty: one who may do everything */
+    struct slice user;   /* empty: unrestricted */
 };
 
 static inline bool script_is_request(struct slice bytes)
@@ -77,7 +77,7 @@ static inline struct raw_request script_words(const struct slice *request)
     return (struct raw_request){.name = "a script", .at = request, .count = 1};
 }
 
-/* The single commands and scripts of a request, which may also be one of these itself. */
+/* Iterates over the commands and scripts in a request, which may itself be a single one. */
 struct script_parts {
     struct slice single;
     struct reader outer;
@@ -119,8 +119,8 @@ uint32_t script_request_level(struct slice request);
 
 /*
  * Appends the script request for an EVAL to `out`. The text has passed script_check. `arguments`
- * are those of EVAL, beginning with the number of keys. Returns false if they are wrong; then it
- * has appended an error to the writer.
+ * are those of EVAL, beginning with the number of keys. Returns false and appends an error to the
+ * writer if they are invalid.
  */
 bool script_translate(struct slice text, const struct slice *arguments, size_t count,
                       const struct script_caller *caller, const struct resp_writer *writer,
@@ -143,9 +143,10 @@ bool script_check(struct lua_interpreter *interpreter, struct slice text,
  * Executes a request, which has passed script_request_check, on the state. Appends the reply in
  * Redis's protocol, or for a transaction the reply to a batch. Appends the commands that are to be
  * logged to `entries`, each with its size (u32) in front: none if the script has changed nothing,
- * else mostly one. Several are applied as one (state/machine/series.c). If the changes are too
- * large for that, the one entry is a JOIN, and state->upload_bytes must be logged before it.
- * Returns false if the state must not be used any more. `seed` is for the script's random numbers.
+ * and otherwise usually one. Several are applied as one (state/machine/series.c). If the changes
+ * are too large for that, the one entry is a JOIN, and state->upload_bytes must be logged before
+ * it. Returns false if the state must not be used any more. `seed` is for the script's random
+ * numbers.
  */
 bool script_run(struct lua_interpreter *interpreter, struct script_state *state,
                 struct slice request, uint32_t seed, struct buf *answer, struct buf *entries);

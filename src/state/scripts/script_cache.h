@@ -36,8 +36,8 @@ void script_cache_clear(struct script_cache *cache);
 void script_cache_add(struct script_cache *cache, struct slice text,
                       const char digest[SCRIPT_DIGEST_SIZE + 1], size_t size_max);
 
-/* Finds a script by its digest, in any case of letters. The text is borrowed until the next script
- * is added. */
+/* Finds a script by its digest, ignoring case. The text is borrowed until the next script is
+ * added. */
 bool script_cache_find(struct script_cache *cache, struct slice digest, struct slice *ret_text);
 
 /* Whether script_has_password holds for the script with this digest; `if_unknown` if the script is

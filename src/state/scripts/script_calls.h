@@ -9,7 +9,7 @@
 
 enum { SCRIPT_ERROR_SIZE = 32 /* bytes of an error that tell its kind: "-WRONGTYPE Opera..." */ };
 
-/* Calls that ended alike. */
+/* Calls with the same command and outcome. */
 struct script_call {
     const struct command_row *row; /* NULL: unknown commands */
     enum command_outcome outcome;
@@ -31,7 +31,8 @@ void script_calls_next(struct script_calls *calls);
 void script_calls_add(struct script_calls *calls, const struct command_row *row, bool is_rejected,
                       struct slice reply, uint64_t duration_us);
 
-/* The script returns the error of a call. It counts as the script's, so not again. */
+/* Call this when the script returns a call's error, so that the error is counted only once, for the
+ * script. */
 void script_calls_return_error(struct script_calls *calls, const char *error);
 
 #endif

@@ -12,7 +12,7 @@ struct script_header {
     bool may_fill_memory; /* allow-oom */
 };
 
-/* Returns false if the header is wrong; then it has appended an error. `writer` may be NULL. */
+/* Returns false and appends an error if the header is invalid. `writer` may be NULL. */
 bool script_header_read(struct slice text, const struct resp_writer *writer,
                         struct script_header *ret_header);
 

@@ -52,12 +52,13 @@ struct script_state {
     /* Called every few milliseconds while scripts run, so that the server can send heartbeats and
      * answer reads. NULL: scripts do not pause. */
     void (*pause)(struct script_state *state);
-    /* Whether clients wait for something that was written since the last call. Then the next script
-     * of a pipeline must see what they have taken. NULL: nobody waits. */
+    /* Whether blocked clients are waiting for a key that was written since the last call. If so,
+     * they must take their elements before the pipeline's next script runs. NULL: no client
+     * waits. */
     bool (*is_waited)(struct script_state *state);
     struct script_time time;
-    bool is_full;  /* Memory is short: a script may only call what needs more of it if it has */
-    bool may_fill; /* the flag allow-oom, or has written before. */
+    bool is_full;           /* Memory is short, so ROW_DENYOOM commands need `may_fill`. */
+    bool may_fill;          /* The script has the flag allow-oom, or has already written. */
     size_t answer_size_max; /* bytes that the server of the next script's client can receive */
     bool peers_take_parts;  /* The other servers can receive a message of any size. */
     /* The state has changes that are not logged, so no other script may use it. */
@@ -70,9 +71,9 @@ struct script_state {
     bool is_limit_of_memory; /* The error for `limit_text` begins with OOM, not ERR. */
     struct slice running;    /* the request of the script that runs (script.h); empty: none */
     uint64_t begun_us;       /* when it began */
-    uint64_t (*clock_us)(const struct script_state *state); /* measures calls; NULL: nobody does */
-    /* Hears of each request that the script may make, with the database that it uses then; NULL:
-     * nobody wants to know. */
+    uint64_t (*clock_us)(const struct script_state *state); /* times calls; may be NULL */
+    /* Called after each permitted request of the script, with `database` as it is then. May be
+     * NULL. */
     void (*on_call)(struct script_state *state, const struct resp_request *request);
     struct map_counts reads;   /* what reads outside of scripts have found, for INFO */
     struct script_calls calls; /* of scripts whose changes are not logged yet */
@@ -86,7 +87,7 @@ struct script_state {
     struct buf messages;
     struct buf commands; /* the translation of a script's request; empty between requests */
     struct buf notes;
-    size_t reply_room; /* bytes of the reply to the next command, for which there is memory */
+    size_t reply_room; /* memory available for the reply to the next command */
     size_t write_room; /* the same for what that command writes */
 };
 
@@ -113,12 +114,12 @@ void script_state_exceed(struct script_state *state, struct slice text);
 void script_state_put_stop(const struct script_state *state, size_t memory_max,
                            const struct resp_writer *writer);
 
-/* Whether a script, and a transaction with one, can use the command: not if it returns revisions,
- * since a large script's are known only when it is logged. */
+/* Whether the command is allowed in a script, or in a transaction that contains one. Commands that
+ * return revisions are not, because a large script's revisions are known only when it is logged. */
 bool script_state_allows(const struct command_row *row);
 
-/* Sets the user of the next script; an empty name stands for one who may do everything. Returns
- * false if there is no such user. */
+/* Sets the user of the next script; an empty name means unrestricted. Returns false if there is no
+ * such user. */
 bool script_state_set_user(struct script_state *state, struct slice name);
 
 /* Whether the user of the running script may make the request. */
