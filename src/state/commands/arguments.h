@@ -1,6 +1,6 @@
 /*
- * What the functions of calls (call.h) share: reading arguments, and checking the reply's size. A
- * function that returns false has put an error into the reply, with the text of Redis.
+ * Helpers for the functions that execute calls (call.h): parsing arguments, and checking the
+ * reply's size. A function that returns false has put an error into the reply, with Redis's text.
  */
 #ifndef STATE_COMMANDS_ARGUMENTS_H
 #define STATE_COMMANDS_ARGUMENTS_H
@@ -11,22 +11,22 @@
 #include "state/commands/reply_value.h"
 #include "state/tree/elements.h"
 
-/* Puts the error and returns false. These functions stand in a header so that the static analyzer
- * sees what they return. */
+/* Puts the error and returns false. These functions are inline so that the static analyzer sees
+ * what they return. */
 static inline bool fail(struct store *store, const char *text)
 {
     reply_put_error(&store->page, text);
     return false;
 }
 
-/* Fails because an older feature level cannot do `action` with a large value. That stops a script.
- */
+/* Fails because an older feature level cannot do `action` with a large value. This error aborts a
+ * script. */
 bool fail_size(struct store *store, const char *action);
 
-/* Puts an error with values in its text. */
+/* Puts a formatted error. */
 void put_error(struct store *store, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Does so and returns false. */
+/* Calls put_error and returns false. */
 #define fail_with(...) (put_error(__VA_ARGS__), false)
 
 static inline bool fail_syntax(struct store *store)
@@ -34,7 +34,7 @@ static inline bool fail_syntax(struct store *store)
     return fail(store, "ERR syntax error");
 }
 
-/* Returns `fits`. If it is false, puts the error that the key has another type. */
+/* Returns `fits`. If it is false, puts a WRONGTYPE error. */
 bool fits_type(struct store *store, bool fits);
 
 /* As collection_read and collection_open. If the key has another type, the reply gets the error
@@ -75,25 +75,25 @@ bool collection_fits(struct store *store, const struct collection *collection, s
 /* Notes the work of looking at all fields of a hash, if some have expired and must be skipped. */
 void note_expired_fields(struct store *store, const struct collection *hash);
 
-/* Lets a field of a hash expire at another time, or never (0). */
+/* Changes the expiry of a hash field (0: never). */
 void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
                       struct slice name, uint64_t expires_ms);
 
-/* Whether the key that an option names as the destination has a valid size, or there is none. If
- * not, sets the status. */
+/* Whether the destination key of an option is absent or has a valid size. If not, sets the
+ * status. */
 bool check_stored_key(const struct store *store, struct slice key, struct reply *reply);
 
-/* Whether the option STORE or STOREDIST names a key that needs the row's second number. */
+/* Whether STORE or STOREDIST names an empty or long key, which needs the row's second number. */
 bool stores_long_key(struct reader arguments);
 
 /* Reads an integer. */
 bool parse_integer(struct store *store, struct slice argument, int64_t *ret_number);
 
-/* Reads an integer from `low` on. A smaller one is an error with this text. */
+/* Parses an integer of at least `low`. A smaller integer fails with `text`. */
 bool parse_integer_from(struct store *store, struct slice argument, int64_t low, const char *text,
                         int64_t *ret_number);
 
-/* Reads an integer from `low` on. Anything else is an error with this text. */
+/* The same, but an argument that is not an integer also fails with `text`. */
 bool parse_count(struct store *store, struct slice argument, int64_t low, const char *text,
                  int64_t *ret_number);
 
@@ -104,11 +104,11 @@ bool fail_time(struct store *store);
 bool parse_expiry(struct store *store, struct slice argument, enum time_form form,
                   bool must_be_positive, struct expiry *ret_expiry);
 
-/* What LMPOP and ZMPOP ask for. */
+/* The parsed arguments of LMPOP and ZMPOP. */
 struct pop_request {
     struct reader keys;
     int64_t key_count;
-    bool is_last; /* from the last element on, not from the first one */
+    bool is_last; /* Pop from the end instead of the beginning. */
     int64_t count;
 };
 
@@ -117,20 +117,20 @@ struct pop_request {
 bool parse_pop_request(struct store *store, struct reader *arguments, const char *first,
                        const char *last, struct pop_request *ret_request);
 
-/* Converts positions that count from the end if they are negative, as in LRANGE, into ranks from
- * `first` up to but not including `*ret_end`. Returns false if there are none. */
+/* Converts LRANGE-style positions, where negative ones count from the end, into the half-open range
+ * of ranks [*ret_first, *ret_end). Returns false if the range is empty. */
 bool resolve_range(int64_t start, int64_t stop, uint64_t count, uint64_t *ret_first,
                    uint64_t *ret_end);
 
-/* Chooses `count` different ranks below `from` by the random number, and returns them in order. The
+/* Chooses `count` distinct ranks below `from`, seeded by `random`, and returns them in order. The
  * caller frees them. `count` is at most `from`. */
 uint64_t *choose_ranks(uint64_t random, uint64_t count, uint64_t from);
 
-/* Whether a reply with so many elements is too large, even if all are empty. Check this before you
+/* Whether a reply with `count` elements is too large, even if all are empty. Check this before you
  * allocate memory for each of them. */
 bool count_is_too_large(const struct store *store, uint64_t count, struct reply *reply);
 
-/* Whether an array with so many integers fits the reply. Check this before you change a key. */
+/* Whether an array of `count` integers fits the reply. Check this before you change a key. */
 bool integers_fit(const struct store *store, size_t count, struct reply *reply);
 
 /* Puts an element, or a part of it, into the reply. */
@@ -141,8 +141,8 @@ void put_element_at(struct store *store, const struct elements *elements, uint64
                     put_element_function *put);
 
 /*
- * Puts an array or pairs of so many random elements, or of all if there are fewer. A negative
- * number allows the same element several times. Uses the call's random number.
+ * Puts an array or pairs of `number` random elements, or of all elements if there are fewer. A
+ * negative number allows repeats. Uses the call's random number.
  */
 void put_random_elements(struct store *store, const struct elements *elements, int64_t number,
                          enum reply_value_kind kind, put_element_function *put,

@@ -1,7 +1,8 @@
 /*
- * The commands that wait for an element, such as BLPOP. node/waits/waits.h tells how: the leader
- * logs the command when one of its keys has elements. So here they do what their siblings without a
- * B do, on the first key that has some. Without one they return null, also within a transaction.
+ * The blocking commands, such as BLPOP. The waiting happens elsewhere (node/waits/waits.h): the
+ * leader logs the command once one of its keys has elements. So here they act like their
+ * non-blocking versions on the first non-empty key. If there is none they return null, even in a
+ * transaction.
  */
 #include "base/amounts.h"
 #include "base/number.h"

@@ -38,7 +38,7 @@ static inline const char *command_name(const struct command *command)
  * the cluster uses, or 0 if it is not known. */
 uint16_t call_number(const struct command_row *row, struct reader arguments, uint32_t level);
 
-/* Returns the rows of calls one after the other, from 0 on, and NULL after the last one. */
+/* Returns the call row at a zero-based index, or NULL past the last one. */
 const struct command_row *call_at(size_t index);
 
 /*
@@ -57,7 +57,7 @@ int call_add_size_options(struct command *call);
 
 /*
  * Returns the lowest feature level at which all servers understand the command, which has passed
- * command_check: the highest level that its calls, options and keys need. 0: any level will do.
+ * command_check: the highest level that its calls, options and keys need. 0: any level.
  */
 uint32_t command_level(const struct command *command);
 
@@ -88,20 +88,19 @@ enum {
 enum { SWAPDB_NUMBER = 201, EVICT_NUMBER = 207 }; /* of the rows of SWAPDB and KV.EVICT */
 
 /*
- * Below LEVEL_DATABASES there is only one database, and servers do not know a CLEAR of all of them.
- * Returns the bytes of the write with a CLEAR of the first one in its place, in `scratch`; or
- * `bytes`, if there is none.
+ * Below LEVEL_DATABASES there is only one database, and servers do not understand a CLEAR of all
+ * databases. Rewrites each such CLEAR in the write to clear only the first database, and returns
+ * the result in `scratch`. Returns `bytes` if there is nothing to rewrite.
  */
 struct slice command_for_one_database(struct slice bytes, struct buf *scratch);
 
-/* The database of the command's target: RENAME and COPY can name another one than that of the key.
- */
+/* The database of the command's target: RENAME and COPY can name a different one from the key's. */
 uint8_t command_target_database(const struct command *command);
 
-/* Goes through the keys that a command names, whichever operation it is. A call with an unknown
- * number, or a wrong number of arguments, has no keys. */
+/* Iterates over the keys that any command names. A call with an unknown number, or a wrong number
+ * of arguments, has no keys. */
 struct command_keys {
-    uint8_t database;        /* that of the key which command_keys_next has returned last */
+    uint8_t database;        /* of the key that command_keys_next returned last */
     uint8_t target_database; /* that of the target */
     struct slice keys[2];    /* key and target */
     bool is_left[2];         /* The command has that key, and it has not been returned yet. */
@@ -118,8 +117,8 @@ bool command_keys_next(struct command_keys *keys, struct slice *ret_key); /* fal
  * element. `place` is that key's position among them, from 0 on. */
 void command_with_key(const struct command *call, size_t place, struct buf *out);
 
-/* Returns for how many of its keys a ROW_BLOCKING call waits. These are its first keys: BLMOVE
- * waits for its source, but not for its destination. */
+/* Returns how many keys a ROW_BLOCKING call waits on. These are its first keys: BLMOVE waits on its
+ * source, but not on its destination. */
 size_t command_waited_keys(const struct command *call);
 
 #endif

@@ -1,8 +1,8 @@
 /*
  * A page of a collection's elements: MATCH with a target, for HSCAN, SSCAN and ZSCAN.
  *
- * Elements come in the order of their keys, so a page continues behind the last one. A small
- * collection is always one page: its members may be in another order.
+ * Elements come in the order of their keys, so a page continues after the last key of the previous
+ * page. A small collection is always one page, because its members may be in another order.
  */
 #include "base/glob.h"
 #include "state/commands/large/large_elements.h"

@@ -55,7 +55,7 @@ enum operation {
     OPERATION_MATCH = 24, /* keys that match a pattern */
     OPERATION_LCS = 25,   /* the longest common subsequence of two values */
     OPERATION_READ_BATCH = 26,
-    OPERATION_CALL = 27,      /* a write that has the number of its row instead of an operation */
+    OPERATION_CALL = 27,      /* a write that is identified by its row's number */
     OPERATION_READ_CALL = 28, /* the same for a read */
     OPERATION_PART = 29,      /* adds bytes to an upload: state/commands/large/uploads.h */
     OPERATION_DROP_PARTS = 30,
@@ -64,7 +64,7 @@ enum operation {
 
 enum { OPERATIONS = OPERATION_JOIN + 1 };
 
-/* The flags say which parts follow. The parts have the same order. */
+/* The flags say which parts follow. The parts are encoded in the order of the flags. */
 enum command_flag {
     COMMAND_SESSION = 1 << 0,
     COMMAND_EXPECT = 1 << 1,
@@ -110,20 +110,20 @@ enum command_option {
                                from there on are not executed and have no reply. */
     /* BATCH, only in log entries: a series (series.c) */
     OPTION_CONTINUED = 1 << 10, /* The next entry continues the batch. Nothing is executed yet. */
-    OPTION_CONTINUES = 1 << 11, /* The batch continues that of the previous entry. */
+    OPTION_CONTINUES = 1 << 11, /* The batch continues the previous entry's batch. */
     OPTIONS_OF_SERIES = OPTION_CONTINUED | OPTION_CONTINUES,
     /* APPEND, SET_RANGE: The value may grow beyond VALUE_SIZE_MAX. With RETURN, and for the reads
      * of a BATCH: The reply may have a loan in place of a large string. Needs LEVEL_LARGE_STRINGS.
      * CALL, READ_CALL: arguments and reply may have large elements. Needs LEVEL_LARGE_ELEMENTS. */
     OPTION_LARGE = 1 << 12,
-    /* PUT, APPEND, SET_RANGE, CALL: the value refers to an upload, whose bytes stand for it. A CALL
-     * with OPTION_LARGE may have several references, each equal to the argument that it stands for.
-     * BATCH: nothing is executed unless the uploads of all its commands are complete. */
+    /* PUT, APPEND, SET_RANGE, CALL: the value refers to an upload, which holds the actual bytes. A
+     * CALL with OPTION_LARGE may have several references, each equal to the argument that it stands
+     * for. BATCH: nothing is executed unless the uploads of all its commands are complete. */
     OPTION_UPLOADED = 1 << 13,
-    /* PART, JOIN: The upload has commands that may run with full memory, such as deletes. */
+    /* PART, JOIN: The upload has commands that may run when memory is full, such as deletes. */
     OPTION_MAY_FREE = 1 << 14,
-    /* JOIN: The commands are the effects of a script. Each gets the room for its reply that it had
-     * on the fork, so that it does the same again. Needs LEVEL_BUDGETS. */
+    /* JOIN: The commands are the effects of a script. Each gets the same reply size limit as on the
+     * fork, so that it has the same effect. Needs LEVEL_BUDGETS. */
     OPTION_EFFECTS = 1 << 15,
     /* CALL, READ_CALL: Members, field names and stream entries may have MEMBER_SIZE_MAX bytes, and
      * with UPLOADED a reference may stand for a member or name. Needs LEVEL_LARGE_MEMBERS. */
@@ -136,8 +136,8 @@ enum command_option {
 enum expiry_kind {
     EXPIRY_NEVER = 0,
     EXPIRY_AFTER = 1, /* `ms` after the command is applied */
-    EXPIRY_AT = 2,    /* `ms` after the beginning of 1970 */
-    EXPIRY_KEEP = 3,  /* PUT: keep the present expiry */
+    EXPIRY_AT = 2,    /* `ms` is a Unix time */
+    EXPIRY_KEEP = 3,  /* PUT: keep the current expiry */
     EXPIRY_KINDS,
 };
 
@@ -163,7 +163,7 @@ enum reply_mode {
 /* The limits that the leader has chosen for an entry: executor.h. */
 struct entry_budget {
     uint64_t weight_max; /* the largest map_weight; 0: the entry has no budget */
-    uint64_t evictable;  /* by how much the leader of a cache could raise it */
+    uint64_t evictable;  /* how far the leader could raise it by evicting keys */
     uint64_t work_max;   /* in work units; 0: the entry follows the rules of a released level */
     uint64_t scratch; /* weight that a transaction or script may use in addition, until it ends */
     enum reply_mode replies;
@@ -192,8 +192,8 @@ static inline void budget_set_mode(struct entry_budget *budget, uint8_t mode)
  * DELETE         key; [expect]
  * LIST, SCAN     key: first key, included (empty: from the start); end: excluded (empty: no end);
  *                prefix: only keys with this prefix; limit: keys in the page, 0 or more than
- *                LIST_LIMIT_MAX: LIST_LIMIT_MAX. To go on, key = the last key followed by a zero
- *                byte. A page ends early when it would pass FRAME_SIZE_MAX / 2 bytes.
+ *                LIST_LIMIT_MAX: LIST_LIMIT_MAX. To continue, key = the last key followed by a
+ *                zero byte. A page ends early when it would pass FRAME_SIZE_MAX / 2 bytes.
  * DELETE_RANGE   key, end, prefix as above; at least one of them; [no limit]. Deletes the first
  *                DELETE_LIMIT_MAX keys of the range. To continue, send it again as a new write
  * OPEN_SESSION   nothing
@@ -234,7 +234,8 @@ static inline void budget_set_mode(struct entry_budget *budget, uint8_t mode)
  * Patterns consist of * ? [a-z] [^a-z], and \ before a character that stands for itself.
  *
  * PUT, DELETE, DELETE_RANGE, ADD, APPEND, EXPIRE, BATCH, CALL, PART and DROP_PARTS may have a
- * session, then without RETURN. With a session, a batch has a different reply.
+ * session. A command with a session cannot have RETURN, except for a BATCH from LEVEL_BATCH_REPLIES
+ * on. With a session, a batch has a different reply.
  */
 struct command {
     enum operation operation;
@@ -267,13 +268,13 @@ struct command {
     struct entry_budget budget;
 };
 
-/* Whether the operation has the number of a row: state/commands/call.h. */
+/* Whether the operation is a call: state/commands/call.h. */
 static inline bool command_is_call(unsigned operation)
 {
     return operation == OPERATION_CALL || operation == OPERATION_READ_CALL;
 }
 
-/* The hot path asks the next questions, so they compare instead of reading the command's row. */
+/* The next predicates are on the hot path, so they compare numbers instead of reading the row. */
 
 /* Whether the operation contains other commands. */
 static inline bool operation_is_batch(unsigned operation)
@@ -299,7 +300,7 @@ static inline bool operation_returns_stat(unsigned operation)
     return operation == OPERATION_STAT;
 }
 
-/* ---- making commands; command_row.h makes calls, and large/uploads.h parts ---- */
+/* ---- constructors; command_row.h has the one for calls, large/uploads.h for parts ---- */
 
 /* Returns the read of a key's value, or only of its revisions, expiry and size. */
 static inline struct command command_read_key(uint8_t database, struct slice key, bool with_value)
@@ -343,42 +344,43 @@ struct slice command_encoded_purge(void);
 bool command_has_key(const struct command *command);
 bool command_has_target(const struct command *command);
 
-/* Whether the operation is a write. Returns false for a number that is no operation. */
+/* Whether the operation is a write. Returns false for an unknown operation. */
 bool operation_is_write(enum operation operation);
 
-/* "get", "put", "delete", "list", "scan", "delete-range", ...; "unknown" for a number that is no
- * operation. */
+/* "get", "put", "delete", "list", "scan", "delete-range", ...; "unknown" for an invalid number. */
 const char *operation_name(enum operation operation);
 
 /* Appends the encoded command, which must have passed command_check. */
 void command_encode(const struct command *command, struct buf *out);
 
-/* Whether an encoded write takes a budget. The others cannot grow or work out of proportion to
- * their size. */
+/* Whether an encoded write takes a budget. For all other writes, growth and work are proportional
+ * to the size of the command. */
 bool command_takes_budget(struct slice bytes);
 
-/* Appends an encoded write that takes a budget, with this budget. Only its header changes, and the
- * budget is its new end. So `bytes` may be the header alone, if the caller inserts the rest. */
+/* Appends an encoded write that takes a budget, with this budget. Only the header changes, and the
+ * budget is added at the end. So `bytes` may be the header alone, if the caller inserts the
+ * rest. */
 enum { COMMAND_HEADER_SIZE = 4 };
 void command_encode_with_budget(struct slice bytes, const struct entry_budget *budget,
                                 struct buf *out);
 
-/* Encodes a call without a copy of its arguments: the caller appends them between these two. */
+/* Encode a call without an extra copy of its arguments: the caller appends them to `out` between
+ * these two functions. */
 size_t command_begin_arguments(const struct command *call, struct buf *out);
 void command_end_arguments(struct buf *out, size_t mark);
 
 /* Appends a command to the encoded commands of a batch. */
 void command_encode_into_batch(const struct command *command, struct buf *commands);
 
-/* Makes one command of encoded commands, which are not copied: writes what stands before them in a
- * BATCH or READ_BATCH to the BATCH_HEADER_MAX bytes in front of them. */
+/* Wraps encoded commands in a BATCH or READ_BATCH without copying them. The batch's header is
+ * written into the BATCH_HEADER_MAX bytes before `commands`. */
 enum { BATCH_HEADER_MAX = 12 };
 struct slice command_encode_around(bool writes, uint32_t options, uint8_t *commands, size_t size);
 
 /* Returns the next command of a batch that has passed command_check; false at the end. */
 bool command_next(struct reader *commands, struct command *ret_command);
 
-/* Returns the first command of such a batch, or the command itself if it is no batch. */
+/* Returns the first command of such a batch, or the command itself if it is not a batch. */
 struct command command_first(const struct command *command);
 
 /*
@@ -388,11 +390,13 @@ struct command command_first(const struct command *command);
  */
 int command_decode(struct slice bytes, struct command *ret_command);
 
-/* Returns the key of an encoded command without decoding all of it. Empty: it has none. Takes the
- * first two arguments of a call for a key and an element of its collection, as they mostly are. */
+/* Returns the key of an encoded command without decoding all of it. Empty: it has none. For a call,
+ * assumes that the first argument is the key and the second an element of its collection, which is
+ * usually true. */
 struct slice command_key(struct slice bytes, struct slice *ret_element);
 
-/* Returns the number of an encoded call without decoding all of it. 0: the command is no call. */
+/* Returns the number of an encoded call without decoding all of it. 0: the command is not a
+ * call. */
 int64_t command_call_number(struct slice bytes);
 
 /*
@@ -453,7 +457,7 @@ bool command_needs_parts(struct slice bytes, size_t count);
  * GET_RANGE: data = the bytes, none if the key does not exist. COUNT: count.
  * RANDOM: data = a key, or NOT_FOUND.
  * MATCH: data = the last key that was looked at (u32 size + bytes), then `count` keys. `more` if
- * there are keys behind it. With a target, each element of a hash is two strings, field and value,
+ * there are keys after it. With a target, each element of a hash is two strings, field and value,
  * and that of a sorted set its member and its score, a double of 8 bytes. The last key is left
  * empty if it exceeds VALUE_SIZE_MAX and is also that of the page's last element.
  * LCS: count = the length, data = the bytes, or struct lcs_match for each range.
@@ -493,8 +497,8 @@ struct key_stat {
 
 enum { KEY_STAT_SIZE = 40 };
 
-/* What a STAT counts: the size of a string, or the memory of another value and in the highest byte
- * its type (enum value_type). */
+/* The `count` of a STAT reply: the size of a string, or the memory of any other value. The highest
+ * byte holds the value's type (enum value_type). */
 enum { STAT_TYPE_SHIFT = 56 };
 
 static inline uint64_t stat_count(unsigned type, uint64_t size)
@@ -515,8 +519,8 @@ static inline uint64_t stat_size(uint64_t count)
 void key_stat_encode(const struct key_stat *stat, struct buf *out);
 int key_stat_decode(struct slice bytes, struct key_stat *ret_stat); /* 0 or KV_ERR_MALFORMED */
 
-/* Copies an encoded key_stat to `out`, with `now_ms` if that is later than its own. Returns the
- * copy. */
+/* Copies an encoded key_stat to `out`, and advances its time to `now_ms` if that is later. Returns
+ * the copy. */
 struct slice key_stat_later(struct slice bytes, uint64_t now_ms, uint8_t out[KEY_STAT_SIZE]);
 
 /* Equal ranges in both values, as offsets; `last` is included. The last range comes first. */

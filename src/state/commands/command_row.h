@@ -1,7 +1,7 @@
 /*
- * One row says everything that is known of a command: what clients can ask about it, how it is
- * logged, and the function that executes it. The row and its function stand next to each other, in
- * the file of the value type that the command works on.
+ * A row describes a command completely: its metadata for clients, how it is logged, and the
+ * function that executes it. The row and its function are in the same file, that of the value type
+ * which the command works on.
  *
  * The log and the native protocol name a command either by the number of its row (call.h) or by an
  * operation, whose rows are in operations.c. command_row returns the row in both cases, so other
@@ -44,12 +44,13 @@ enum command_row_flag {
     /* the command may become more calls than one log entry has room for. Below LEVEL_UPLOADS the
      * leader then executes it as a script (front/redis/cmd_scripting.c) */
     ROW_MAY_BE_LARGE = 1 << 17,
-    /* the reply depends on the requests before it, so these get their replies first. An internal
-     * call is the first entry that a turn applies. */
+    /* the reply depends on earlier requests, so those get their replies first. An internal call
+     * with this flag is the first entry that a turn applies. */
     ROW_BEGINS_BATCH = 1 << 18,
-    /* an argument has texts of libraries, which the log has with their functions */
+    /* an argument has library source code, which is logged with the list of its functions */
     ROW_HAS_LIBRARY = 1 << 19,
-    /* an argument is the cursor of a SCAN, which this server turns into a place among its keys */
+    /* an argument is the cursor of a SCAN, which this server resolves to a position among its
+     * keys */
     ROW_HAS_CURSOR = 1 << 21,
     ROW_MAY_RETURN = 1 << 20, /* With the option GET, the command also reads its key. */
     /* the command changes settings of the server, which the connection's next request must see */
@@ -67,12 +68,12 @@ enum command_row_flag {
     ROW_CHANGES_USERS = 1 << 30,
 };
 
-/* What the server and its tools know of a command. Clients do not see these. */
+/* Properties of a command for the server and its tools. Clients do not see them. */
 enum command_trait {
     IS_RANGE = 1 << 0,
-    MAY_WAKE = 1 << 1,        /* It may store something for which clients wait. Strings never do. */
+    MAY_WAKE = 1 << 1,        /* It may wake blocked clients. Writes to strings never do. */
     IS_OF_SESSION = 1 << 2,   /* It is about a session, and not about keys. */
-    HAS_POSITION = 1 << 3,    /* Its key only says where among the keys it begins. */
+    HAS_POSITION = 1 << 3,    /* Its key is only the position at which it starts. */
     IS_TRIVIAL = 1 << 4,      /* It spends no work, and grows the state by no more than its size. */
     IS_HEAVY = 1 << 5,        /* Its work or growth may be out of all proportion to its size. */
     READS_VALUES = 1 << 6,    /* It is a read that returns the bytes of strings. */
@@ -109,10 +110,10 @@ struct fixed_keys {
     int step;
 };
 
-/* Which arguments are elements, from the first place on at which one may stand. */
+/* Which arguments are elements, starting at the place `elements.first`. */
 enum element_layout {
     ELEMENTS_ALL,
-    ELEMENTS_IN_PAIRS,     /* the values of the fields with which the command ends */
+    ELEMENTS_IN_PAIRS,     /* the values in the trailing field-value pairs */
     ELEMENTS_AFTER_FIELDS, /* the values in "FIELDS count {field value}..." */
 };
 
@@ -123,7 +124,7 @@ struct command_row {
     struct fixed_keys keys; /* only if they do not follow from the syntax: command_row_fixed_keys */
     uint8_t key_count_at; /* place of the argument that says how many keys follow it; 0: none does.
                              The command then has ROW_MOVABLE_KEYS. */
-    bool counts_pairs;    /* Each of these keys has a value behind it. */
+    bool counts_pairs;    /* Each of these keys is followed by a value. */
     uint8_t value_at;     /* place of a string's value, which may be large; 0: there is none. If the
                              keys have the step 2, each has such a value. */
     struct {
@@ -133,8 +134,8 @@ struct command_row {
     } elements;            /* large/large_elements.h */
     uint8_t waits_for; /* ROW_BLOCKING: the type (enum value_type) of the keys that it waits for */
     struct {
-        const char *word; /* keys are the first half of the arguments behind this word; or NULL */
-        uint8_t from;     /* the first place where it may stand */
+        const char *word; /* keys are the first half of the arguments after this word; or NULL */
+        uint8_t from;     /* the first place where the word may appear */
     } keys_behind;        /* The command then has ROW_MOVABLE_KEYS. */
     /*
      * What the command does with its first key, and with all others, in the words of COMMAND INFO.
@@ -143,7 +144,7 @@ struct command_row {
      *     RO reads │ RW changes │ OW replaces │ RM removes
      *     access: returns or copies some of the value │ update │ insert │ delete
      *
-     * The rules of users follow from the words about the value. NULL: "RO access" if the command
+     * ACL key permissions follow from the words about the value. NULL: "RO access" if the command
      * only reads, else "RW access update".
      */
     const char *key_uses[2];
@@ -153,20 +154,20 @@ struct command_row {
     const char *summary;
     const char *syntax; /* "key [NX | XX]"; NULL: no arguments */
     const char *event;  /* of its writes, for keyspace notifications; NULL: the command's name */
-    /* The ACL categories follow from the flags and the group (access_categories). Some commands
-     * have others in place of the group's: "keyspace dangerous". */
+    /* The ACL categories follow from the flags and the group (access_categories). If set, this
+     * replaces the group's category: "keyspace dangerous". */
     const char *categories;
 
     /*
      * The next four fields are for calls (call.h). Log entries name the command by `number`, so a
-     * number never gets another meaning. Its hundreds say which file has the row: see call.c.
+     * number is never reused. Its hundreds identify the file with the row: see call.c.
      */
     uint16_t number;
     uint8_t level; /* the feature level at which servers understand the command */
     execute_function *execute;
     /*
-     * Old log entries must have their old effect, even if that was an error or a bug. So a call
-     * that gets new options or another result also gets a second number, for which `execute` finds
+     * Old log entries must keep their effect, even if that was an error or a bug. So a call that
+     * gains options or changes its result gets a second number, which `execute` detects by
      * store->is_newer. call_number chooses between the two.
      */
     struct {
@@ -195,14 +196,14 @@ struct command_row {
 
     uint16_t traits; /* enum command_trait */
     /*
-     * How replicas get the write, if not by a comparison of states. Set it for a call only if Redis
-     * 7.0 has all of its options, it uses no time and no random number, and it reads no keys but
-     * those that its row names.
+     * How to send the write to replicas without comparing states. Set this for a call only if Redis
+     * 7.0 has all of its options, it uses no time and no random number, and it reads only the keys
+     * that its row names.
      */
     struct {
         verbatim_function *emit;
         bool (*accepts)(struct reader arguments); /* NULL: any arguments */
-        uint16_t number_max; /* A call with a newer number is compared until this admits it. */
+        uint16_t number_max; /* Calls with a higher number fall back to comparing states. */
         bool emits_result;   /* `emit` sends the key's new state, whatever the replica has. */
     } verbatim;
 
@@ -218,13 +219,14 @@ struct command_row {
 
 extern const struct command_row operation_rows[OPERATIONS];
 
-/* Returns NULL for a number that is no operation. */
+/* Returns NULL for an unknown operation. */
 static inline const struct command_row *operation_row(unsigned operation)
 {
     return operation < OPERATIONS ? &operation_rows[operation] : NULL;
 }
 
-/* Whether the operation has one of these traits. It is the first byte of an encoded command. */
+/* Whether the operation has one of these traits. `operation` is the first byte of an encoded
+ * command. */
 static inline bool operation_has(unsigned operation, unsigned traits)
 {
     const struct command_row *row = operation_row(operation);
@@ -283,12 +285,12 @@ extern const struct command_rows function_rows;
 extern const struct command_rows backup_rows;
 extern const struct command_rows follow_rows;
 
-/* Returns the rows of these files, one after the other from 0 on, and NULL after the last one. */
+/* Returns the table at a zero-based index among those above, or NULL past the last one. */
 const struct command_rows *command_rows_at(size_t index);
 
 size_t command_rows_count(void);
 
-/* Returns the row of a command about keys, whose name may have upper and lower case; or NULL. */
+/* Looks up a data command by name, ignoring case. Returns NULL if there is none. */
 const struct command_row *command_row_named(struct slice name);
 
 /* The same for a subcommand, such as XGROUP CREATE, whose row is named xgroup|create. */
@@ -298,7 +300,7 @@ const struct command_row *command_row_of(struct slice name, struct slice subcomm
  * argument "key" with which the syntax begins, or all arguments if the syntax is "key...". */
 struct fixed_keys command_row_fixed_keys(const struct command_row *row);
 
-/* Whether `count` arguments, the name included, are as many as the command takes. */
+/* Whether `count` arguments, including the name, match the command's arity. */
 bool command_row_fits_arity(const struct command_row *row, size_t count);
 
 /* Places of keys among the arguments: `count` keys, the first at place `first`, then every `step`
@@ -309,7 +311,8 @@ struct key_range {
     size_t count;
 };
 
-/* The keys of a command: those at fixed places, and behind them those that it counts. */
+/* The keys of a command: first those at fixed places, then those whose number the arguments
+ * give. */
 struct key_places {
     struct key_range ranges[2];
 };
@@ -327,7 +330,7 @@ static inline size_t key_places_at(const struct key_places *places, size_t index
     return range->first + (is_fixed ? index : index - places->ranges[0].count) * range->step;
 }
 
-/* Whether the argument at this place is the word behind which the command has its keys. */
+/* Whether the argument at this place is the keyword that precedes the command's keys. */
 static inline bool command_row_is_word(const struct command_row *row, size_t place,
                                        struct slice argument)
 {
@@ -335,13 +338,14 @@ static inline bool command_row_is_word(const struct command_row *row, size_t pla
            slice_is_word(argument, row->keys_behind.word);
 }
 
-/* Returns where the keys are among `count` arguments, which are as many as the command takes.
+/* Returns where the keys are among `count` arguments, which must match the command's arity.
  * `key_count` is the argument at row->key_count_at, and `word_at` the first place for which
  * command_row_is_word is true, or 0. */
 struct key_places command_row_keys(const struct command_row *row, size_t count,
                                    struct slice key_count, size_t word_at);
 
-/* Whether a command uses its keys. As in Redis, one that only asks for their facts does not. */
+/* Whether a command counts as an access to its keys, for eviction. As in Redis, a command that only
+ * reads their metadata does not. */
 bool command_row_uses_keys(const struct command_row *row);
 
 #endif

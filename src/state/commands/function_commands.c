@@ -1,6 +1,6 @@
 /*
- * FUNCTION: the commands that change and show libraries (functions.h). Those that may fail half way
- * begin with a savepoint, and roll back to it after an error.
+ * FUNCTION: the commands that change and show libraries (functions.h). Commands that can fail
+ * partway take a savepoint first, and roll back to it on error.
  */
 #include "state/commands/executor/executor.h"
 #include "state/commands/functions.h"

@@ -1,7 +1,7 @@
 /*
- * Libraries of functions, which clients run by FCALL. Two databases behind those that clients can
- * select have them, so snapshots, backups and digests need to do nothing for them, FLUSHALL keeps
- * them, and no command that counts or lists keys shows them:
+ * Function libraries, whose functions clients run with FCALL. They are stored in two internal
+ * databases, so snapshots, backups and digests include them automatically, FLUSHALL keeps them, and
+ * commands that count or list keys do not see them:
  *
  *     LIBRARIES_DATABASE    name of the library ─► a library record
  *     FUNCTIONS_DATABASE    name of the function in lower case ─► flags u8 │ name (sized) │ library
@@ -10,8 +10,8 @@
  *
  *     flags u8 │ name, sized │ description, sized
  *
- * The state machine runs no Lua. The server that a client asks runs the text to learn its functions
- * (state/scripts/library.h), and the log has the record.
+ * The state machine runs no Lua. The client's server runs the library's code to discover its
+ * functions (state/scripts/library.h), and the resulting record is logged.
  */
 #ifndef STATE_COMMANDS_FUNCTIONS_H
 #define STATE_COMMANDS_FUNCTIONS_H
@@ -45,7 +45,7 @@ enum function_flag {
 /* Returns the name of a flag, by the number of its bit; NULL after the last one. */
 const char *function_flag_name(size_t bit);
 
-/* Returns the flag with a name, in any case of letters; or 0. */
+/* Looks up a flag by name, ignoring case. Returns 0 if there is none. */
 uint8_t function_flag_named(struct slice name);
 
 struct library_function {
@@ -56,7 +56,7 @@ struct library_function {
 
 void library_put_function(const struct library_function *function, struct buf *record);
 
-/* Reads the next function behind the text of a library record. Returns false at the end, or if the
+/* Reads the next function after the text of a library record. Returns false at the end, or if the
  * bytes are malformed (reader->failed). */
 bool library_next_function(struct reader *functions, struct library_function *ret_function);
 
@@ -69,13 +69,13 @@ static inline uint8_t function_letter(uint8_t byte)
     return (uint8_t)(byte >= 'A' && byte <= 'Z' ? byte + ('a' - 'A') : byte);
 }
 
-/* Returns the key under which a function is stored, in `room`. The name is valid. */
+/* Returns the key under which a function is stored, in `room`. The name must be valid. */
 struct slice function_key(struct slice name, uint8_t room[FUNCTION_NAME_SIZE_MAX]);
 
 /* A function and its library, borrowed from the state. */
 struct stored_function {
     uint8_t flags;
-    struct slice name;    /* as it was registered: FCALL finds it in any case of letters */
+    struct slice name;    /* as it was registered: FCALL ignores case */
     struct slice library; /* the name */
     struct slice text;    /* of the library */
 };

@@ -1,9 +1,9 @@
 /*
- * The commands about the expiries of single fields, as Redis 8 has them. Their arguments are
+ * The commands for the expiry of hash fields, as in Redis 8. Their arguments are
  *
  *     key [time] [option]... FIELDS count field...
  *
- * where an option may also stand behind the fields.
+ * where an option may also follow the fields.
  */
 #include "state/commands/admin/follow.h"
 #include "state/commands/arguments.h"

@@ -1,13 +1,13 @@
 /*
- * Internal calls: the calls (call.h) of etcd's keyspace. Only servers make them. They are in no
- * table of commands that clients see, command_check rejects them, and they have no session and are
- * in no batch. This file knows their envelope, and src/state/etcd has their rows and their meaning.
+ * Internal calls: the calls (call.h) of etcd's keyspace. Only servers create them. They are hidden
+ * from clients, command_check rejects them, and they never have a session or appear in a batch.
+ * This file defines their envelope; src/state/etcd has their rows and implementation.
  *
  *     request │ [caller] │ [upload]
  *
- * The request is as the client sent it. Calls of clients also say who the client is. From feature
- * level 8 on, they are extended: they have a third argument. It is empty, or refers to an upload
- * (large/uploads.h) with a request that does not fit an entry.
+ * The request is as the client sent it. A call on behalf of a client also identifies that client.
+ * From feature level 8 on, such calls are extended with a third argument, which is empty or refers
+ * to an upload (large/uploads.h) with a request that does not fit an entry.
  */
 #ifndef STATE_COMMANDS_INTERNAL_CALL_H
 #define STATE_COMMANDS_INTERNAL_CALL_H

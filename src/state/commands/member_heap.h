@@ -1,7 +1,6 @@
 /*
- * The next members of several collections, the smallest one first: whoever goes through many sorted
- * collections at once finds all members in their order. Equal members come in the order of their
- * collections' numbers.
+ * A min-heap for merging sorted collections, which holds the next member of each. Equal members are
+ * ordered by the number of their collection.
  */
 #ifndef STATE_COMMANDS_MEMBER_HEAP_H
 #define STATE_COMMANDS_MEMBER_HEAP_H
@@ -21,7 +20,8 @@ struct member_heap {
     size_t count;
 };
 
-/* Adds the first members of collections. There is none, or one, for each. */
+/* Initialize the heap for `count_max` collections, then add the first member of each non-empty
+ * one. */
 void member_heap_init(struct member_heap *heap, size_t count_max);
 void member_heap_add(struct member_heap *heap, struct slice member, size_t source);
 
@@ -35,7 +35,7 @@ static inline bool next_member_is_before(const struct next_member *a, const stru
 
 /* These functions run for each member of each collection, so they are inline. */
 
-/* Puts a member into the gap at the first place, or below it, where it belongs. */
+/* Puts a member at the vacant root, and sifts it down to its position. */
 static inline void member_heap_sift_down(struct member_heap *heap, struct next_member next)
 {
     struct next_member *members = heap->first;
@@ -63,7 +63,7 @@ static inline void member_heap_replace_first(struct member_heap *heap, struct sl
     member_heap_sift_down(heap, (struct next_member){member, heap->first[0].source});
 }
 
-/* Removes the first member, since its collection has no other. */
+/* Removes the first member, when its collection is exhausted. */
 static inline void member_heap_remove_first(struct member_heap *heap)
 {
     CHECK(heap->count > 0);

@@ -1,6 +1,6 @@
 /*
- * One table says everything about the operations. Their numbers, names and parts stay as they are:
- * logs and programs of released versions have them. New commands are calls.
+ * The table of operations. Their numbers, names and parts must not change, because the logs and
+ * clients of released versions use them. New commands are calls.
  *
  * A write that is rejected for its value, its work or the size of its reply only returns the
  * status. It decides that before it changes anything. A read changes nothing, so the size of its

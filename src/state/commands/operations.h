@@ -15,19 +15,19 @@
 #include "state/commands/large/loans.h"
 #include "state/commands/store.h"
 
-/* Returns the name of the command that does the same in Redis; NULL: there is none. */
+/* Returns the name of the equivalent Redis command, or NULL if there is none. */
 const char *operation_redis_name(const struct command *command);
 
-/* Executes a write that is no batch and not about sessions. Only executor.c calls this. */
+/* Executes a write other than a batch or a session operation. Only executor.c calls this. */
 void operation_write(struct store *store, const struct command *command, struct reply *reply);
 
-/* Executes a read that is no batch and not about sessions. */
+/* Executes a read other than a batch or a session operation. */
 void operation_read(struct store *store, const struct command *command, struct reply *reply);
 
 /* Executes the commands of a BATCH or READ_BATCH in order. */
 void batch_execute(struct store *store, const struct command *command, struct reply *reply);
 
-/* These two are also for transactions with scripts, which the leader executes piece by piece. */
+/* These two are also for transactions with scripts, which the leader executes in steps. */
 
 /* Appends the reply to one command of a batch. */
 void batch_add_reply(struct buf *replies, const struct reply *reply);
@@ -140,23 +140,24 @@ static inline bool is_string(const struct item *item, struct reply *reply)
 }
 
 /*
- * Makes `size` bytes of a string, from `from` on, the reply's data: a copy, or if they are many and
- * `may_lend`, a loan. Returns false, with the status set, if the reply has no room for them.
+ * Sets the reply's data to `size` bytes of a string, starting at `from`. The data are a copy, or a
+ * loan if the range is large and `may_lend` is set. Returns false, with the status set, if the
+ * reply has no room for them.
  */
 bool return_string(struct store *store, const struct string_value *string, size_t from, size_t size,
                    bool may_lend, struct reply *reply);
 
-/* The same for a call whose result is the string of an item, in this form if it is lent. */
+/* The same for a call that returns an item's string. `form` applies if the string is lent. */
 bool put_string_result(struct store *store, const struct item *item, enum loan_form form,
                        struct reply *reply);
 
-/* Appends a string of any size to the result of a call, unless the reply has no room for it. Then
- * it returns false, with the status set. */
+/* Appends a string of any size to the result of a call. Returns false, with the status set, if the
+ * reply has no room for it. */
 bool put_string_value(struct store *store, const struct string_value *string, struct reply *reply);
 
 /*
  * Copies the item's value into the reply if the command has OPTION_RETURN. Returns false, with the
- * status set, if the reply has no room for it or the value is no string.
+ * status set, if the reply has no room for it or the value is not a string.
  */
 bool return_previous_value(struct store *store, const struct command *command,
                            const struct item *item, struct reply *reply);
@@ -179,13 +180,13 @@ size_t item_copy_size(const struct item *item);
 /* Returns the work of replacing a value of `before` bytes by one of `after` bytes. */
 uint64_t value_rewrite_work(size_t before, size_t after);
 
-/* Returns the work of writing `size` bytes at so many places of a string that is in blocks
- * afterwards. */
+/* Returns the work of writing `size` bytes at `places` offsets of a string that will be stored in
+ * blocks afterwards. */
 uint64_t blocks_write_work(const struct store *store, const struct string_value *before,
                            size_t places, size_t size);
 
-/* Returns how many bytes a command looks at that reads `size` bytes of a string and skips its gaps.
- * A small string counts as a whole, as it does in the logs of released versions. */
+/* Returns the cost, in bytes, of reading `size` bytes of a string while skipping its gaps. A small
+ * string counts in full, as it does in the logs of released versions. */
 uint64_t string_read_size(const struct string_value *string, size_t size);
 
 /* The expiry of a key that never expires, so that comparisons treat it as the latest one. */
@@ -195,7 +196,7 @@ static const uint64_t EXPIRES_NEVER = UINT64_MAX;
  * NULL. */
 uint64_t item_expiry_ms(const struct item *item);
 
-/* Converts a command's expiry to cluster time. `item` is the key's present item, for EXPIRY_KEEP;
+/* Converts a command's expiry to cluster time. `item` is the key's current item, for EXPIRY_KEEP;
  * it may be NULL. */
 uint64_t expiry_time_ms(const struct store *store, const struct expiry *expiry,
                         const struct item *item);

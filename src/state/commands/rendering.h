@@ -1,6 +1,6 @@
 /*
- * How the store's replies to a request become the value that the client gets. A call returns this
- * value itself. Each older command has a function in its row that puts it together, out of the
+ * Turns the store's replies to a request into the value that the client gets. A call returns this
+ * value directly. Each older command has a function in its row that builds the value from the
  * replies to its operations.
  */
 #ifndef STATE_COMMANDS_RENDERING_H
@@ -24,11 +24,11 @@ struct store_replies {
 /* Takes the next reply. After the last one it returns replies with the status KV_ERR_MALFORMED. */
 struct reply store_replies_next(struct store_replies *replies);
 
-/* Where the values of a reply go, one after the other: each protocol writes them in its own form.
- */
+/* Receives the values of a reply in order. Each protocol has its own sink, which encodes them. */
 struct value_sink {
     void (*put)(const struct value_sink *sink, const struct reply_value *value);
-    /* Puts the string of a loan. Returns false if it is too large for that. NULL: it always is. */
+    /* Puts the string of a loan. Returns false if it is too large. If NULL, every loan is too
+     * large. */
     bool (*put_loan)(const struct value_sink *sink, const struct loan *loan);
     /* Puts encoded values, which may be one chunk of a large reply. Only continuations need it. */
     void (*put_values)(const struct value_sink *sink, struct slice values);
@@ -62,8 +62,8 @@ struct rendering {
     const struct value_sink *sink;
 
     uint32_t taken;    /* number of store replies that were read so far */
-    int status;        /* the first status that the command does not accept; 0: none. Any other
-                          one makes the whole reply an error, and drops the values before it. */
+    int status;        /* the first status that the command does not accept, or 0. If set, the whole
+                          reply becomes an error, and earlier values are dropped. */
     const char *error; /* the error's text, if the usual one for `status` does not fit */
 };
 
@@ -103,7 +103,7 @@ void rendering_loan(struct rendering *rendering, struct slice encoded);
 /* As rendering_string, or null for a status other than 0. */
 void rendering_data(struct rendering *rendering, const struct reply *reply);
 
-/* What several commands return. */
+/* Render functions that several commands share. */
 void render_ok(struct rendering *rendering);
 void render_count(struct rendering *rendering); /* the count; 0 if there is no such key */
 void render_done(struct rendering *rendering);  /* 1 if the command changed something, else 0 */

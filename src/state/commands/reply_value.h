@@ -4,9 +4,9 @@
  *
  *     kind u8 │ NULL, NULL_ARRAY, OK: nothing │ INTEGER: i64
  *             │ BYTES, ERROR, STATUS, LOAN: size u32, bytes
- *             │ DOUBLE, COORDINATE: u64, its bits │ ARRAY, SET: count u32, then so many values
+ *             │ DOUBLE, COORDINATE: u64, its bits │ ARRAY, SET: count u32, then that many values
  *             │ MAP, PAIRS: count u32, then twice as many values
- *             │ TABLE: count u32, then so many ROWs │ ROW: two values
+ *             │ TABLE: count u32, then that many ROWs │ ROW: two values
  */
 #ifndef STATE_COMMANDS_REPLY_VALUE_H
 #define STATE_COMMANDS_REPLY_VALUE_H
@@ -18,15 +18,15 @@ enum reply_value_kind {
     VALUE_NULL = 0,
     VALUE_INTEGER = 1,
     VALUE_BYTES = 2,
-    VALUE_OK = 3,         /* The command has nothing else to say. */
-    VALUE_ERROR = 4,      /* The command was rejected. The text begins with a word for programs. */
+    VALUE_OK = 3,         /* Success, without a result. */
+    VALUE_ERROR = 4,      /* The command was rejected. The text begins with an error code. */
     VALUE_NULL_ARRAY = 5, /* null where the command otherwise returns an array */
     VALUE_DOUBLE = 6,
     VALUE_ARRAY = 7,
     VALUE_SET = 8,
-    VALUE_MAP = 9,     /* keys and their values in turn */
+    VALUE_MAP = 9,     /* alternating keys and values */
     VALUE_PAIRS = 10,  /* the same; in RESP3, an array of arrays with two values each */
-    VALUE_STATUS = 11, /* one word that says something, as OK does */
+    VALUE_STATUS = 11, /* a status word, like OK */
     VALUE_TABLE = 12,  /* keys with values that may contain others; in RESP2, an array of arrays */
     VALUE_ROW = 13,    /* a key and its value */
     VALUE_COORDINATE = 14, /* a double as text with up to 17 digits after the decimal point */
@@ -34,7 +34,7 @@ enum reply_value_kind {
     VALUE_KINDS,
 };
 
-/* The encoded size of an integer, the larger one of the small results. call_execute checks that the
+/* The encoded size of an integer, which is larger than that of a null. call_execute checks that the
  * reply has room for it, so commands need not check this for a null or an integer. */
 enum { VALUE_SIZE_SMALL = 9 };
 
@@ -103,7 +103,7 @@ static inline void reply_put_coordinate(struct buf *out, double number)
 }
 
 /* Begins an ARRAY, SET, MAP, PAIRS or TABLE; its values follow. Returns where the count is, for a
- * command that only knows it in the end (reply_set_count). */
+ * command that fills it in later (reply_set_count). */
 static inline size_t reply_put_many(struct buf *out, enum reply_value_kind kind, size_t count)
 {
     buf_put_u8(out, (uint8_t)kind);
@@ -116,7 +116,8 @@ static inline void reply_set_count(struct buf *out, size_t at, size_t count)
     put_u32(out->data + at, (uint32_t)count);
 }
 
-/* Puts any value, of an ARRAY, SET, MAP, PAIRS or TABLE only its beginning. */
+/* Puts a value; for an ARRAY, SET, MAP or PAIRS, only its header. Does not write the payload of a
+ * DOUBLE, COORDINATE, TABLE or LOAN. */
 static inline void reply_put_value(struct buf *out, const struct reply_value *value)
 {
     buf_put_u8(out, (uint8_t)value->kind);
@@ -136,8 +137,8 @@ static inline void reply_put_row(struct buf *out)
     buf_put_u8(out, VALUE_ROW);
 }
 
-/* Reads the next value. Those of an ARRAY, SET, MAP, PAIRS, TABLE or ROW follow it. Returns false
- * if the bytes are malformed. */
+/* Reads the next value. The children of an ARRAY, SET, MAP, PAIRS, TABLE or ROW follow it. Returns
+ * false if the bytes are malformed. */
 static inline bool reply_value_next(struct reader *reader, struct reply_value *ret_result)
 {
     struct reply_value result = {.kind = (enum reply_value_kind)reader_u8(reader)};
@@ -163,7 +164,7 @@ static inline bool reply_is_error(const struct reply *reply)
     return reply->status == 0 && reply->data.size > 0 && reply->data.data[0] == VALUE_ERROR;
 }
 
-/* Whether a call has succeeded with a null, as a blocking command does that has found nothing. */
+/* Whether a call has succeeded with a null, like a blocking command that found nothing. */
 static inline bool reply_is_null(const struct reply *reply)
 {
     return reply->status == 0 && reply->data.size == 1 &&

@@ -1,10 +1,10 @@
 /*
  * SCAN, HSCAN, SSCAN and ZSCAN. The store returns keys in their order, so a scan's position is a
- * text among them. The cursor describes it so that any server finds it again:
- * state/values/scan_cursor.h.
+ * string that sorts between two keys. The cursor encodes the position so that any server can find
+ * it: state/values/scan_cursor.h.
  *
- * A page is longer than the client wants, and the last keys are left out again. So there is a
- * choice of positions, and a cursor can have one that survives changes of the keys.
+ * A page reads more keys than the client asked for, and drops some at its end. That leaves a choice
+ * of positions, so the cursor can use one that survives changes to the keys.
  *
  * collection_scan.c has the operation for the elements of a collection, ranges.c that for keys.
  */

@@ -23,7 +23,7 @@ void put_combined_sets(struct store *store, enum set_operation operation, struct
 void store_combined_sets(struct store *store, enum set_operation operation,
                          struct slice destination, struct reader keys, struct reply *reply);
 
-/* Puts the number of members of the intersection. Stops counting at a limit other than 0. */
+/* Puts the number of members of the intersection. Stops counting at `limit`, unless it is 0. */
 void put_intersection_size(struct store *store, struct reader keys, int64_t limit,
                            struct reply *reply);
 

@@ -7,8 +7,8 @@
  * Until the result is complete, everything is borrowed from stored values, so nothing is written.
  *
  * Besides its result, the command needs 16 bytes for each element, or 24 with BY and ALPHA. With a
- * LIMIT, these are not more than about twice as many elements as the LIMIT ends with. It needs
- * nothing for elements that keep their order.
+ * LIMIT, it keeps at most about 2 * (offset + count) elements. It needs nothing for elements that
+ * keep their order.
  */
 #include "base/amounts.h"
 #include "base/number.h"

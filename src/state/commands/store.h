@@ -1,6 +1,6 @@
 /*
- * What commands work on: the map of keys, and what the command that is being executed may use of
- * this server. Sessions and everything else in the state are out of their reach.
+ * The context in which commands run: the map of keys, and the server resources that the running
+ * command may use. Commands cannot access sessions or the rest of the state.
  */
 #ifndef STATE_COMMANDS_STORE_H
 #define STATE_COMMANDS_STORE_H
@@ -18,7 +18,7 @@ struct effects;
 struct held_value;
 struct loans;
 
-/* What KV.FOLLOW AT has made of the rest of an entry: admin/follow.h. */
+/* How KV.FOLLOW AT has classified the rest of an entry: admin/follow.h. */
 struct following {
     enum { ENTRY_ORDINARY, ENTRY_FOLLOWED, ENTRY_FENCED } state;
     char link[LINK_TEXT_SIZE];
@@ -60,9 +60,9 @@ struct store {
     struct following following;
 };
 
-/* Whether a command may use so many bytes while it runs, for example to sort. If not, it must end
- * with KV_ERR_REPLY_TOO_LARGE. Only reads have this limit. Outside the log, it depends on the free
- * memory of their server. */
+/* Whether a command may use `size` bytes of scratch memory, for example to sort. If not, it must
+ * fail with KV_ERR_REPLY_TOO_LARGE. Only reads have this limit. Outside the log, it depends on the
+ * free memory of their server. */
 static inline bool scratch_fits(struct store *store, uint64_t size)
 {
     store->lacks_scratch = store->scratch_max != 0 && size > store->scratch_max;

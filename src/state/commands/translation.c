@@ -1,7 +1,7 @@
 /*
  * The functions that read arguments only see the arguments, not the store. A wrong argument is
  * therefore an error even where redis-server looks at the key first and returns null if it does not
- * exist; among today's commands only GETEX does that.
+ * exist; only GETEX is affected.
  *
  * The store has limits that Redis does not have: keys have at most KEY_SIZE_MAX bytes, members and
  * field names MEMBER_SIZE_MAX, patterns KEY_PATTERN_SIZE_MAX, and a request becomes at most

@@ -21,13 +21,13 @@ struct translation_context {
     uint32_t level;        /* the feature level that the cluster uses; 0: not known */
     uint8_t database;      /* the one that the client has selected */
     const struct map *map; /* this server's keys, for commands with ROW_HAS_CURSOR */
-    size_t size_max;       /* bytes that a compressed value may become, if that is above 16 MiB */
-    /* A value within these bytes is the reference to an upload that stands for it: uploads.h. */
+    size_t size_max;       /* limit for the size of a decompressed value, if above 16 MiB */
+    /* A value that points into these bytes is a reference to an upload: uploads.h. */
     struct slice references;
 };
 
-/* What rendering the reply needs to know of the request. The connection keeps this until the store
- * has replied. It may be copied byte by byte, and never leaves this server. */
+/* The facts about a request that are needed to render its reply. The connection keeps this until
+ * the store has replied. It may be copied byte by byte, and never leaves this server. */
 struct reply_form {
     const struct command_row *row;
     uint32_t count; /* number of store commands that the request was translated to */
@@ -50,16 +50,16 @@ struct translation {
     struct buf *commands;   /* to which the store's commands are appended, encoded as in a batch */
     struct buf *notes;      /* to which `translate` may append what `render` needs */
     struct reply_form form; /* the result, besides `commands` and `notes` */
-    struct buf error;       /* if the request is wrong: why, in the words of redis-server */
+    struct buf error;       /* for an invalid request: redis-server's error text */
 };
 
 /* Translates a request into commands that command_check_large accepts. Returns false if the request
- * is wrong. Then `commands` and `notes` are as before, and `error` says why; the caller frees it.
- */
+ * is invalid. Then `commands` and `notes` are as before, and `error` says why; the caller frees
+ * it. */
 bool command_translate(struct translation *translation);
 
 /* For a command with ROW_BLOCKING, reply_form.number is how long it may wait, in milliseconds. 0
- * means for ever, and this value means not at all. */
+ * means forever, and this value means not at all. */
 enum { WAITS_NOT = -1 };
 
 /* ---- for the functions in the rows ---- */
@@ -89,7 +89,7 @@ bool translation_integer(struct translation *translation, struct slice argument,
 bool translation_database(struct translation *translation, struct slice argument,
                           uint8_t *ret_database);
 
-/* Returns what is wrong with the number of a database, or NULL. */
+/* Parses a database number. Returns an error text, or NULL on success. */
 const char *database_parse(struct slice argument, uint8_t *ret_database);
 
 /* Reads a time in the given form, or writes an error. If the time is past already, returns an
@@ -97,8 +97,8 @@ const char *database_parse(struct slice argument, uint8_t *ret_database);
 bool translation_expiry(struct translation *translation, struct slice argument, enum time_form form,
                         bool must_be_positive, struct expiry *ret_expiry);
 
-/* Does the same without a translation. Returns 0, KV_ERR_NOT_INTEGER or KV_ERR_INVALID. A time from
- * now on must not exceed INT64_MAX together with `now_ms`, the cluster time. */
+/* Does the same without a translation. Returns 0, KV_ERR_NOT_INTEGER or KV_ERR_INVALID. A relative
+ * time plus `now_ms`, the cluster time, must not exceed INT64_MAX. */
 int expiry_parse(struct slice argument, enum time_form form, uint64_t now_ms, bool must_be_positive,
                  struct expiry *ret_expiry);
 

@@ -1,5 +1,5 @@
 /*
- * What a server asks about keys on behalf of clients that wait for an element of a list, sorted set
+ * Queries that a server makes on behalf of clients that wait for an element of a list, sorted set
  * or stream (node/waits/waits.h).
  */
 #ifndef STATE_COMMANDS_WAITS_H
@@ -10,13 +10,14 @@
 struct command;
 struct store;
 
-/* Returns how many elements the key has. Returns 0 if its value has another type than `type` (enum
- * value_type), and sets *ret_is_other then. */
+/* Returns how many elements the key has. If its value is not of `type` (enum value_type), returns 0
+ * and sets *ret_is_other. */
 uint64_t wait_element_count(struct store *store, uint8_t database, struct slice key, unsigned type,
                             bool *ret_is_other);
 
 /* Returns how many elements a write will add to its key, judging only by its name and arguments,
- * and sets *ret_type then. The write may still fail. 0: it is no plain push, ZADD or XADD. */
+ * and sets *ret_type. The write may still fail. Returns 0 if it is not a plain push, ZADD or
+ * XADD. */
 uint64_t wait_added_elements(const struct command *command, unsigned *ret_type);
 
 /* Returns the most elements that a blocking command takes from a list or sorted set: its COUNT, or
@@ -25,8 +26,8 @@ uint64_t wait_taken_elements(const struct command *command);
 
 bool wait_has_type(struct store *store, uint8_t database, struct slice key, unsigned type);
 
-/* Encodes the XREAD with the present last id of the stream in place of each "$", and of the "+" of
- * an empty stream. */
+/* Re-encodes an XREAD, replacing each "$" with the stream's current last id. Does the same for "+"
+ * if the stream is empty. */
 void wait_fix_stream_ids(struct store *store, struct slice command, struct buf *ret_command);
 
 /* In the following functions, `now_ms` is the cluster time. */

@@ -45,7 +45,7 @@ struct element_value {
     bool is_large; /* The bytes are a handle. */
 };
 
-/* The first elements of a list, and their share in its digest. */
+/* A prefix of a list, and its contribution to the list's digest. */
 struct elements_share {
     uint64_t count;
     uint64_t digest;
@@ -63,11 +63,12 @@ struct elements {
     uint64_t memory;            /* of all nodes, with the overhead of the allocator */
     uint64_t bytes;             /* of all packed and large elements; only with a root */
     uint64_t digest;
-    struct elements_share known_share; /* of a list: those before its last change */
-    struct elements_garbage *garbage; /* for removed large elements; NULL: they are freed at once */
+    struct elements_share known_share; /* of a list: the elements before its last change */
+    struct elements_garbage *garbage;  /* for removed large elements; NULL: freed immediately */
 };
 
-/* The position of an element, or behind the last one. Valid until the next write. */
+/* The position of an element, or the end position after the last one. Valid until the next
+ * write. */
 struct elements_place {
     struct elements_node *nodes[ELEMENTS_DEPTH_MAX]; /* from the root to a leaf */
     uint16_t slots[ELEMENTS_DEPTH_MAX];              /* the child to follow in each inner node */
@@ -91,34 +92,34 @@ static inline uint64_t elements_weight(uint64_t count, uint64_t bytes)
 bool elements_find(const struct elements *elements, struct slice key,
                    struct elements_place *ret_place);
 
-/* Finds the element with so many others before it. `rank` is at most the number of elements. */
+/* Finds the element with this zero-based rank. `rank` is at most the number of elements. */
 void elements_seek(const struct elements *elements, uint64_t rank,
                    struct elements_place *ret_place);
 
 /* Returns how many elements are before the place. */
 uint64_t elements_rank(const struct elements *elements, const struct elements_place *place);
 
-/* The number of keys that elements_prefetch takes at most. */
+/* The maximum number of keys for elements_prefetch. */
 enum { PREFETCH_MAX = 64 };
 
 /* Prefetches the memory that a search for each of these keys will read. Goes level by level for all
  * keys at once, so that their cache misses overlap. */
 void elements_prefetch(const struct elements *elements, const struct slice keys[], size_t count);
 
-/* Returns the element at the place, or false behind the last one. The slices are valid until the
- * next write. */
+/* Returns the element at the place, or false at the end. The slices are valid until the next
+ * write. */
 bool elements_at(const struct elements *elements, struct elements_place *place,
                  struct element *ret_element);
 
-/* Returns the element at the place and moves the place to the next one. Returns false behind the
- * last one. The slices are valid until the next write. */
+/* Returns the element at the place and moves the place to the next one. Returns false at the end.
+ * The slices are valid until the next write. */
 bool elements_next(const struct elements *elements, struct elements_place *place,
                    struct element *ret_element);
 
 /* Returns the element with this rank, which must exist. */
 struct element elements_nth(const struct elements *elements, uint64_t rank);
 
-/* A walk through the elements in either direction, until the next write. */
+/* An iterator over the elements, in either direction. Valid until the next write. */
 struct elements_walk {
     const struct elements *elements;
     bool is_backward;
@@ -144,20 +145,20 @@ void elements_own(struct elements *elements, struct elements_place *place);
 
 /*
  * Inserts an element before the place, which for sorted elements must come from elements_find. The
- * bytes of the new element must not belong to this collection. After this and the following
- * functions, no place is valid any more.
+ * bytes of the new element must not belong to this collection. This function and the following ones
+ * invalidate all places.
  */
 void elements_insert(struct elements *elements, struct elements_place *place,
                      const struct element *element);
 
-/* Adds a leaf behind all others. Only for a tree that shares no nodes. `bytes` are `count`
- * elements, and `holds` what is in them (elements_node.h). */
+/* Appends a leaf to a tree that shares no nodes. `bytes` contains `count` packed elements, and
+ * `holds` has their bits of enum node_holds (elements_node.h). */
 void elements_append_leaf(struct elements *elements, struct slice bytes, size_t count,
                           unsigned holds);
 
-/* Replaces the value of the element at the place, which expires at this time; 0: never. The new
- * value must not belong to this collection. The caller must have its own reference to a large one.
- */
+/* Replaces the value of the element at the place, and sets its expiry (0: never). The new value
+ * must not belong to this collection. If it is large, the caller must hold its own reference to
+ * it. */
 void elements_set_value_until(struct elements *elements, struct elements_place *place,
                               struct element_value value, uint64_t expires_ms);
 
@@ -170,14 +171,14 @@ static inline void elements_set_value(struct elements *elements, struct elements
 /* Removes the element at the place. */
 void elements_remove(struct elements *elements, struct elements_place *place);
 
-/* Removes `count` elements, the first of which has this rank. This is much faster than to remove
+/* Removes `count` elements, the first of which has this rank. This is much faster than removing
  * them one by one. */
 void elements_remove_range(struct elements *elements, uint64_t first, uint64_t count);
 
 /*
- * Fills up the leaves around the element of this rank, at most 60 KiB, if they are thin, and hands
- * their nodes to relocation_move. Leaves out nodes that other trees share, since copies would take
- * more memory. Returns the rank at which to go on, or UINT64_MAX at the end.
+ * Repacks the leaves around the element of this rank (at most 60 KiB) if they are underfull, and
+ * passes their nodes to relocation_move. Skips nodes that other trees share, since copying them
+ * would use more memory. Returns the rank at which to continue, or UINT64_MAX at the end.
  */
 uint64_t elements_pack(struct elements *elements, uint64_t rank, struct relocation *relocation);
 
@@ -189,26 +190,27 @@ bool elements_put(struct elements *elements, struct slice key, struct slice valu
 /* Returns false if the key did not exist. */
 bool elements_delete(struct elements *elements, struct slice key);
 
-/* Returns when the first element expires, or UINT64_MAX if none does. */
+/* Returns the earliest expiry of any element, or UINT64_MAX if no element expires. */
 uint64_t elements_earliest(const struct elements *elements);
 
-/* Finds the element that expires first, of several the first one. Returns false if none does. */
+/* Finds the element with the earliest expiry; ties go to the lowest rank. Returns false if no
+ * element expires. */
 bool elements_first_to_expire(const struct elements *elements, struct elements_place *ret_place);
 
-/* Moves the place forward to the next element that expires, unless its own one does. Returns false
- * if there is none. The elements are items. */
+/* Advances the place to the first element at or after it that has an expiry. Returns false if there
+ * is none. Only for trees of items. */
 bool elements_skip_to_expiring(const struct elements *elements, struct elements_place *place);
 
-/* Returns the elements as a run, or false if they are too large for one. This does not depend on
- * their nodes. The run is valid until the next write; it may be in `room`. */
+/* Returns the elements as a run, or false if they are too large for one. The result does not depend
+ * on the tree's shape. The run is valid until the next write; it may be in `room`. */
 bool elements_as_run(const struct elements *elements, uint8_t room[RUN_SIZE_MAX],
                      struct slice *ret_run);
 
-/* Returns where an element begins that was read from a collection: eight bytes that stand for it,
- * until the next write, for whoever must remember many elements. */
+/* Returns the address of an element that was read from a collection. The pointer is a compact
+ * reference for callers that keep many elements, and is valid until the next write. */
 const uint8_t *element_start(const struct element *element);
 
-/* Returns the key of the element that begins there. */
+/* Returns the key of the element at an address from element_start. */
 struct slice element_key_at(const uint8_t *start);
 
 /* Whether that key is the handle of a large element. */
@@ -217,7 +219,8 @@ bool element_is_large_at(const uint8_t *start);
 /* Returns how many bytes the element takes in a run. */
 size_t element_size(const struct element *element, bool has_values);
 
-/* Reads the next element of a run that may be damaged. Returns false if it is, or at its end. */
+/* Reads the next element of a run that may be damaged. Returns false on damage or at the end of the
+ * run. */
 bool run_next(struct reader *run, bool has_values, struct element *ret_element);
 
 /* Adds the element to the end of a run that is being built. */
@@ -242,9 +245,9 @@ struct elements_garbage {
  * the last one. */
 void elements_drop(struct elements_node *root, struct elements_garbage *garbage);
 
-/* For a frozen tree that is read once from its beginning: drops the nodes before the place, as far
- * as no other tree shares their parents. Afterwards the tree can only be read on from there, and be
- * dropped. */
+/* For a frozen tree that is read once, in order: drops the nodes before the place, unless another
+ * tree shares one of their ancestors. Afterwards the tree may only be read forward from the place,
+ * or dropped. */
 void elements_drop_before(const struct elements_place *place, struct elements_garbage *garbage);
 
 /* Frees up to `*nodes` nodes and subtracts their number. Returns true when nothing is left. */

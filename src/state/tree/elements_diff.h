@@ -3,8 +3,9 @@
  * comparing a tree with a frozen version of itself takes time in proportion to the changes.
  *
  * Sorted elements are paired by key, and those of a list by position. Items are compared by their
- * records, which contain pointers. Large elements are compared by their handles. So the caller must
- * compare the contents of both, if its result must not depend on how the trees were built.
+ * records, which contain pointers. Large elements are compared by their handles. So in both cases
+ * the caller must compare the contents itself, if its result must not depend on how the trees were
+ * built.
  */
 #ifndef STATE_TREE_ELEMENTS_DIFF_H
 #define STATE_TREE_ELEMENTS_DIFF_H
@@ -27,7 +28,7 @@ struct elements_diff {
 void elements_diff_begin(struct elements_diff *diff, const struct elements *before,
                          const struct elements *after);
 
-/* Leaves out the first `count` elements of one side. Call it before elements_diff_next. */
+/* Skips the first `count` elements of one side. Call it before elements_diff_next. */
 void elements_diff_skip(struct elements_diff_side *side, uint64_t count);
 
 /* Moves to the next difference. Returns false at the end. */

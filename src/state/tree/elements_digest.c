@@ -1,9 +1,10 @@
 /*
  * The digest of sorted elements is the sum of their hashes. In a list the order counts: its digest
  * is the sum of hash(i) * BASE^i, for the positions i from 0 on, modulo the prime 2^61 - 1. So a
- * change at either end, or of one element, needs no walk through the list. Any other change moves
- * the elements behind it, so it needs the share of those before it. Since it remembers this share,
- * a command that changes many places in order walks through the list only once.
+ * change at either end, or of one element, needs no walk through the list. Any other change shifts
+ * the elements after it, so it needs the partial sum of the elements before it. That sum is cached
+ * in `known_share`, so a command that changes many places in order walks through the list only
+ * once.
  */
 #include "base/hash.h"
 #include "base/pause.h"

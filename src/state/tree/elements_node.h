@@ -4,9 +4,9 @@
  * A leaf has the packed bytes of its elements. An inner node has children, and for each of them the
  * number of elements below it, so that positions are found by counting.
  *
- * If the elements are sorted, each child but the first has a head: the eight bytes behind the
- * node's prefix of a key that separates it from the child before it. Heads may be outdated: the
- * separating key may not exist any more. They only have to be in order:
+ * If the elements are sorted, each child but the first has a head: eight bytes of a key that
+ * separates the child from the previous one, taken after the node's prefix. Heads may be outdated:
+ * the separating key may not exist any more. They only have to be in order:
  *
  *     head of every key below child i - 1  <=  heads[i]  <=  head of every key below child i
  *
@@ -22,7 +22,7 @@ enum {
     INNER_SLOTS = 62,
     INNER_PREFIX_MAX = 31,
 
-    /* Work for pause_point, when the nodes are not in the processor's cache. */
+    /* Work for pause_point, when the nodes are not in the CPU cache. */
     PAUSE_ELEMENTS_SEARCH = 300,
     PAUSE_ELEMENTS_CHANGE = 500,
     PAUSE_ELEMENTS_LEAF = 2500, /* visiting all elements of a leaf */
@@ -35,12 +35,13 @@ struct elements_node {
     uint8_t holds;  /* bits of enum node_holds */
 };
 
-/* What is below a node. All but the first stay set when the last element of that kind is gone. */
+/* What is below a node. All bits except HOLDS_ITEMS stay set after the last element of that kind is
+ * gone. */
 enum node_holds {
     HOLDS_ITEMS = 1 << 0,    /* The elements are items (item_record.h). */
-    HOLDS_OUTSIDE = 1 << 1,  /* only in leaves: some have a value outside, to which the leaf has a
-                                reference */
-    HOLDS_EXPIRIES = 1 << 2, /* some expire; above items, only leaves say that */
+    HOLDS_OUTSIDE = 1 << 1,  /* only in leaves: some items have an outside value, which the leaf
+                                references */
+    HOLDS_EXPIRIES = 1 << 2, /* some elements expire; in a tree of items, set only in leaves */
     HOLDS_LARGE = 1 << 3,    /* only in leaves: some are large (large_element.h) */
 };
 
@@ -55,11 +56,11 @@ struct elements_inner {
     /* Every separating key begins with the prefix. */
     uint8_t prefix_size;
     uint8_t prefix[INNER_PREFIX_MAX];
-    uint64_t heads[INNER_SLOTS]; /* that of the first child has no meaning */
+    uint64_t heads[INNER_SLOTS]; /* heads[0] is unused */
     uint64_t counts[INNER_SLOTS];
     struct elements_node *children[INNER_SLOTS];
-    uint64_t earliest[]; /* only above items and elements that expire (has_earliest), INNER_SLOTS:
-                            when the first one below each child expires, or UINT64_MAX */
+    uint64_t earliest[]; /* only if has_earliest, INNER_SLOTS entries: the earliest expiry below
+                            each child, or UINT64_MAX */
 };
 
 /* ---- packed elements ---- */
@@ -144,14 +145,14 @@ static inline struct elements_inner *inner_of(const struct elements_node *node)
     return (struct elements_inner *)node;
 }
 
-/* Whether the inner node knows when the first element below each child expires. */
+/* Whether the inner node stores the earliest expiry below each child. */
 static inline bool has_earliest(const struct elements_node *inner)
 {
     return (inner->holds & (HOLDS_ITEMS | HOLDS_EXPIRIES)) != 0;
 }
 
-/* Lets the node, which has one reference, know when its elements expire: so far, none does. Returns
- * the node, which may have moved. */
+/* Adds the `earliest` array to an unshared node, with no expiries in it. Returns the node, which
+ * may have moved. */
 struct elements_node *inner_add_earliest(struct elements_node *node);
 
 /* Takes over the references to the children. */
@@ -170,13 +171,13 @@ void inner_remove(struct elements_inner *inner, unsigned slot);
 /* Returns the number of elements below a node. */
 uint64_t node_elements(const struct elements_node *node);
 
-/* Returns when the first element below the node expires, or UINT64_MAX. */
+/* Returns the earliest expiry below the node, or UINT64_MAX. */
 uint64_t node_earliest(const struct elements_node *node);
 
-/* Returns when an element expires, or UINT64_MAX. Items have records. */
+/* Returns an element's expiry, or UINT64_MAX. An item's expiry is read from its record. */
 uint64_t element_expiry(const struct element *element, bool is_item);
 
-/* The same for the first one of a run. */
+/* Returns the earliest expiry in a run, or UINT64_MAX. */
 uint64_t run_earliest(struct slice run, bool has_values, bool has_items);
 
 /* Takes over a reference and returns a node that may be changed: the same one, or a copy if other
@@ -192,7 +193,7 @@ void elements_node_free(struct elements_node *node);
 /* Returns the memory that the node takes. */
 size_t elements_node_footprint(const struct elements_node *node);
 
-/* ---- what reading and writing share ---- */
+/* ---- helpers for both reading and writing ---- */
 
 /* Returns how many elements a run has. */
 uint64_t run_count(struct slice run, bool has_values);
@@ -211,11 +212,11 @@ void elements_set_node(struct elements *elements, struct elements_place *path, u
 /* Frees a node that has left the tree, but not what it refers to. */
 void elements_free_node(struct elements *elements, struct elements_node *node);
 
-/* Removes empty nodes from the path, and merges small ones, from its end up. */
+/* Removes empty nodes from the path, and merges small ones, from the bottom up. */
 void elements_tidy_path(struct elements *elements, struct elements_place *path);
 
-/* These functions update the digest before an element is inserted at the place, before `count` ones
- * are removed from there on, and before one gets another value, or in a list is replaced. */
+/* These functions update the digest. Call them before inserting an element at the place, removing
+ * `count` elements from there, or replacing a value (in a list, an element). */
 void elements_digest_insert(struct elements *elements, const struct elements_place *place,
                             const struct element *element);
 void elements_digest_remove(struct elements *elements, const struct elements_place *place,

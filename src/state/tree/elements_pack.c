@@ -1,6 +1,6 @@
 /*
- * Makes a tree take less memory, without changing its elements. A step takes the leaves of one
- * parent: it fills them up if they are thin, and moves them into holes of the heap.
+ * Reduces a tree's memory use without changing its elements. Each step handles the leaves of one
+ * parent: it repacks them if they are underfull, and moves them into holes in the heap.
  */
 #include "base/relocation.h"
 #include "state/tree/elements_node.h"

@@ -49,7 +49,7 @@ static inline struct slice first_key(const struct elements_node *node)
     return key;
 }
 
-/* Returns the eight bytes behind the prefix as a number; zeros fill up a shorter key. */
+/* Returns the eight bytes after the prefix as a number. A shorter key is padded with zeros. */
 static inline uint64_t head_of(const struct elements_inner *inner, struct slice key)
 {
     const size_t size = key.size - inner->prefix_size;
@@ -57,7 +57,7 @@ static inline uint64_t head_of(const struct elements_inner *inner, struct slice 
     uint64_t head = 0;
     if (size >= sizeof head) {
         memcpy(&head, at, sizeof head);
-    } else if (size > 0 && key.size >= sizeof head) { /* faster than to copy a few bytes */
+    } else if (size > 0 && key.size >= sizeof head) { /* faster than copying a few bytes */
         memcpy(&head, at + size - sizeof head, sizeof head);
         return be64toh(head) << 8 * (sizeof head - size);
     } else if (size > 0) {
@@ -77,7 +77,7 @@ static inline int compare_with_prefix(const struct elements_inner *inner, struct
 }
 
 /* Returns the last child whose head is not greater, or else the first child. No branch depends on
- * the heads, since no processor can predict them. The node has at least two children. */
+ * the heads, since the CPU could not predict it. The node has at least two children. */
 static inline size_t find_head(const struct elements_inner *inner, uint64_t head)
 {
     const size_t count = inner->node.count;

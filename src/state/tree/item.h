@@ -1,7 +1,7 @@
 /*
- * An item is a key with everything that is stored of it. The tree has it packed (item_record.h);
- * struct item is what a reader gets. Its slices point into the tree, and are valid until the next
- * write to the tree.
+ * An item is a key with its value and metadata. The tree stores it packed (item_record.h), and
+ * readers get a struct item. Its slices point into the tree, and are valid until the next write to
+ * the tree.
  */
 #ifndef STATE_TREE_ITEM_H
 #define STATE_TREE_ITEM_H
@@ -9,7 +9,7 @@
 #include "base/bytes.h"
 #include "state/tree/elements.h"
 
-/* What is stored of a key besides its value. state/machine/README.md explains revisions. */
+/* A key's metadata. state/machine/README.md explains revisions. */
 struct item_facts {
     uint64_t create;     /* revision of the write that created the key */
     uint64_t modify;     /* revision of the last write to the key */
@@ -17,7 +17,7 @@ struct item_facts {
     uint64_t expires_ms; /* cluster time; 0: never */
 };
 
-/* What kind of value a key has. Snapshots contain the numbers. */
+/* The type of a key's value. These numbers are stored in snapshots. */
 enum value_type {
     TYPE_STRING = 0,
     TYPE_HASH = 1,
@@ -30,7 +30,7 @@ enum value_type {
 
 enum {
     ITEM_TYPE = 0x07,      /* the bits of an item's type that have the enum value_type */
-    ITEM_HAS_TREES = 0x80, /* The value is large, and so is a struct item_trees. */
+    ITEM_HAS_TREES = 0x80, /* The value is large: `value` is a struct item_trees. */
     TYPE_LARGE_STRING = TYPE_STRING | ITEM_HAS_TREES, /* state/values/string_value.h */
 };
 
@@ -46,8 +46,9 @@ struct item {
     struct slice value;
     struct item_facts facts;
     uint64_t fields_ms; /* of a hash: when the first of its fields expires; 0: none does */
-    /* of key, value and facts, if the item has trees or a string of at least DIGEST_VALUE_SIZE_MIN
-     * bytes: so the next write need not compute it again. map.c computes it. */
+    /* Cached digest of key, value and facts, which saves recomputing it on the next write. Only set
+     * if the item has trees or a string of at least DIGEST_VALUE_SIZE_MIN bytes. map.c computes
+     * it. */
     uint64_t digest;
     struct outside_value *outside; /* has the value; NULL: the value is in the tree */
     uint8_t type;
@@ -83,7 +84,7 @@ static inline bool item_has_trees(const struct item *item)
     return (item->type & ITEM_HAS_TREES) != 0;
 }
 
-/* Whether the item has a string of any size. Only with TYPE_STRING are its bytes in `value`. */
+/* Whether the item has a string of any size. `value` holds the bytes only for TYPE_STRING. */
 static inline bool item_is_string(const struct item *item)
 {
     return (item->type & ITEM_TYPE) == TYPE_STRING;

@@ -5,11 +5,11 @@
  *     │ [TYPE_OF_FIELDS: fields_ms u64] │ value
  *
  * Revisions and versions have four bytes, or eight in a WIDE record. Most keys were written once
- * and never expire, so that their record takes five bytes besides the value.
+ * and never expire, so their record takes five bytes besides the value.
  *
  * A string of more than INSIDE_MAX bytes, and each collection, is outside (struct outside_value),
- * so that a write to another item of the leaf copies little. The record then has its address, and
- * behind it the item's digest, if the item has trees or a string of DIGEST_VALUE_SIZE_MIN bytes.
+ * so that a write to another item of the leaf copies little. The record then has its address,
+ * followed by the item's digest if the item has trees or a string of DIGEST_VALUE_SIZE_MIN bytes.
  */
 #ifndef STATE_TREE_ITEM_RECORD_H
 #define STATE_TREE_ITEM_RECORD_H
@@ -32,11 +32,11 @@ enum {
     RECORD_SIZE_MAX = 1 + 5 * 8 + INSIDE_MAX,
 };
 
-/* Packs an item and returns the size. Of an outside value, the record only has the address; the
- * caller counts the reference. */
+/* Packs an item and returns the size. For an outside value, the record stores only the address, and
+ * the caller must add the reference. */
 size_t record_write(const struct item *item, uint8_t out[RECORD_SIZE_MAX]);
 
-/* Reads an element. */
+/* Unpacks an element into an item. */
 void record_read(const struct element *element, struct item *ret_item);
 
 /* Whether the value of the record is outside. */
@@ -55,23 +55,24 @@ static inline bool record_expires(struct slice record)
 /* Returns when the key or the first of its fields expires, or UINT64_MAX. */
 uint64_t record_expiry(struct slice record);
 
-/* Returns what a leaf with the record holds: bits of enum node_holds. */
+/* Returns the bits of enum node_holds that a leaf with this record needs. */
 static inline uint8_t record_holds(struct slice record)
 {
     return (uint8_t)((record_is_outside(record) ? HOLDS_OUTSIDE : 0) |
                      (record_expires(record) ? HOLDS_EXPIRIES : 0));
 }
 
-/* Drops a reference to an outside value. With the last one, frees it and drops its trees. */
+/* Drops a reference to an outside value. Dropping the last reference frees the value and drops its
+ * trees. */
 void outside_drop(struct outside_value *outside, bool has_trees, struct elements_garbage *garbage);
 
-/* ---- for all records of a leaf, whose bytes these are ---- */
+/* ---- operations on all records of a leaf ---- */
 
 /* Adds a reference to each outside value. */
 void records_share(struct slice leaf);
 /* Drops the leaf's reference to each outside value. */
 void records_drop(struct slice leaf, struct elements_garbage *garbage);
-/* Hands the outside values that only this leaf has to relocation_move. */
+/* Passes the leaf's unshared outside values to relocation_move. */
 void records_relocate(struct elements_leaf *leaf, struct relocation *relocation);
 
 /* The same for the top two levels of a collection's tree (elements_pack.c). Returns its root. */

@@ -1,10 +1,10 @@
 /*
  * The keys of a database in order, each with its value, revisions and expiry (item.h). They are the
- * elements of a copy-on-write tree (elements.h), whose nodes also know which of them expires first.
+ * elements of a copy-on-write tree (elements.h), whose nodes also track the earliest expiry.
  *
  * A copy of the struct with a reference to the root (elements_share) is a frozen tree, or a fork
- * that may be changed like any other. Whoever drops a root, or a value with trees, hands them to a
- * struct elements_garbage, which is freed in steps.
+ * that may be changed like any other. Dropped roots, including those in values, go to a struct
+ * elements_garbage, which is freed incrementally.
  */
 #ifndef STATE_TREE_ITEMS_H
 #define STATE_TREE_ITEMS_H
@@ -25,7 +25,7 @@ struct items {
     uint64_t weight;         /* sum of item_weight */
     uint64_t expiring;       /* number of items that have an expiry */
     uint64_t of_fields;      /* number of hashes with fields that expire */
-    struct item_place known; /* as items_find_known has returned it; still valid if `is_found` */
+    struct item_place known; /* the last result of items_find_known; still valid if `is_found` */
 };
 
 struct items items_new(void);
@@ -35,8 +35,8 @@ static inline uint64_t items_count(const struct items *items)
     return items->elements.count;
 }
 
-/* Returns the memory of all nodes and values in bytes, with the overhead of the allocator. What is
- * shared counts in each tree. */
+/* Returns the memory of all nodes and values in bytes, with the overhead of the allocator. Shared
+ * memory is counted in every tree that shares it. */
 static inline uint64_t items_memory(const struct items *items)
 {
     return items->elements.memory + items->outside;
@@ -50,9 +50,9 @@ const struct item *items_find(const struct items *items, struct slice key,
                               struct item_place *ret_place);
 
 /*
- * As items_find, but returns a place that belongs to the tree. If no item has moved since the last
- * call, and that was for the same key, there is no search. So a collection is searched for once,
- * although each command opens and closes it, and the next one often writes to it again.
+ * As items_find, but caches the place in the tree. The search is skipped if the last call was for
+ * the same key and no item has moved since. So opening and closing a collection takes one search,
+ * and further writes to the same key often take none.
  */
 struct item_place *items_find_known(struct items *items, struct slice key);
 
@@ -61,7 +61,7 @@ void items_seek(const struct items *items, struct slice key, struct elements_pla
 /* Returns how many items have a key that is less than `key`. */
 uint64_t items_rank(const struct items *items, struct slice key);
 
-/* Returns the item at a place, or NULL behind the last one. */
+/* Returns the item at a place, or NULL at the end. */
 const struct item *items_at(const struct items *items, struct elements_place *place,
                             struct item *room);
 
@@ -69,18 +69,18 @@ const struct item *items_at(const struct items *items, struct elements_place *pl
 const struct item *items_next(const struct items *items, struct elements_place *place,
                               struct item *room);
 
-/* Returns when the first item, or field of a hash, expires; UINT64_MAX if none does. */
+/* Returns the earliest expiry of any item or hash field, or UINT64_MAX if there is none. */
 uint64_t items_earliest(const struct items *items);
 
-/* Returns the item that expires first, or has the field that does; of several the one with the
- * least key. NULL: there is none. */
+/* Returns the item with the earliest expiry of its key or of a field; ties go to the smallest key.
+ * Returns NULL if nothing expires. */
 const struct item *items_first_to_expire(const struct items *items, struct item *room);
 
 /*
  * Writes the item at the place that items_find has returned for its key. If item->outside is set,
  * the new item shares that value. Otherwise the value is copied; if it has trees, the new item
  * takes over the caller's reference to each. Drops the value that was there before. The new value
- * may belong to an item of this tree, and the key may, too, if it exists already.
+ * may belong to an item of this tree, and so may the key if it already exists.
  */
 void items_put(struct items *items, struct item_place *place, const struct item *item,
                struct elements_garbage *garbage);
@@ -93,9 +93,9 @@ struct items_loader {
     uint8_t bytes[RUN_SIZE_MAX + KEY_SIZE_MAX];
 };
 
-/* Adds an item behind all others, to a tree that shares no nodes. Copies the value; if it has
- * trees, the new item takes over the caller's reference to each. items_load_end must follow the
- * last item, and nothing else may be done with the tree before. */
+/* Appends an item to a tree that shares no nodes. Copies the value; if it has trees, the new item
+ * takes over the caller's reference to each. Call items_load_end after the last item, before any
+ * other use of the tree. */
 void items_load(struct items *items, struct items_loader *loader, const struct item *item);
 void items_load_end(struct items *items, struct items_loader *loader);
 
@@ -110,9 +110,9 @@ const struct item *items_own_value(struct items *items, struct item_place *place
 /* Appends zeros to a string of at least DIGEST_VALUE_SIZE_MIN bytes, after items_own_value. */
 void items_grow_string(struct items *items, struct item_place *place, size_t size);
 
-/* Stores `changed` in place of its item, whose value is not shared (items_own_value): it may have
- * other trees, facts and another digest. Does not drop the references to the old roots, because the
- * caller has taken them over. */
+/* Replaces the item at the place with `changed`, which may differ in its trees, facts and digest.
+ * The value must be unshared (items_own_value). Does not drop the references to the old roots,
+ * because the caller has taken them over. */
 void items_set_trees(struct items *items, struct item_place *place, const struct item *changed);
 
 /* Asserts every invariant. Visits all items. */

@@ -1,5 +1,5 @@
 /*
- * Large elements. A leaf does not have their bytes, but a handle: a reference to a tree of blocks
+ * Large elements. Instead of their bytes, a leaf stores a handle: a reference to a tree of blocks
  * (state/values/element_value.h). So moving, copying or hashing a large element takes constant
  * time.
  *
@@ -29,8 +29,8 @@ static inline struct large_element large_element_read(struct slice handle)
     return large;
 }
 
-/* Returns what the blocks add to the `bytes` of a collection. That is more than a run can have,
- * even if all blocks are gaps. */
+/* Returns what the blocks add to the `bytes` of a collection. The result always exceeds
+ * RUN_SIZE_MAX, even if all blocks are gaps. */
 static inline uint64_t large_element_weight(const struct large_element *large)
 {
     return RUN_SIZE_MAX + 1 + elements_weight(large->count, large->bytes);
@@ -39,7 +39,7 @@ static inline uint64_t large_element_weight(const struct large_element *large)
 /* Returns the sum of the sizes of all large elements. Visits every leaf. */
 uint64_t large_elements_size(const struct elements *elements);
 
-/* Returns false if the last element is certainly not large. Reads no element. */
+/* Whether the last element may be large. Checks only the flags of the last leaf. */
 bool large_elements_may_end(const struct elements *elements);
 
 /* ---- for the tree ---- */
@@ -47,7 +47,7 @@ bool large_elements_may_end(const struct elements *elements);
 /* Adds a reference for a handle that is written to a leaf, and counts its blocks. */
 void large_element_add(struct elements *elements, struct slice handle);
 
-/* Reverts that for all handles in packed elements, which are about to be removed. */
+/* Undoes large_element_add for all handles in packed elements, which are about to be removed. */
 void large_elements_remove(struct elements *elements, struct slice packed);
 
 /* Add and drop the references of a leaf that is copied or freed. */

@@ -1,15 +1,15 @@
 /*
- * The stream of changes: an ordinary stream in the first database, to which the state machine
- * appends what each log entry has changed. So it is replicated and saved like every other key.
+ * The change stream: an ordinary stream in the first database, to which the state machine appends
+ * what each log entry has changed. So it is replicated and saved like every other key.
  *
- *     id       the revision, and a number that counts its changes from 0 on
+ *     id       the revision, and the change's number within it, starting at 0
  *     fields   db, event, key, revision: the key's new one, or 0 if the key is gone
  *
  * The map notes a change wherever it writes or deletes a key, so no command can forget one. The
  * notes are appended at the end of the log entry, when no command has the stream open. Changes of
  * the stream's own key are left out.
  *
- * Events about more than a key have an empty key and the revision 0:
+ * Events that are not about a single key have an empty key and revision 0:
  *
  *     flushdb, flushall   The stream outlives them, with its groups. The db of flushall is -1.
  *     swapdb              The field `with` has the other database. The stream stays.
@@ -52,10 +52,11 @@ struct changes_size {
 /* Returns zeros if the change stream is off, or its key holds no stream. */
 struct changes_size changes_size(const struct map *map);
 
-/* Returns why the stream cannot get this name, or NULL. Selects the first database. */
+/* Returns the reason why the stream cannot use this name, or NULL. Selects the first database. */
 const char *changes_refuse_name(struct map *map, struct slice name);
 
-/* Call this before the stream gets the name. Ends the present stream if it has another one. */
+/* Call this before renaming the stream. If the name changes, appends `stop` to the current
+ * stream. */
 void changes_will_rename(struct map *map, struct slice name);
 
 /* The remaining functions do nothing while there is no stream. */
@@ -64,7 +65,7 @@ void changes_will_rename(struct map *map, struct slice name);
 void changes_note_gap(struct map *map);
 
 enum map_change {
-    MAP_PUT,     /* The key got a whole value. */
+    MAP_PUT,     /* The key's whole value was written. */
     MAP_UPDATED, /* Elements of its collection have changed. */
     MAP_DELETED,
 };
@@ -76,8 +77,8 @@ void changes_note(struct map *map, enum map_change kind, struct slice key);
 void changes_note_flush(struct map *map, int database);
 void changes_note_swap(struct map *map, unsigned first, unsigned second);
 
-/* Appends what was noted, and trims the stream. While the key has another type of value, the notes
- * are lost; `reset` says so later. Returns whether it has appended something. */
+/* Appends the noted changes, and trims the stream. While the key holds a value of another type, the
+ * notes are dropped, and a later `reset` reports the gap. Returns whether anything was appended. */
 bool changes_append(struct map *map);
 
 #endif

@@ -11,7 +11,7 @@
  *                  members: records of all other kinds (stream.h)
  *     large string elements: its size and its blocks; commands use string_value.h
  *
- * A key exists as long as its collection has elements, and in a stream until it is deleted. A
+ * A key exists as long as its collection has elements; a stream exists until it is deleted. A
  * command works like this:
  *
  *     struct collection hash;
@@ -25,7 +25,7 @@
  *     collection_close(map, &hash);
  *
  * A command must decide whether it is rejected, and whether its reply fits, before it changes
- * anything. A call of collection_open without a change needs no collection_close.
+ * anything. If nothing was changed, collection_close may be omitted.
  */
 #ifndef STATE_VALUES_COLLECTION_H
 #define STATE_VALUES_COLLECTION_H
@@ -42,14 +42,13 @@ struct collection {
     struct slice key; /* borrowed from the caller */
     struct elements elements;
     struct elements members; /* of a sorted set or stream */
-    uint64_t expired_ms; /* of a hash: fields that expire up to then do not exist; 0: there are no
-                            such fields (hash_fields.h) */
+    uint64_t expired_ms; /* of a hash: fields that expire at or before this time count as absent; 0:
+                            there are none (hash_fields.h) */
 };
 
 /*
  * Opens the collection of a key in the selected database to read it. It is empty if the key does
- * not exist. Returns false if the key has a value of another type. Counts whether the key exists,
- * for statistics.
+ * not exist. Returns false if the key has a value of another type. Counts a keyspace hit or miss.
  */
 bool collection_read(struct map *map, struct slice key, enum value_type type,
                      struct collection *ret_collection);
@@ -67,7 +66,7 @@ struct collection collection_new(enum value_type type);
  * empty, unless it is a stream. */
 void collection_close(struct map *map, struct collection *collection);
 
-/* The same for a new collection, whose key does not exist and is to expire. 0: never. */
+/* The same for a new collection whose key does not exist. Also sets the expiry (0: never). */
 void collection_create(struct map *map, struct collection *collection, uint64_t expires_ms);
 
 /* Returns what the elements of a new collection add to item_weight. */
@@ -81,7 +80,7 @@ void collection_discard(struct map *map, struct collection *collection);
 uint64_t collection_replace(struct map *map, struct collection *collection);
 
 /* Prefetches the memory that a search for these elements of a large hash or set will read. The key
- * may also have another value, or none. */
+ * may also be missing or have another type. */
 void collection_prefetch(const struct items *items, struct slice key, const struct slice elements[],
                          size_t count);
 
@@ -102,12 +101,12 @@ void collection_check(const struct item *item);
 /* Returns the collection of an item, for reading at this cluster time. */
 struct collection collection_of_item(const struct item *item, uint64_t time_ms);
 
-/* Returns the elements of a hash, set or sorted set in the order of their keys. Those of a small
- * sorted set have another order. */
+/* Returns the elements of a hash, set or sorted set in the order of their keys. The exception is a
+ * small sorted set, whose elements are ordered by score. */
 const struct elements *collection_by_key(const struct collection *collection);
 
 /* Adds elements to the end of a collection that is being loaded, or of a stream's members. Returns
- * false if they are damaged or cannot follow those before them. */
+ * false if they are damaged or out of order. */
 bool collection_append_run(struct collection *collection, struct slice run, bool to_members);
 
 /* The same for one large element, whose last part is empty in the run. Shares its `blocks`. */
@@ -115,7 +114,7 @@ bool collection_append_large(struct collection *collection, struct slice run, bo
                              const struct elements *blocks);
 
 /* Stores a collection that was loaded, with these facts, or frees it if `map` is NULL. Returns
- * false if it is damaged; then it has freed it. */
+ * false if it is damaged, in which case it is freed too. */
 bool collection_load_end(struct map *map, struct items_loader *loader,
                          struct collection *collection, struct slice key,
                          const struct item_facts *facts);

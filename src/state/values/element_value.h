@@ -29,7 +29,7 @@ static inline size_t element_value_size(struct element_value value)
 /* Returns the value as a string, which is valid as long as the value is. */
 struct string_value element_value_string(struct element_value value);
 
-/* Returns the value for a string in blocks. Its handle is in `room`, and has no reference. */
+/* Wraps a string in blocks as a value. The handle is stored in `room`, and owns no reference. */
 struct element_value element_value_of(const struct string_value *string,
                                       struct large_element *room);
 

@@ -3,8 +3,8 @@
  * subscribed to it. Every server notes the same events when it applies an entry. Which classes of
  * events are noted is part of the state, so that CONFIG SET holds for the whole cluster.
  *
- * An operation or call says what its writes are called (event_begin); the map notes an event for
- * each key that it writes or deletes.
+ * An operation or call sets the event names for its writes (event_begin). The map then notes an
+ * event for each key that it writes or deletes.
  */
 #ifndef STATE_VALUES_EVENTS_H
 #define STATE_VALUES_EVENTS_H
@@ -30,31 +30,31 @@ enum event_class {
     EVENT_MODULE = 1 << 12,    /* d: there are none */
 };
 
-/* What the command that is being executed calls its events. */
+/* The event names of the running command. */
 struct event_names {
     const char *written;
     const char *deleted;
     enum event_class class; /* 0: that of the value's type */
-    bool is_silent;         /* Only the stream of changes has these events. */
+    bool is_silent;         /* The events go only to the change stream. */
     bool is_replacing;      /* The key is deleted and then written, which counts as one write. */
 };
 
-/* Reads the letters of notify-keyspace-events. Returns false if there is another one. */
+/* Reads the letters of notify-keyspace-events. Returns false for an unknown letter. */
 bool event_classes_parse(struct slice letters, uint32_t *ret_classes);
 
 /* Writes the letters as Redis shows them. */
 void event_classes_format(uint32_t classes, struct buf *out);
 
-/* Says what the next writes and deletions are called. */
+/* Sets the event names for subsequent writes and deletions. */
 void event_begin(struct map *map, const char *written, const char *deleted, enum event_class class);
 
-/* Changes what the next writes are called. NULL: as event_silence. */
+/* Changes the event name for subsequent writes. NULL acts like event_silence. */
 void event_rename(struct map *map, const char *written);
 
-/* Keeps the next writes and deletions from subscribers, until they get another name. */
+/* Hides subsequent writes and deletions from subscribers, until a new event name is set. */
 void event_silence(struct map *map);
 
-/* Notes an event, if its class is wanted. */
+/* Notes an event, if its class is enabled. */
 void event_note(struct map *map, enum event_class class, const char *name, struct slice key);
 
 /* A key was written or deleted. `type` is that of its item. */

@@ -1,11 +1,11 @@
 /*
- * The fields of a hash, which may expire by themselves.
+ * The fields of a hash, which may expire individually.
  *
  * A field stops existing with the first log entry whose cluster time has reached its expiry, and is
- * removed later, as keys are (map.h): until then it is stored, but every command must act as if it
- * were not. So look fields up with these functions, and check each one with hash_has when you walk
- * through the elements. A hash all of whose fields have expired is gone when the last of them has
- * been removed.
+ * removed later, like an expired key (map.h). Until then it is still stored, but every command must
+ * treat it as absent. So look fields up with these functions, and check each one with hash_has when
+ * you walk through the elements. If all fields of a hash have expired, its key disappears when the
+ * last field is removed.
  *
  * Writing a value removes the expiry of its field, unless the command keeps it.
  *
@@ -33,14 +33,14 @@ bool hash_put(struct collection *hash, struct slice field, struct element_value 
 /* Removes a field. Returns false if it does not exist; then the hash has not changed. */
 bool hash_delete(struct collection *hash, struct slice field);
 
-/* Returns how many fields exist. Takes long if many have expired and are not removed yet. */
+/* Returns how many fields exist. Slow if many expired fields are still stored. */
 uint64_t hash_count(const struct collection *hash);
 
-/* Returns a new hash (collection_new) with those fields of the other one that exist. */
+/* Returns a new hash (collection_new) with the unexpired fields of `hash`. */
 struct collection hash_without_expired(const struct collection *hash);
 
-/* Removes expired fields, and the key if no other is left. Returns how much work that was, at most
- * `work_max`: as much as to remove so many keys. `key` may belong to an item of the map. */
+/* Removes expired fields, and the key if no field is left. Returns the work done, at most
+ * `work_max`, where one unit equals removing one key. `key` may belong to an item of the map. */
 uint64_t hash_purge(struct map *map, struct slice key, uint64_t work_max);
 
 #endif

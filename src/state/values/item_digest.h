@@ -28,7 +28,7 @@ static inline uint64_t item_digest_compute(const struct item *item, bool recompu
     struct slice value = item->value;
     uint8_t content[16];
     if (item->type != TYPE_STRING) {
-        /* A collection counts with the digest of its elements, whatever form it is stored in. */
+        /* A collection contributes the digest of its elements, regardless of its storage form. */
         put_u64(content, item->type & ITEM_TYPE);
         put_u64(content + 8, recompute ? collection_digest_recompute(item->type, value)
                                        : collection_digest(item->type, value));

@@ -1,6 +1,6 @@
 /*
  * Links: the sources that the cluster follows during a migration (state/commands/admin/follow.h).
- * Each is an item of MIGRATION_DATABASE, so digests, snapshots and backups have it. Numbers are
+ * Each is an item of MIGRATION_DATABASE, so digests, snapshots and backups include it. Numbers are
  * u64:
  *
  *     key      "link:" name
@@ -31,7 +31,7 @@ enum { LINKS_COUNT_MAX = 1024, LINK_TEXT_SIZE = 256 /* with the zero byte */ };
 /* When a cut-over began to fence the source, in Unix ms; 0: it was abandoned. */
 #define LINK_RECORD_FENCED "fenced"
 
-/* Its texts are printable ASCII, because pages and terminals show them. */
+/* All strings are printable ASCII, because they are shown in web pages and terminals. */
 struct source_link {
     char name[LINK_TEXT_SIZE];
     enum followed_keyspace keyspace;
@@ -75,7 +75,7 @@ void link_record(struct map *map, const char *link, struct slice name, struct sl
  * name. */
 bool link_next_record(const struct map *map, const char *link, struct buf *name, struct buf *value);
 
-/* Returns false if the link has no record with this name and a number. */
+/* Reads a numeric record. Returns false if the record is missing or is not a number. */
 bool link_find_number(const struct map *map, const char *link, const char *name,
                       uint64_t *ret_number);
 

@@ -19,7 +19,7 @@
 struct usage;
 
 enum {
-    /* Clients cannot select the databases behind theirs: */
+    /* Internal databases, which clients cannot select: */
     USERS_DATABASE = DATABASES, /* state/commands/admin/users.h */
     LIBRARIES_DATABASE,         /* state/commands/functions.h */
     FUNCTIONS_DATABASE,
@@ -40,15 +40,15 @@ enum {
 struct database {
     struct items items;
     uint64_t items_digest; /* sum of the digests of all items */
-    uint64_t collections;  /* items that are no strings */
+    uint64_t collections;  /* items that are not strings */
     uint64_t large_strings;
 };
 
-/* Who wants to know of written keys. The map notes them separately for each. */
+/* The consumers of written keys. The map keeps a separate list for each. */
 enum map_waits {
     WAITS_FOR_ELEMENTS, /* of lists, sorted sets and streams (node/waits/waits.h) */
     WAITS_FOR_ENTRIES,  /* of streams alone (node/waits/stream_waits.h) */
-    WRITES_FOR_COPIES, /* all keys, for clients that keep copies (front/redis/clients/tracking.h) */
+    WRITES_FOR_COPIES,  /* all keys, for client-side caches (front/redis/clients/tracking.h) */
     MAP_WAITS,
 };
 
@@ -65,7 +65,7 @@ struct written_keys {
 enum followed_keyspace { FOLLOWED_REDIS = 1, FOLLOWED_ETCD = 2 };
 
 struct map_counts {
-    uint64_t hits;    /* keys whose value or facts were read, and that exist */
+    uint64_t hits;    /* reads of the value or facts of an existing key */
     uint64_t misses;  /* the same for keys that do not exist */
     uint64_t expired; /* expired keys of clients that were removed */
     uint64_t expired_fields;
@@ -74,33 +74,33 @@ struct map_counts {
 
 struct map {
     struct database databases[STORED_DATABASES];
-    unsigned database_count;         /* those that exist: no command has used the others yet */
+    unsigned database_count;         /* databases created so far; the others are still unused */
     struct database *database;       /* the selected one */
     struct elements_garbage garbage; /* deleted trees, which are freed in steps */
     uint64_t revision; /* of the writes of the entry that is being applied: see kv_revision */
     uint64_t time_ms;  /* cluster time */
     struct setting settings[SETTINGS];
     unsigned followed;  /* bits of enum followed_keyspace */
-    bool keeps_expired; /* The present write is a source's, for which nothing has expired. */
+    bool keeps_expired; /* The current write comes from a source, so nothing counts as expired. */
     /* A transaction's savepoint or a fork keeps the old root, so that all writes can be undone.
      * Overwriting a value then frees nothing, and `allocated` is the weight of what was written. */
     bool keeps_old_root;
     uint64_t allocated;
     bool defers_digests;       /* The caller will settle them: item_digest.h. */
     struct buf unsettled_keys; /* each with its size */
-    struct usage *usage;       /* when keys were used, which is no part of the state; or NULL */
-    bool notes_usage;          /* Writes are noted there. Those of a fork are not. */
+    struct usage *usage;       /* access statistics, not part of the state; or NULL */
+    bool notes_usage;          /* Writes update `usage`. False in a fork. */
 
     /* What has happened to keys in the last entry. */
     uint32_t notify;          /* the events that are noted: bits of enum event_class */
-    struct event_names event; /* what the present command calls them */
+    struct event_names event; /* the current command's names for them */
     struct buf events;        /* database u8, name and key, both sized */
     struct change_notes changes;
     struct map_counts counts;
-    struct written_keys written[MAP_WAITS]; /* in all entries since they were taken */
+    struct written_keys written[MAP_WAITS]; /* accumulated until the consumer takes them */
 };
 
-/* Creates the first `count` databases, as far as they do not exist. */
+/* Creates the first `count` databases, unless they exist already. */
 void map_create_databases(struct map *map, unsigned count);
 
 /* Makes a zeroed map share the trees of `map`. Later writes to either do not affect the other. */
@@ -126,7 +126,7 @@ static inline bool map_has_change_stream(const struct map *map)
     return map->settings[SETTING_CHANGES_STREAM].number != 0;
 }
 
-/* Whether clients can select the present database. */
+/* Whether clients can select the current database. */
 static inline bool map_is_for_clients(const struct map *map)
 {
     return map->database < map->databases + DATABASES;
@@ -139,7 +139,7 @@ static inline enum eviction_policy map_policy(const struct map *map)
                : (enum eviction_policy)map->settings[SETTING_MAXMEMORY_POLICY].number;
 }
 
-/* Whether a full cache may lose this key, as far as its name and database tell. */
+/* Whether this key may be evicted, judging only by its name and database. */
 bool map_may_evict(const struct map *map, unsigned database, struct slice key);
 
 /* Returns the digest of all databases. The second function computes it from all items. */
@@ -181,8 +181,7 @@ static inline uint64_t map_items_digest(const struct map *map, unsigned database
     return database < map->database_count ? map->databases[database].items_digest : 0;
 }
 
-/* As map_find, for a command that returns the key's value or facts. Counts whether the key exists.
- */
+/* As map_find, for a command that returns the key's value or facts. Counts a hit or a miss. */
 const struct item *map_read(struct map *map, struct slice key, struct item *room);
 
 /* Counts a read key as a hit, or as a miss if `item` is NULL. */
@@ -214,7 +213,7 @@ void map_put_in(struct map *map, unsigned database, struct slice key, struct sli
 void map_put_typed(struct map *map, struct item_place *place, struct slice key, struct slice value,
                    unsigned type, uint64_t expires_ms, uint64_t fields_ms);
 
-/* Corrects map->allocated after a put: `weight` of the new value was in memory before. */
+/* Corrects map->allocated after a put whose value shares `weight` bytes with existing data. */
 static inline void map_count_shared(struct map *map, uint64_t weight)
 {
     map->allocated -= weight < map->allocated ? weight : map->allocated;
@@ -224,7 +223,7 @@ static inline void map_count_shared(struct map *map, uint64_t weight)
 void map_put_copy(struct map *map, struct item_place *place, struct slice key,
                   const struct item *source, uint64_t expires_ms);
 
-/* Stores a string with the facts that `item` has, for a database whose revisions are no log
+/* Stores a string with the facts that `item` has, for a database whose revisions are not log
  * indexes. Shares the value if item->outside is set. */
 void map_put_with_facts(struct map *map, struct item_place *place, const struct item *item);
 
@@ -256,22 +255,22 @@ uint64_t map_weight(const struct map *map);
  * memory. */
 uint64_t map_clear(struct map *map);
 
-/* As map_clear, but keeps the stream of changes. */
+/* As map_clear, but keeps the change stream. */
 uint64_t map_flush(struct map *map);
 
-/* Exchanges the keys of two databases, except those that have the name of the stream of changes. */
+/* Swaps the keys of two databases, except for keys with the change stream's name. */
 void map_swap(struct map *map, unsigned first, unsigned second);
 
-/* Removes up to `count_max` expired keys of all databases, or fields that are as much work, and
- * returns how many. */
+/* Removes up to `count_max` expired keys from all databases, and returns the count. Expired hash
+ * fields count by the work of removing them (hash_purge). */
 uint64_t map_purge(struct map *map, uint64_t count_max);
 
 /* Returns the earliest expiry of a key or field in all databases, or UINT64_MAX if there is none.
  */
 uint64_t map_next_expiry(const struct map *map);
 
-/* Adds an item of a snapshot behind all others of the database, with all of its facts. The value is
- * as for map_put_typed. */
+/* Appends an item from a snapshot to the database, with all of its facts. The value is as for
+ * map_put_typed. */
 void map_load(struct map *map, struct items_loader *loader, struct slice key, struct slice value,
               unsigned type, const struct item_facts *facts, uint64_t fields_ms);
 

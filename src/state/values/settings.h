@@ -1,9 +1,9 @@
 /*
- * Settings of the whole cluster, which CONFIG SET changes through the log (KV.CONFIG). One that
- * differs from its initial value is an item of SETTINGS_DATABASE, with its name as the key and its
- * text as the value. So digests, snapshots and backups have it. `map->settings` has all values
- * ready for use. From feature level 8 on, the database also has the values that the servers'
- * options last gave (KV.CONFIGURE), with "configured:" before the name.
+ * Settings of the whole cluster, which CONFIG SET changes through the log (KV.CONFIG). A setting
+ * that differs from its default is an item of SETTINGS_DATABASE, with its name as the key and its
+ * text as the value. So digests, snapshots and backups include it. `map->settings` holds all values
+ * in parsed form. From feature level 8 on, the database also stores the values last set by server
+ * options (KV.CONFIGURE), under "configured:" plus the name.
  *
  * A new setting needs an id here and a row in settings.c.
  */
@@ -37,18 +37,18 @@ enum eviction_policy {
     POLICY_NOEVICTION,
 };
 
-enum { SETTING_SIZE_MAX = 256, SETTING_PROBLEM_SIZE = 256 }; /* bytes, with a zero */
+enum { SETTING_SIZE_MAX = 256, SETTING_PROBLEM_SIZE = 256 }; /* bytes, with the NUL */
 
 struct setting {
     int64_t number;              /* of a choice: its place in the list; of a text: its size */
     char text[SETTING_SIZE_MAX]; /* as CONFIG GET shows it */
 };
 
-/* Returns the setting with a name in any case of letters, or SETTINGS. */
+/* Looks up a setting by name, ignoring case. Returns SETTINGS if there is none. */
 enum setting_id setting_find(struct slice name);
 const char *setting_name(enum setting_id id);
 
-/* Reads a value as clients write it. If it is wrong, returns false with Redis's sentence. */
+/* Parses a value from a client. If it is invalid, returns false with Redis's error text. */
 bool setting_parse(enum setting_id id, struct slice text, struct setting *ret_setting,
                    char ret_problem[SETTING_PROBLEM_SIZE]);
 
@@ -58,12 +58,12 @@ bool setting_parse_memory(struct slice text, uint64_t *ret_bytes);
 /* Stores a value that setting_parse has returned. The selected database stays selected. */
 void setting_store(struct map *map, enum setting_id id, const struct setting *setting);
 
-/* Whether the value is the one that a server's options last gave to the setting; and records it. */
+/* Test and record the value that a server's options last gave to the setting. */
 bool setting_is_configured(const struct map *map, const char *name, const char *value);
 void setting_note_configured(struct map *map, const char *name, const char *value);
 
 /* Fills `map->settings` from the items, for a new map or one from a snapshot. Returns false if an
- * item is no setting. */
+ * item is not a valid setting. */
 bool settings_load(struct map *map);
 
 #endif

@@ -4,7 +4,7 @@
  *     score, 8 bytes that sort as the numbers do │ member
  *
  * So positions and ranges of scores or members are found in `elements`. A large set also has
- * `members`, which finds the score of a member. In a small one, that takes a walk.
+ * `members`, which maps each member to its score. A small set is searched linearly instead.
  */
 #ifndef STATE_VALUES_SORTED_SET_H
 #define STATE_VALUES_SORTED_SET_H
@@ -18,7 +18,7 @@ struct scored_member {
     struct slice member; /* borrowed */
 };
 
-/* Returns what an element of a sorted set says. */
+/* Decodes an element of a sorted set. */
 struct scored_member sorted_set_decode(const struct element *element);
 
 /* Returns the score that an element of `members` has as its value. */
@@ -41,7 +41,7 @@ void sorted_set_change(struct collection *set, struct slice member, double befor
  * none. */
 bool sorted_set_remove(struct collection *set, struct slice member);
 
-/* Removes so many members, from a rank on. */
+/* Removes `count` members, starting at rank `first`. */
 void sorted_set_remove_range(struct collection *set, uint64_t first, uint64_t count);
 
 /* Finds the first element that is not before this score and member. With an empty member, that is
@@ -53,7 +53,7 @@ void sorted_set_find(const struct collection *set, double score, struct slice me
 void sorted_set_find_above(const struct collection *set, double score,
                            struct elements_place *ret_place);
 
-/* Adds an element behind all others. Returns false if it is damaged, or its member exists. */
+/* Appends an element. Returns false if it is damaged, or its member exists. */
 bool sorted_set_append(struct collection *set, const struct element *element);
 
 /* Asserts that both trees of a large set agree. */

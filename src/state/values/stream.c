@@ -1,4 +1,4 @@
-/* The ids of streams, and the facts about a stream that stand beside its entries. */
+/* Stream ids, and the metadata that a stream stores besides its entries. */
 #include "state/values/stream.h"
 
 #include "state/values/map.h"

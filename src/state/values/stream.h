@@ -1,26 +1,26 @@
 /*
- * Streams: entries with rising ids, and groups of consumers that read them. The trees of a stream's
- * collection (collection.h) have these elements:
+ * Streams: entries with increasing ids, and groups of consumers that read them. The trees of a
+ * stream's collection (collection.h) have these elements:
  *
  *     elements   id of a block's first entry, 16 bytes that sort ─► block: up to 100 entries
  *     members    kind u8, then a key of this kind ─► a record: the facts below, groups, consumers,
  *                and pending entries (stream_groups.h)
  *
- * A block stores the names of its first entry's fields once. Entries with the same names have only
- * their values, and ids are differences from that of the block. So an entry with one field takes
- * some four bytes besides its value:
+ * A block stores the names of its first entry's fields once. Entries with the same names store only
+ * their values, and ids are stored as deltas from the block's id. So an entry with one field takes
+ * about four bytes besides its value:
  *
  *     block      live u8 │ removed u8 │ number of names │ name │ … │ entry │ entry │ …
  *     entry      milliseconds since the block's id, doubled, plus 1 if the names differ │ sequence
  *                │ names are the same: value │ …
  *                │ others: number of fields │ name │ value │ …
  *
- * Numbers have seven bits in a byte, the lowest first. A name or value is its size and its bytes.
- * A large value (element_value.h) is empty here, with its size written in two bytes. Its handle is
- * a record whose key has the entry's id and the field's index (u32, big-endian).
+ * Numbers are varints: seven bits per byte, lowest first. A name or value is its size and its
+ * bytes. A large value (element_value.h) is empty here, with its size written in two bytes. Its
+ * handle is a record whose key has the entry's id and the field's index (u32, big-endian).
  *
  * All servers have the same blocks, since only commands decide where one ends. A stream exists
- * until its key is deleted, also without entries.
+ * until its key is deleted, even if it has no entries.
  */
 #ifndef STATE_VALUES_STREAM_H
 #define STATE_VALUES_STREAM_H
@@ -54,18 +54,18 @@ static inline bool stream_id_is_zero(struct stream_id id)
     return id.ms == 0 && id.sequence == 0;
 }
 
-/* Return false, and change nothing, if there is no id behind or before it. */
+/* Increment or decrement an id. Return false, and change nothing, on overflow. */
 bool stream_id_next(struct stream_id *id);
 bool stream_id_previous(struct stream_id *id);
 
-/* Write and read an id in the order of its bytes. */
+/* Encode and decode an id as bytes that sort in id order. */
 void stream_id_encode(struct stream_id id, uint8_t bytes[STREAM_ID_SIZE]);
 struct stream_id stream_id_decode(const uint8_t *bytes);
 
 struct stream {
     struct collection collection;
     bool exists;
-    /* The facts, a record of their own. */
+    /* The metadata, stored in the FACTS record. */
     uint64_t length;
     uint64_t added;               /* how many entries were ever added, or what XSETID says */
     struct stream_id last;        /* the largest id ever used */
@@ -107,12 +107,12 @@ bool stream_entry_field(struct stream_entry *entry, struct slice *ret_name,
 struct element_value stream_entry_large_value(const struct stream *stream,
                                               const struct stream_entry *entry);
 
-/* Adds an entry behind all others. `fields` has `count` names and values in turn, each as
- * reader_sized reads it. `scratch` is overwritten. */
+/* Appends an entry. `fields` has `count` alternating names and values, each as reader_sized reads
+ * it. `scratch` is overwritten. */
 void stream_append(struct stream *stream, struct stream_id id, struct reader fields, size_t count,
                    struct buf *scratch);
 
-/* The same with these values, some of which are large, in place of those in `fields`. */
+/* The same, but takes the values from `values`, some of which are large, instead of `fields`. */
 void stream_append_large(struct stream *stream, struct stream_id id, struct reader fields,
                          const struct element_value values[], size_t count, struct buf *scratch);
 
@@ -126,7 +126,7 @@ bool stream_find(const struct stream *stream, struct stream_id id, struct stream
 struct stream_id stream_first(const struct stream *stream);
 struct stream_id stream_top(const struct stream *stream);
 
-/* A walk through the entries from an id on, in either direction, until the next write. */
+/* An iterator over the entries from an id on, in either direction. Valid until the next write. */
 struct stream_walk {
     const struct elements *elements;
     bool is_backward;
@@ -140,8 +140,7 @@ void stream_walk_begin(const struct stream *stream, struct stream_id from, bool 
                        struct stream_walk *ret_walk);
 bool stream_walk_next(struct stream_walk *walk, struct stream_entry *ret_entry);
 
-/* For a forward walk: how many entries follow in the block of the newest one, and the block's last
- * id. */
+/* For a forward walk: the number of entries left in the current block, and that block's last id. */
 static inline size_t stream_walk_left(const struct stream_walk *walk)
 {
     return walk->end - walk->at;
@@ -172,7 +171,7 @@ uint64_t stream_trim_blocks(const struct stream *stream, const struct stream_tri
 
 /* ---- stream_check.c ---- */
 
-/* Whether both trees are what commands can have created, for snapshots and checks. */
+/* Whether both trees are in a state that commands could have produced. For snapshots and checks. */
 bool stream_is_sound(const struct collection *collection);
 
 /* ---- for stream_check.c ---- */

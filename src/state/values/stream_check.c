@@ -1,6 +1,6 @@
 /*
- * Checks a stream that was loaded from a snapshot, which may be damaged: whatever commands rely on
- * must hold. Tests also check streams that commands have made.
+ * Checks every invariant that commands rely on in a stream from a snapshot, which may be damaged.
+ * Tests also run these checks on streams that commands have built.
  */
 #include "state/values/stream_groups.h"
 #include "state/values/stream_producers.h"

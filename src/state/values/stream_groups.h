@@ -29,7 +29,7 @@ enum record_kind {
 
 /* ---- groups ---- */
 
-/* A group did not count what it read, or cannot know it any more. */
+/* The number of entries that a group has read was never counted, or can no longer be derived. */
 static const int64_t ENTRIES_READ_UNKNOWN = -1;
 
 struct stream_group {
@@ -50,10 +50,10 @@ void group_remove(struct stream *stream, struct slice name, const struct stream_
 /* Returns how many entries were added up to this one, or ENTRIES_READ_UNKNOWN. */
 int64_t stream_count_up_to(const struct stream *stream, struct stream_id id);
 
-/* Notes that the group has delivered the entry, the next one behind `last`. */
+/* Notes that the group has delivered the entry, which is the next one after `last`. */
 void group_advance(const struct stream *stream, struct stream_group *group, struct stream_id id);
 
-/* Returns how many entries the group has not read yet. Returns false if nobody knows. */
+/* Returns how many entries the group has not read yet. Returns false if that is unknown. */
 bool group_lag(const struct stream *stream, const struct stream_group *group, int64_t *ret_lag);
 
 /* ---- consumers ---- */
@@ -66,8 +66,8 @@ struct stream_consumer {
 bool consumer_find(const struct stream *stream, const struct stream_group *group, struct slice name,
                    struct stream_consumer *ret_consumer);
 
-/* Returns the consumer after it has noted that it was seen now. Creates it if necessary; then the
- * group has changed, too. */
+/* Marks the consumer as seen at `now_ms`, and returns it. Creates it if necessary, which also
+ * changes `group`. */
 struct stream_consumer consumer_see(struct stream *stream, struct stream_group *group,
                                     struct slice name, uint64_t now_ms);
 
@@ -104,7 +104,7 @@ void pending_remove(struct stream *stream, const struct stream_group *group,
 
 /* ---- walking ---- */
 
-/* A range of records whose keys begin alike. */
+/* A range of records whose keys share a prefix. */
 struct record_range {
     const struct elements *records;
     struct elements_place place;
@@ -126,7 +126,7 @@ bool next_consumer(struct record_range *range, struct slice *ret_name,
 bool next_pending(const struct stream *stream, const struct stream_group *group,
                   struct record_range *range, struct stream_pending *ret_pending);
 
-/* The same for a record of any kind: returns what is behind the prefix of its key. */
+/* The same for a record of any kind: returns the part of its key after the prefix. */
 bool next_key(struct record_range *range, struct slice *ret_rest);
 
 /* Returns the number at an offset of a key. */

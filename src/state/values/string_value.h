@@ -1,13 +1,14 @@
 /*
- * Strings of any size. One of up to VALUE_SIZE_MAX bytes is the value of its item. A larger one is
- * in blocks: the elements of a tree, which its item has as a large collection does (collection.h).
- * So snapshots, forks, RENAME and COPY share the blocks, and a write copies only those it changes.
+ * Strings of any size. A string of up to VALUE_SIZE_MAX bytes is the value of its item. A larger
+ * string is split into blocks, which are stored in a tree like the elements of a large collection
+ * (collection.h). So snapshots, forks, RENAME and COPY share the blocks, and a write copies only
+ * those it changes.
  *
  *     empty key                       size of the string u32
  *     number of a block, big-endian   its STRING_BLOCK_SIZE bytes, without the zeros at their end
  *
- * A block of zeros has no element, so a gap costs nothing. The bytes of a string alone decide its
- * form and its elements. So equal strings have equal digests, however they were written.
+ * A block of zeros has no element, so a gap costs nothing. A string's form and elements depend only
+ * on its bytes. So equal strings have equal digests, however they were written.
  *
  * To give a key the string of another item, in any database, use map_put_copy: it copies no block.
  */
@@ -28,8 +29,8 @@ struct string_value {
 
 /* ---- reading ---- */
 
-/* Returns the string of an item that has one, or the empty string for NULL. It is valid until the
- * next write to the map. */
+/* Returns the value of a string item, or the empty string for NULL. It is valid until the next
+ * write to the map. */
 struct string_value string_value_of(const struct item *item);
 
 static inline struct string_value string_value_of_bytes(struct slice bytes)
@@ -48,17 +49,17 @@ static inline uint64_t string_value_weight(const struct string_value *string)
     return elements_weight(string->blocks.count, string->blocks.bytes);
 }
 
-/* Returns the bytes from `from` on that are adjacent in memory: at least one, and none from `end`
- * on. Requires from < end <= size. They are valid until the next write to the string. */
+/* Returns the contiguous chunk that starts at `from`. It has at least one byte, and does not extend
+ * past `end`. Requires from < end <= size. Valid until the next write to the string. */
 struct slice string_value_piece(const struct string_value *string, size_t from, size_t end);
 
-/* Whether a piece is of a gap: it has only zeros, so that a search need not look at them. */
+/* Whether a chunk is part of a gap. A gap contains only zeros, so a search can skip it. */
 bool string_value_is_gap(struct slice piece);
 
-/* Copies `size` bytes from `from` on. Those behind the end of the string are zeros. */
+/* Copies `size` bytes from `from` on. Bytes past the end of the string read as zeros. */
 void string_value_read(const struct string_value *string, size_t from, size_t size, uint8_t *out);
 
-/* ---- strings that their user owns ---- */
+/* ---- strings owned by the caller ---- */
 
 /* Returns a string in blocks that the caller owns, and that no write to the original changes. This
  * takes constant time if the original has blocks. */
@@ -68,8 +69,8 @@ struct string_value string_value_copy(const struct string_value *string);
  * `offset` + bytes.size, which must not exceed STRING_SIZE_MAX. Zeros fill a gap. */
 void string_value_write(struct string_value *string, size_t offset, struct slice bytes);
 
-/* Gives up an owned string. Blocks that nothing else shares go to the garbage, or are freed at once
- * if `garbage` is NULL. */
+/* Releases an owned string. Blocks that nothing else shares go to the garbage, or are freed
+ * immediately if `garbage` is NULL. */
 void string_value_drop(struct string_value *string, struct elements_garbage *garbage);
 
 /* ---- strings of keys ---- */

@@ -1,16 +1,15 @@
 /*
- * When and how often keys were used, for a cache that must choose what to lose. Reads are not
- * logged, so this is no part of the state: each server has a table of its own, and servers tell
- * each other what they learn.
+ * When and how often keys were used, for choosing which keys to evict. Reads are not logged, so
+ * this is not part of the state: each server has its own table, and servers exchange their updates.
  *
- * The table's size is capped. A key has its place among the eight entries of one bucket, and the
- * entry of the least valuable key gives way to a new one. So a key that the table does not know is
- * worth less than those that it knows. An entry is a u64, also in messages:
+ * The table's size is capped. A key hashes to a bucket of eight entries, and a new key replaces the
+ * bucket's least valuable entry. So a key that is missing from the table is worth less than the
+ * keys in it. An entry is a u64, also in messages:
  *
  *     hash of database and key (30 bits) │ last use (26 bits) │ counter (8 bits)
  *
  * The time is cluster time in quarters of a second, and wraps after 194 days. The counter is
- * Redis's: it grows with the logarithm of the uses, and falls while the key is idle.
+ * Redis's LFU counter: it grows logarithmically with use, and decays while the key is idle.
  */
 #ifndef STATE_VALUES_USAGE_H
 #define STATE_VALUES_USAGE_H
@@ -31,7 +30,7 @@ struct usage {
 
     /* The owner sets these: */
     uint64_t now_ms;
-    bool counts; /* The policy goes by frequency. */
+    bool counts; /* The eviction policy is LFU. */
     uint64_t log_factor;
     uint64_t decay_ms; /* for each step of the counter; 0: it never falls */
     struct prng chance;
@@ -40,7 +39,7 @@ struct usage {
 
 struct key_use {
     bool is_known;
-    uint64_t idle_ms; /* of an unknown key: the least that it may be */
+    uint64_t idle_ms; /* for an unknown key: a lower bound */
     unsigned frequency;
 };
 
@@ -49,19 +48,20 @@ static inline bool policy_counts_uses(enum eviction_policy policy)
     return policy == POLICY_VOLATILE_LFU || policy == POLICY_ALLKEYS_LFU;
 }
 
-/* Gives the table about `size` bytes, and keeps what fits into them. 0 frees everything. */
+/* Resizes the table to about `size` bytes, and keeps the entries that fit. 0 frees everything. */
 void usage_resize(struct usage *usage, size_t size);
 
 struct key_use usage_of(const struct usage *usage, unsigned database, struct slice key);
 
-/* Notes that a client uses a key now; `is_counted`: it counts for the frequency. Returns false if
- * the key is not known, and then does nothing. */
+/* Records an access by a client, which raises the frequency only if `is_counted`. Does nothing and
+ * returns false if the key is not in the table. */
 bool usage_touch(struct usage *usage, unsigned database, struct slice key, bool is_counted);
 
-/* Notes the same of an unknown key that exists. */
+/* Records an access to a key that exists but is not in the table. */
 void usage_add(struct usage *usage, unsigned database, struct slice key);
 
-/* These two are for a log entry with this time. All servers apply it, so it is no news. */
+/* Record a write or a deletion by a log entry with this time. Every server applies the entry, so
+ * nothing is added to `news`. */
 void usage_written(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms,
                    bool is_new);
 void usage_deleted(struct usage *usage, unsigned database, struct slice key, uint64_t time_ms);
@@ -69,17 +69,17 @@ void usage_deleted(struct usage *usage, unsigned database, struct slice key, uin
 /* The next three functions are for commands that move or recreate keys. They do nothing unless the
  * map notes uses. */
 
-/* Returns what is known of a key in the selected database, or 0. */
+/* Returns the entry of a key in the selected database, or 0. */
 uint64_t usage_save(const struct map *map, struct slice key);
 
 /* Gives a key of the selected database, which was just written, the result of usage_save. That
  * counts as a use. */
 void usage_inherit(const struct map *map, struct slice key, uint64_t saved);
 
-/* Lets the uses follow the keys of two databases that were just exchanged. */
+/* Moves the entries along with the keys of two databases that were just swapped. */
 void usage_swap(const struct map *map, unsigned first, unsigned second);
 
-/* Replaces what is known of a key, for RESTORE. A negative number leaves its part as it is. */
+/* Sets a key's idle time or frequency, for RESTORE. A negative argument is ignored. */
 void usage_restore(struct usage *usage, unsigned database, struct slice key, int64_t idle_s,
                    int64_t frequency);
 
@@ -87,7 +87,7 @@ void usage_restore(struct usage *usage, unsigned database, struct slice key, int
  * at the end. */
 size_t usage_export(const struct usage *usage, size_t first, size_t count, struct buf *out);
 
-/* Adds the entries of another server. Of a known key, the later use and higher counter stay. */
+/* Merges another server's entries. A known key keeps the later use and the higher counter. */
 void usage_merge(struct usage *usage, struct slice entries);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * Chooses the keys that a full cache loses, by the policy of the cluster. As in Redis, they are the
- * least valuable ones of a sample: `maxmemory-samples` keys are looked at for each one that goes.
- * The sample is spread over all keys of all databases.
+ * Chooses the keys to evict, according to the cluster's policy. As in Redis, these are the least
+ * valuable keys of a sample, which has `maxmemory-samples` keys for each evicted key. The sample is
+ * spread over all keys of all databases.
  */
 #ifndef STATE_VALUES_VICTIMS_H
 #define STATE_VALUES_VICTIMS_H
@@ -13,7 +13,7 @@ struct victim {
     struct slice key; /* valid until the next write to the map */
     uint64_t revision;
     uint64_t memory; /* about what its deletion frees */
-    uint64_t worth;  /* by the policy; the least goes first */
+    uint64_t worth;  /* by the policy; the lowest is evicted first */
     uint8_t database;
 };
 
@@ -22,7 +22,7 @@ struct victim_search {
     const struct usage *usage;
     struct prng *chance;
     uint64_t memory;        /* that should be freed */
-    uint64_t written_after; /* Only keys with a later revision may go. */
+    uint64_t written_after; /* Only keys with a later revision may be evicted. */
     uint64_t spared_from;   /* Keys with this revision or a later one stay; 0: no such limit */
     unsigned first_database;
 };
@@ -32,13 +32,13 @@ static inline bool policy_needs_expiry(enum eviction_policy policy)
     return policy < POLICY_ALLKEYS_LRU;
 }
 
-/* Whether the policy lets this key go. */
+/* Whether the policy allows evicting this key. */
 bool victim_is_allowed(const struct map *map, unsigned database, const struct item *item);
 
 /*
- * Returns the victims, the least valuable one first; the caller frees them. They may have less
- * memory than was asked for, since a call takes a few milliseconds at most. There are none if no
- * key may go.
+ * Returns the victims, least valuable first; the caller frees the array. They may free less memory
+ * than requested, since a call is limited to a few milliseconds. There are none if no key may be
+ * evicted.
  */
 struct victim *victims_choose(const struct victim_search *search, size_t *ret_count);
 

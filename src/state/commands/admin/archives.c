@@ -1,10 +1,10 @@
 /*
- * The item has, for each archive, the hash of its place (u64) and its note:
+ * The item has, for each archive, the hash of its `place` (u64) and its note:
  *
  *     place, sized │ chain │ every_ms │ position │ first_index │ first_ms │ last_index │ last_ms
  *     │ complete_ms
  *
- * A second item has, for each damaged archive, the hash of its place and a sized text.
+ * A second item has, for each damaged archive, the hash of its `place` and a sized text.
  */
 #include "state/commands/admin/archives.h"
 

@@ -1,7 +1,7 @@
 /*
- * What the cluster remembers of its log archives. An archiver reports its progress with
- * KV.BACKUP ARCHIVE. Every server retains the log after the reported position
- * (node/snapshots/retention.h), and health shows the restorable range.
+ * The cluster's record of its log archives. An archiver reports its progress with KV.BACKUP
+ * ARCHIVE. Every server retains the log after the reported position (node/snapshots/retention.h),
+ * and health shows the restorable range.
  *
  * The notes are one item in the database of backups.h. Times are cluster times, in milliseconds.
  */
@@ -17,7 +17,7 @@ struct store;
 
 enum {
     LEVEL_ARCHIVES = 9,        /* the feature level at which servers know the notes */
-    ARCHIVES_MAX = 4,          /* One more replaces the archive that is furthest out of date. */
+    ARCHIVES_MAX = 4,          /* Adding another replaces the most outdated archive. */
     ARCHIVE_PLACE_SIZE = 256,  /* with the zero byte; a longer name is truncated for display */
     ARCHIVE_DAMAGE_SIZE = 400, /* the same for the text of KV.BACKUP DAMAGE */
     /* An archiver logs a note at least this often, or once per interval if that is longer. */
@@ -26,7 +26,7 @@ enum {
 
 struct archive_note {
     char place[ARCHIVE_PLACE_SIZE]; /* the directory or bucket */
-    uint64_t chain;                 /* the id of the present chain; 0: there is no note */
+    uint64_t chain;                 /* the id of the current chain; 0: there is no note */
     uint64_t every_ms;              /* the archiver's interval */
     uint64_t position;              /* The archive needs only the entries after this one. */
     /* The restorable range. All four are 0 until the first base backup is stored. */
@@ -54,11 +54,12 @@ const struct archive_note *archives_find(const struct archives *archives, struct
 /* Executes KV.BACKUP ARCHIVE, whose arguments follow in `arguments`. */
 void archives_execute_note(struct store *store, struct reader *arguments);
 
-/* Executes KV.BACKUP DAMAGE: what an archiver has found wrong in its archive. An empty text means
- * nothing. It is ignored for a place without a note. */
+/* Executes KV.BACKUP DAMAGE, with which an archiver reports damage in its archive. An empty text
+ * means no damage. The report is ignored for a place without a note. */
 void archives_execute_damage(struct store *store, struct reader *arguments);
 
-/* Returns the text of a damaged archive, which is borrowed from the map or `room`; empty: none. */
+/* Returns the report of a damaged archive, borrowed from the map or `room`; empty if there is
+ * none. */
 struct slice archives_find_damage(const struct map *map, struct item *room);
 
 /* Removes all notes, which ends retention. */

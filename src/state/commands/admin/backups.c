@@ -1,12 +1,12 @@
 /*
- * Programs that write to the same destination take turns. The one that took the last backup may
- * begin the next one when it is due. The others wait for a lease longer, and then one of them takes
- * over for a lease:
+ * Backup jobs with the same destination take turns. The job that took the last backup may begin the
+ * next one when it is due. The others wait one more lease period, and then one of them takes over
+ * for a lease:
  *
  *     taken ──── interval ────► due ── lease ──► another one may begin ── lease ──► a third one ...
  *
- * Asking again does not renew a lease, so a program that fails again and again does not keep the
- * others out. A lease only saves work: two backups at once do no harm.
+ * Asking again does not renew a lease, so a job that keeps failing cannot lock out the others. A
+ * lease only saves work: two concurrent backups do no harm.
  *
  * The item, whose numbers are u64:
  *

@@ -1,10 +1,10 @@
 /*
- * What the cluster remembers of its backups: when the newest good one was taken, by whom, and whose
- * turn it is to take the next one. The programs that take backups tell it by KV.BACKUP.
+ * The cluster's record of its backups: when the newest good one was taken, by whom, and whose turn
+ * it is to take the next one. Backup jobs update it with KV.BACKUP.
  *
- * A database behind those that clients can select has this as one item, so snapshots and digests
- * need to do nothing for it, and FLUSHALL keeps it. All times are cluster times: the clocks of the
- * programs do not matter.
+ * The record is one item in an internal database, so snapshots and digests include it
+ * automatically, and FLUSHALL keeps it. All times are cluster times, so the clocks of the jobs do
+ * not matter.
  */
 #ifndef STATE_COMMANDS_ADMIN_BACKUPS_H
 #define STATE_COMMANDS_ADMIN_BACKUPS_H

@@ -1,5 +1,5 @@
-/* What following (follow.h) needs of etcd's keyspace. src/state/etcd defines these: see its
- * import.h. */
+/* The functions of etcd's keyspace that following (follow.h) needs. src/state/etcd defines them:
+ * see its import.h. */
 #ifndef STATE_COMMANDS_ADMIN_ETCD_IMPORT_H
 #define STATE_COMMANDS_ADMIN_ETCD_IMPORT_H
 

@@ -8,8 +8,8 @@
  *     KV.FOLLOW RECORD link name value                stores a record; an empty value removes it
  *     KV.FOLLOW STOP [link]                           removes the link, or all links
  *     KV.FOLLOW FINISH link intent [ALL]              removes the links of its keyspace, or all,
- *                                                     if they are whole, and LINK_RECORD_FENCED
- *                                                     has this value
+ *                                                     if none is partial or broken, and
+ *                                                     LINK_RECORD_FENCED equals `intent`
  *     KV.FOLLOWING [link]                             lists the links, or the records of one
  *
  * START returns a new epoch, which fences off the previous program. If the epoch or the expected
@@ -38,7 +38,7 @@
 
 enum { FOLLOW_NUMBER = 2901 }; /* of the row of KV.FOLLOW */
 
-/* Whether writes need the next two functions. */
+/* Whether writes must be checked with follow_admits and follow_check_result. */
 static inline bool follow_is_active(const struct store *store)
 {
     return (store->map.followed | store->following.state) != 0;
@@ -55,7 +55,7 @@ bool follow_admits(const struct store *store, const struct command *command);
 
 enum { FOLLOWED_REPLY_SIZE_MAX = 64 };
 
-/* Whether the reply to this write of the source becomes OK if it exceeds that size. */
+/* Whether the reply to this followed write is replaced by OK if it exceeds that size. */
 bool follow_discards_reply(const struct store *store, const struct command *command);
 
 /* Breaks the link if this was a followed write and has failed. */

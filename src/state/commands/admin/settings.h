@@ -21,7 +21,7 @@ enum configure_result {
 extern const char setting_notify_name[];
 extern const char setting_password_name[];
 
-/* Returns the number of the setting with a name in any letter case, or CLUSTER_SETTINGS. */
+/* Looks up a setting's number by name, ignoring case. Returns CLUSTER_SETTINGS if there is none. */
 size_t cluster_setting_find(struct slice name);
 const char *cluster_setting_name(size_t id);
 

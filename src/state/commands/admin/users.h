@@ -1,8 +1,7 @@
 /*
- * Users of clients: a database behind those that clients can select has an item for each. Its key
- * is the user's name, and its value the rules as text (state/access/user.h). So snapshots, backups
- * and digests have the users without doing anything for them. FLUSHALL keeps them, and no command
- * that counts or lists keys shows them.
+ * ACL users. Each is an item in an internal database, with the user's name as its key and the rules
+ * as text as its value (state/access/user.h). So snapshots, backups and digests include users
+ * automatically. FLUSHALL keeps them, and commands that count or list keys do not see them.
  */
 #ifndef STATE_COMMANDS_ADMIN_USERS_H
 #define STATE_COMMANDS_ADMIN_USERS_H
@@ -33,19 +32,19 @@ struct stored_user {
  * only if somebody has changed it. */
 bool user_next(const struct map *map, struct slice after, struct stored_user *ret_user);
 
-/* Whether the map has users, and stores them elsewhere than this result of users_freeze. */
+/* Whether the map has users, and their tree's root differs from that of `frozen` (users_freeze). */
 bool users_have_moved(const struct map *map, const struct items *frozen);
 
-/* Returns the users as they are now. The caller owns a reference to the root. */
+/* Returns a frozen copy of the users. The caller owns a reference to the root. */
 struct items users_freeze(const struct map *map);
 
 /* Finds a user in such a copy. The user `default` always exists. */
 bool user_find(const struct items *users, struct slice name, struct stored_user *ret_user);
 
-/* Whether clients are served that do not log in: the user `default` is on and needs no password. */
+/* Whether unauthenticated clients are served: the user `default` is on and needs no password. */
 bool users_need_no_password(const struct map *map);
 
-/* Whether the user `default` has a rule for its password: "nopass", or "#" and a hash. */
+/* Whether the user `default` has this password rule: "nopass", or "#" and a hash. */
 bool users_default_has_rule(const struct map *map, const char *rule);
 
 /* Replaces the passwords of `default` by such a rule. Returns false after it has put an error. */

@@ -1,6 +1,6 @@
 /*
  * Values in Redis's serialised form (src/state/rdb): what DUMP returns, and what an RDB file has
- * for each key. They are packed as Redis 7.0 packs them with its usual limits.
+ * for each key. They are packed as Redis 7.0 packs them with its default limits.
  */
 #ifndef STATE_COMMANDS_DUMP_DUMP_H
 #define STATE_COMMANDS_DUMP_DUMP_H
@@ -17,7 +17,8 @@ enum rdb_type dump_type(const struct item *item, uint64_t time_ms);
 void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, struct buf *out);
 
 /* Appends type, name and value for a file of this RDB version. Unlike DUMP, it also compresses
- * large strings. Returns false if the key's fields expire, and the version cannot say so. */
+ * large strings. Returns false if the key's fields expire, and the version cannot represent
+ * that. */
 bool dump_key(const struct item *item, uint64_t time_ms, unsigned version, struct buf *out);
 
 /* ---- for dump.c ---- */

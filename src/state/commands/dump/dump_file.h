@@ -15,8 +15,9 @@ struct dump_file {
     bool keeps_expired; /* The file also gets keys and fields that are stored, but have expired. */
     /* Takes the next bytes of the file. Returns false to stop. */
     bool (*write)(struct dump_file *file, struct slice chunk);
-    /* A collection is serialized in memory as a whole. Returns whether there is room for a large
-     * one of this weight, or false to stop. NULL: there always is, also for compressing strings. */
+    /* Returns whether there is memory to serialize a large collection of this weight, which is done
+     * in one buffer. False stops the dump. If NULL, memory is assumed to suffice, also for
+     * compressing strings. */
     bool (*admits)(struct dump_file *file, uint64_t weight);
 
     uint64_t keys;

@@ -11,7 +11,7 @@
  *     expiry    milliseconds since 1970, or +N for N milliseconds from now; 0: never
  *     element   the strings that src/state/rdb/value.h describes
  *
- * Anybody may send the call, so it checks every element before it changes anything.
+ * Any client may send the call, so it checks every element before it changes anything.
  */
 #ifndef STATE_COMMANDS_DUMP_LOAD_H
 #define STATE_COMMANDS_DUMP_LOAD_H
@@ -40,14 +40,14 @@ bool load_elements_fit(struct reader arguments, size_t member_max);
 /* The same for one part of a stream, which is an entry. */
 bool load_entry_fits(struct slice part, size_t member_max);
 
-/* Returns the call's `last` that gives a cache the key's idle seconds or its frequency; -1: not
- * this one. Uses are no part of the state, so older servers may ignore them. */
+/* Encodes a key's idle seconds or frequency, for eviction, as the call's `last`. An argument of -1
+ * means not given. Usage is not part of the state, so older servers may ignore it. */
 static inline int64_t load_use(int64_t idle_s, int64_t frequency)
 {
     return frequency >= 0 ? -1 - frequency : idle_s < INT64_MAX ? idle_s + 1 : idle_s;
 }
 
-/* What KV.LOAD answers if the key exists, as RESTORE does. */
+/* The error that KV.LOAD returns if the key exists, as RESTORE does. */
 extern const char load_busy_error[];
 
 /* ---- load_arguments.c: the arguments of such calls, from a serialised value ---- */
@@ -55,7 +55,7 @@ extern const char load_busy_error[];
 /* Whether the elements of this kind of value may be large. */
 bool load_has_large_elements(enum rdb_kind kind);
 
-/* Bytes of the arguments of one call, unless it has a single element. */
+/* The size limit for the arguments of one call, unless it has a single element. */
 enum { LOAD_PART_SIZE = LIMIT(1152 * 1024, 6 * 1024) };
 
 /* The first words of a call. */
@@ -70,16 +70,16 @@ struct load_arguments {
     struct rdb_sink sink;
     struct load_words words;
     enum rdb_kind kind;
-    /* Set: reading ends with the first element that is too large. NULL: the rest is read, too. */
+    /* If set, reading stops at the first element that is too large. If NULL, it continues. */
     const struct rdb_input *strict;
-    uint64_t now_ms;      /* Fields of a hash that expire up to then are left out. */
-    struct buf arguments; /* of the present call */
+    uint64_t now_ms;      /* Fields of a hash that expire by this time are skipped. */
+    struct buf arguments; /* of the current call */
     uint64_t count;       /* elements so far, of all calls */
-    uint64_t part_count;  /* those of the present call */
+    uint64_t part_count;  /* those of the current call */
     uint64_t too_large;   /* bytes of the largest element that no call can have; 0: none */
     struct buf group;     /* of a stream: the newest group and consumer, which the next call */
     struct buf consumer;  /* repeats */
-    /* Takes the arguments of a call when there is another one behind it. Returns false to stop. */
+    /* Is called with the arguments of each call except the last. Returns false to stop. */
     bool (*part)(struct load_arguments *load);
 };
 

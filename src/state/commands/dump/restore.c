@@ -1,6 +1,6 @@
 /*
- * DUMP, RESTORE and OBJECT. The server that is asked for a RESTORE decodes the value, and the log
- * gets its elements: a call of KV.LOAD, or several if they are many.
+ * DUMP, RESTORE and OBJECT. The server that receives a RESTORE decodes the value, and logs its
+ * elements as one or more KV.LOAD calls.
  */
 #include "state/commands/dump/dump.h"
 #include "state/commands/dump/load.h"

@@ -19,8 +19,8 @@ void compare_database(struct emitter *out, unsigned number,
                       const struct replicated_database *before,
                       const struct replicated_database *after);
 
-/* Emit the state of a key: its whole value with the expiry, and only the expiry. For the first one,
- * the key must be a string or be absent at the replica. */
+/* emit_value emits a key's whole value with its expiry, and requires that the key is a string or
+ * absent on the replica. emit_expiry emits only the expiry. */
 void emit_value(struct emitter *out, struct emitter_key key, const struct item *item);
 void emit_expiry(struct emitter *out, struct emitter_key key, const struct item *item);
 
@@ -28,8 +28,8 @@ void emit_expiry(struct emitter *out, struct emitter_key key, const struct item 
 
 /*
  * These two compare collections of the same type. `before` is empty if the replica lacks the key.
- * They return false if no commands express the change, or only too many. The caller then drops
- * what they have emitted, and sends the whole value.
+ * They return false if the change cannot be expressed as commands, or would take too many. The
+ * caller then drops what they have emitted, and sends the whole value.
  */
 bool compare_collection(struct emitter *out, struct emitter_key key,
                         const struct collection *before, const struct collection *after);

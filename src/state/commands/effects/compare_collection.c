@@ -1,6 +1,6 @@
 /*
- * Compares hashes, sets, sorted sets and lists. Additions come before removals: a replica would
- * delete a key that is empty in between, and lose its expiry.
+ * Compares hashes, sets, sorted sets and lists. Additions come before removals, or a replica could
+ * delete a temporarily empty key and lose its expiry.
  */
 #include "state/commands/effects/compare.h"
 

@@ -19,8 +19,8 @@
  * The expiries of hash fields come after EXEC. Redis before 7.4 counts them as errors, and would
  * discard a transaction that contains one.
  *
- * Effects that exceed their limit are lost: they are empty, and effects_are_lost is true. The limit
- * never changes the effects that are not lost, so it may differ between servers.
+ * Effects that exceed their limit are lost: they are empty, and effects_are_lost is true. Effects
+ * that are not lost do not depend on the limit, so it may differ between servers.
  */
 #ifndef STATE_COMMANDS_EFFECTS_EFFECTS_H
 #define STATE_COMMANDS_EFFECTS_EFFECTS_H
@@ -53,7 +53,7 @@ struct write_observer {
                          const struct command *command);
     void (*after_write)(struct write_observer *observer, const struct map *map,
                         const struct command *command, const struct reply *reply);
-    /* The second function cancels the writes since the first one. */
+    /* roll_back cancels the writes since begin_transaction. */
     void (*begin_transaction)(struct write_observer *observer);
     void (*roll_back)(struct write_observer *observer);
 };
@@ -66,7 +66,7 @@ void effects_observe(struct effects *effects, struct write_observer *observer);
 void effects_begin_entry(struct effects *effects);
 void effects_end_entry(struct store *store);
 
-/* Call these around each write that is no batch. The pairs do not nest. */
+/* Call these around each write that is not a batch. The pairs do not nest. */
 void effects_before_write(struct store *store, const struct command *command);
 void effects_after_write(struct store *store, const struct command *command,
                          const struct reply *reply);
@@ -75,7 +75,7 @@ void effects_after_write(struct store *store, const struct command *command,
 void effects_before_change(struct store *store);
 void effects_after_change(struct store *store);
 
-/* The second function drops the effects since the first one. */
+/* effects_roll_back drops the effects since effects_begin_transaction. */
 void effects_begin_transaction(struct store *store);
 void effects_roll_back(struct store *store);
 

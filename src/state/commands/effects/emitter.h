@@ -1,6 +1,6 @@
 /*
  * The buffer that collects the effects of one entry. It encodes commands, selects databases, and
- * enforces the limit: once that is exceeded, all functions append nothing.
+ * enforces the limit: once that is exceeded, nothing more is appended.
  */
 #ifndef STATE_COMMANDS_EFFECTS_EMITTER_H
 #define STATE_COMMANDS_EFFECTS_EMITTER_H
@@ -80,7 +80,7 @@ static const uint64_t FIELD_EXPIRY_SENT_MAX = (UINT64_C(1) << 46) - 1;
 /* Sends the field's expiry at the end of the entry, if it has one then. */
 void emitter_note_field(struct emitter *out, struct emitter_key key, struct slice field);
 
-/* Lets the noted fields move with their databases. */
+/* Makes the noted fields follow their databases through a swap. */
 void emitter_note_swap(struct emitter *out, uint8_t first, uint8_t second);
 
 #endif

@@ -4,9 +4,9 @@
  *
  *     for each command: size u32 │ the reply as reply_encode writes it
  *
- * The whole reply may have store->room bytes. A command whose reply does not fit must not be
- * executed. So each one gets its own room first: what is left, minus the empty replies of the
- * commands behind it. Work and memory are limited too: see executor.h.
+ * The whole reply is limited to store->room bytes. A command whose reply does not fit must not be
+ * executed. So each command first gets its own limit: the remaining room, minus an empty reply for
+ * each command after it. Work and memory are limited too: see executor.h.
  *
  * If the reply may be streamed, each command gets the whole room instead. Once a command exceeds it
  * or the replies have filled it, the rest of the batch becomes a continuation (continuation.h).

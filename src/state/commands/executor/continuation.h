@@ -1,7 +1,7 @@
 /*
  * Replies of any size. When the reply to a request with REPLIES_STREAMED outgrows its room, the
  * executor continues to execute each command once, and the client's server collects the replies in
- * a *continuation*. That has each reply in the cheapest of these forms:
+ * a *continuation*. It keeps each reply in the cheapest of these forms:
  *
  *     the reply to                 is kept as                      and produced by
  *     any command, if it is small  a copy
@@ -41,7 +41,7 @@ struct reply_recorder *recorder_new(struct store *store, struct slice commands, 
 
 /*
  * Executes a command with the same effect as executor_discarded, and keeps its reply. The returned
- * reply has no data. Its status is that of a limit if the replies need too much memory and the
+ * reply has no data. Its status is a limit error if the replies need too much memory and the
  * request can still fail without an effect.
  */
 void recorder_execute(struct reply_recorder *recorder, struct store *store,
@@ -51,7 +51,7 @@ void recorder_execute(struct reply_recorder *recorder, struct store *store,
  */
 struct buf *recorder_copies(struct reply_recorder *recorder);
 
-/* Frees the recorder. Unless the status of `reply` is an error, makes it name the continuation. */
+/* Frees the recorder. Unless `reply` has an error status, makes it refer to the continuation. */
 void recorder_finish(struct reply_recorder *recorder, struct store *store, struct reply *reply);
 
 /* ---- continuation.c: for the client's server ---- */

@@ -32,7 +32,7 @@ struct continuation {
     size_t database_count; /* parts that hold a database */
     struct loans loans;
     struct store *store; /* has the values of the first part */
-    struct store *whole; /* only for mutations */
+    struct store *whole; /* only for mutation tests */
     bool is_logged;
     bool is_cancelled;
     uint64_t work_max; /* of each command, until it produces its first chunk */

@@ -52,7 +52,7 @@ static inline bool reply_is_too_large(struct store *store)
     return store->drain == NULL ? store->page.size > store->room : !drain_page(store);
 }
 
-/* The same for a loop that does nothing but write the reply: it also ends if that is discarded. */
+/* The same for a loop that only writes the reply, which can also stop if the reply is discarded. */
 static inline bool reply_is_finished(struct store *store)
 {
     return reply_is_too_large(store) || (store->drain != NULL && store->drain->kept_size > 0);

@@ -22,8 +22,9 @@
  * values that it keeps for a rollback, only have to fit the budget's scratch memory.
  *
  * Changes are undone with a savepoint (state/values/savepoint.h). That costs a copy of each tree
- * path that is written, so only these get one: a write near a limit, and a transaction that could
- * reach one. Commands that build a large result also call growth_fits meanwhile, to stop in time.
+ * path that is written, so a savepoint is taken only for a write near a limit, or a transaction
+ * that could reach a limit. Commands that build a large result also call growth_fits as they go, to
+ * stop in time.
  *
  * Entries without a budget are those below LEVEL_BUDGETS, and the effects of scripts below
  * LEVEL_WORK. They have no memory limit and the work limits of those releases.
@@ -38,7 +39,7 @@
  * The caller has set store->room and store->budget. */
 void executor_run(struct store *store, const struct command *command, struct reply *reply);
 
-/* Executes one write, which is no batch, within the limits that `store` has now. */
+/* Executes one write, which is not a batch, within the limits that `store` has now. */
 void executor_write(struct store *store, const struct command *command, struct reply *reply);
 
 /* The same for any command of a batch: a write, a read or a guard. */
@@ -82,8 +83,8 @@ static inline bool executor_has_budget(const struct store *store)
     return store->budget.weight_max != 0;
 }
 
-/* Whether the entry follows the rules of LEVEL_BUDGETS. A fork follows those of the entry with its
- * effects, which has a budget only from LEVEL_WORK on. */
+/* Whether the entry follows the rules of LEVEL_BUDGETS. A fork follows the rules of the entry that
+ * will log its effects, which has a budget only from LEVEL_WORK on. */
 static inline bool executor_logs_budget(const struct store *store)
 {
     return store->notes == NULL ? executor_has_budget(store) : executor_has_work_limit(store);

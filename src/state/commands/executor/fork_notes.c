@@ -1,8 +1,8 @@
 /*
- * A fork executes commands as a batch does, and notes those that changed something. When its notes
- * are applied as batches, each command must find what it found here, and must not be rejected for
- * sharing a batch with others. So a new batch begins where a command would not fit into the last
- * one: its bytes, its reply, or its work. The last two only matter below LEVEL_WORK.
+ * A fork executes commands as a batch does, and notes those that changed something. When the notes
+ * are applied as batches, each command must see the same state as on the fork, and must not be
+ * rejected for sharing a batch. So a new batch begins whenever a command's bytes, reply or work
+ * would not fit into the current batch. Reply and work only matter below LEVEL_WORK.
  */
 #include "state/commands/executor/fork_notes.h"
 

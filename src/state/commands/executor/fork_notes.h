@@ -20,16 +20,16 @@ struct fork_span {
 };
 
 /* From this feature level on, a script's removal is logged even if there was nothing to remove, so
- * that `kvapp undo` does not bring back what the script wanted gone. */
+ * that `kvapp undo` does not bring back what the script meant to delete. */
 enum { LEVEL_LOGGED_REMOVALS = 10 };
 
 struct fork_notes {
     struct fork_span span;
     bool logs_removals; /* The cluster has LEVEL_LOGGED_REMOVALS. */
-    bool is_for_script; /* A script calls the present command, so it cannot wait. */
+    bool is_for_script; /* A script calls the current command, so it cannot block. */
     size_t room; /* bytes of the replies to one request, with what a script gets of its loans */
     struct buf batches; /* what kv_fork_effects returns */
-    /* If not empty, the present call is noted with these arguments instead of its own. */
+    /* If not empty, the current call is noted with these arguments instead of its own. */
     struct buf arguments;
     uint64_t all_count;
     bool may_be_cut;      /* A noted command may have done less because its reply was full. */
@@ -64,7 +64,7 @@ void fork_note_change(struct store *store, const struct fork_mark *before, struc
 void fork_note_replaced(struct store *store, const struct fork_mark *before, struct command call,
                         size_t reply_size);
 
-/* Whether the command has succeeded, and says which keys or elements must go or expire. */
+/* Whether the command has succeeded, and names keys or elements to remove or expire. */
 bool fork_is_removal(const struct command *command, const struct reply *reply);
 
 /* Notes the command, encoded as in a batch, if it has changed something since the mark, or if it is
@@ -89,12 +89,12 @@ static inline void fork_note(struct store *store, const struct fork_mark *before
     }
 }
 
-/* Notes that the present command does less than it was asked to, because its reply is full. The
- * reply's size does not show that: the element that was left out may be much larger than the rest.
- */
+/* Notes that the current command does less than it was asked to, because its reply is full. The
+ * reply's size does not show that: the element that was left out may be much larger than the
+ * rest. */
 void fork_note_cut(const struct store *store);
 
-/* Notes that the present command exceeds a limit that Redis does not have: kv_fork_refusal. */
+/* Notes that the current command exceeds a limit that Redis does not have: kv_fork_refusal. */
 void fork_note_limit(const struct store *store, int status);
 
 /* Call these two before and after kv_fork_execute to avoid copying a single large command. The

@@ -21,8 +21,8 @@ static inline uint64_t work_estimate(const struct store *store, uint64_t calibra
     return executor_has_work_limit(store) ? calibrated : released;
 }
 
-/* Counts work without asking first. The command finishes, but a batch that has exceeded its budget
- * executes no further command. */
+/* Counts work without checking the budget first. The command finishes, but a batch that has
+ * exceeded its budget executes no further command. */
 void note_work(struct store *store, uint64_t units);
 
 /* As note_work, for work that released feature levels do not count. */

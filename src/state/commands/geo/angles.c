@@ -1,6 +1,6 @@
 /*
- * Some results of the C library would be wrong in the last digit, so the computation needs more
- * digits than a double has: 64 bits.
+ * To round the last digit correctly, which the C library does not always do, the computation uses
+ * 64 bits: more precision than a double has.
  */
 #include "state/commands/geo/angles.h"
 

@@ -9,7 +9,7 @@
 struct geo_area {
     struct geo_point center;
     bool is_box;
-    /* in metres: half of what a box has; both are the radius of a circle */
+    /* in metres: half the width and height of a box; for a circle, both are the radius */
     double width;
     double height;
 };
@@ -21,8 +21,8 @@ bool geo_area_contains(const struct geo_area *area, const struct geo_point *poin
 enum { GEO_CELLS_MAX = 9 };
 
 /*
- * Returns cells that cover the area: the one of the center, and those around it as far as they are
- * needed. They have the order in which Redis returns their points.
+ * Returns the cells that cover the area: the center's cell, and those of its neighbours that are
+ * needed. They are in the order in which Redis returns their points.
  */
 size_t geo_area_cells(const struct geo_area *area, struct geo_cell ret_cells[GEO_CELLS_MAX]);
 

@@ -1,6 +1,6 @@
 /*
  * Points on the earth: the commands of Redis's group "geo". The points are members of ordinary
- * sorted sets, whose scores stand for them. search.c has the commands that search an area.
+ * sorted sets, whose scores encode the coordinates. search.c has the commands that search an area.
  */
 #include "base/number.h"
 #include "base/pause.h"

@@ -1,4 +1,4 @@
-/* What the files of the commands for points on the earth share. */
+/* Helpers that the geo commands share. */
 #ifndef STATE_COMMANDS_GEO_GEO_COMMANDS_H
 #define STATE_COMMANDS_GEO_GEO_COMMANDS_H
 
@@ -9,7 +9,7 @@
 /* Reads a longitude and a latitude. */
 bool parse_point(struct store *store, struct reader *arguments, struct geo_point *ret_point);
 
-/* Reads a unit of length, and returns how many metres it has. */
+/* Reads a unit of length, and returns its length in metres. */
 bool parse_unit(struct store *store, struct slice argument, double *ret_metres);
 
 /* Puts a distance with four digits after the decimal point. */

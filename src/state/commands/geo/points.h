@@ -1,5 +1,5 @@
 /*
- * Points on the earth, and the scores that stand for them in sorted sets.
+ * Points on the earth, and the scores that encode them in sorted sets.
  *
  * A score is a number with 52 bits. Its highest bits say in which half of the map the point is, the
  * next ones in which half of that half, and so on, for longitude and latitude in turn. So all
@@ -27,7 +27,7 @@ struct geo_cell {
 
 enum { GEO_STEPS_MAX = 26 };
 
-/* The ends of the map. Nearer to the poles there are no points. */
+/* The bounds of the map. Points closer to the poles are invalid. */
 #define GEO_LONGITUDE_MAX 180.0
 #define GEO_LATITUDE_MAX 85.05112878
 
@@ -37,18 +37,18 @@ bool geo_point_is_valid(const struct geo_point *point);
 struct geo_cell geo_cell_of(const struct geo_point *point, unsigned steps);
 struct geo_point geo_cell_corner(const struct geo_cell *cell);
 
-/* Returns the lowest score in a cell. That of the next cell in the order of scores is `*ret_end`.
- */
+/* Returns the lowest score in a cell, and sets `*ret_end` to the exclusive end of its score
+ * range. */
 double geo_cell_scores(const struct geo_cell *cell, double *ret_end);
 
-/* Returns the score of a point, and the point in the middle of the smallest cell with this score.
- * There is one for every number, even if no point has this score. */
+/* Convert between points and scores. geo_point_of returns the center of the smallest cell with this
+ * score. It accepts any number, even one that is not the score of a point. */
 double geo_score_of(const struct geo_point *point);
 struct geo_point geo_point_of(double score);
 
 enum { GEO_HASH_SIZE = 11 };
 
-/* Writes the geohash of the point, as other programs use it, without a NUL. */
+/* Writes the standard geohash of the point, without a NUL. */
 void geo_hash_of(const struct geo_point *point, char ret_hash[GEO_HASH_SIZE]);
 
 /* Returns the distance in metres on a sphere. */

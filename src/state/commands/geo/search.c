@@ -4,7 +4,7 @@
  *     options ──► cells that cover the area ──► members in them ──► sort ──► return or store them
  *
  * Until the result is complete, nothing is written. Sorting needs 24 bytes for each member that was
- * found; with COUNT, for about twice as many as are wanted.
+ * found; with COUNT, for about twice COUNT members.
  */
 #include "base/number.h"
 #include "base/pause.h"

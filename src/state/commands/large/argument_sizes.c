@@ -2,8 +2,8 @@
  * Which options a call needs if its arguments exceed VALUE_SIZE_MAX together.
  *
  * Keys need no option: no released server has logged an empty key or one above 4 KiB, so the size
- * implies the feature level. The STORE options of SORT and GEORADIUS are the exception. They failed
- * in the log, and therefore have new call numbers.
+ * implies the feature level. The STORE options of SORT and GEORADIUS are the exception. With such a
+ * key they were logged and then failed, so they have new call numbers.
  */
 #include "state/commands/call.h"
 #include "state/commands/dump/load.h"

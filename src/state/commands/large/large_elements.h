@@ -7,7 +7,7 @@
  * - A reply has a loan in place of a large element (loans.h). Clients that cannot take loans get
  *   the bytes, if the reply has room for them.
  *
- * Members and field names are sort keys, so they stay in one piece whatever their size.
+ * Members and field names are sort keys, so they are stored contiguously whatever their size.
  *
  * The values that these functions return stay valid until the call ends.
  */
@@ -40,18 +40,18 @@ bool element_places_next(struct element_places *places, struct slice argument);
  * elements may have `member_max` bytes. */
 bool large_elements_fit(const struct command_row *row, struct reader arguments, size_t member_max);
 
-/* The same for the fields of a stream's entry: names and values in turn. */
+/* The same for the fields of a stream's entry: alternating names and values. */
 bool stream_fields_fit(struct reader fields, size_t member_max);
 
 /* Whether the command's arguments may include members or field names. */
 bool row_has_members(const struct command_row *row);
 
-/* Whether they do, and the call has OPTION_LARGE_MEMBERS. */
+/* Whether row_has_members is true for the call, and the call has OPTION_LARGE_MEMBERS. */
 bool call_has_large_members(const struct command *call);
 
 /* ---- arguments ---- */
 
-/* For the function below. */
+/* The slow path of element_argument and field_argument. */
 struct element_value large_argument_value(struct store *store, struct slice argument,
                                           size_t inline_max);
 
@@ -81,12 +81,12 @@ static inline struct element_value field_argument(struct store *store, struct sl
 void append_entry(struct store *store, struct stream *stream, struct stream_id id,
                   struct reader fields);
 
-/* Takes over a string in blocks, and returns it as a value. If `argument` has data, that argument
- * stands for the string. */
+/* Takes over a string in blocks, and returns it as a value. If `argument.data` is not NULL, that
+ * argument is a reference to the string. */
 struct element_value large_value_hold(struct store *store, struct string_value *string,
                                       struct slice argument);
 
-/* For the function below. */
+/* The slow path of element_value_keep. */
 struct element_value large_value_keep(struct store *store, struct element_value value);
 
 /* Returns a copy that stays valid while the value's collection changes. Overwrites store->value. */
@@ -115,14 +115,15 @@ bool can_lend_elements(const struct store *store, uint64_t size);
 /* Returns the room that a reply needs, besides that for loans, for large elements of this size. */
 size_t room_for_large(const struct store *store, uint64_t size);
 
-/* Appends a loan (size u32, bytes) and returns true, or else appends the string in this way. If
- * there is no room for that, the reply becomes too large (reply_is_too_large). */
+/* Appends a loan (size u32, bytes) and returns true. If lending is not possible, returns false and
+ * appends the string itself in the same format, or makes the reply too large
+ * (reply_is_too_large). */
 bool lend_or_copy(struct store *store, const struct string_value *string);
 
 /* Appends a string in blocks to the result of a call, as lend_or_copy does. */
 void put_large_string(struct store *store, const struct string_value *string);
 
-/* For the function below. */
+/* The slow path of put_element_value. */
 void put_large_value(struct store *store, struct slice handle);
 
 /* Appends a value of any size to the result of a call. */

@@ -1,17 +1,17 @@
 /*
  * A reply does not contain a large string or element. It has a *loan* in its place: the number of a
  * frozen copy, which shares its blocks with the key's value and stays on the server that has
- * executed the command. The client's connection then reads the copy piece by piece, as fast as its
- * client takes them. So replies stay small wherever they are kept or sent.
+ * executed the command. The client's connection then reads the copy in chunks, as fast as the
+ * client accepts them. So replies stay small wherever they are kept or sent.
  *
  *     loan    server u64 │ number u64 │ size u32 │ form u8
  *
- * Loans are no part of the state, and outlive a state that a snapshot replaces. One ends when its
+ * Loans are not part of the state, and survive the installation of a snapshot. A loan ends when its
  * last byte is read, or when nobody has read or renewed it for LOAN_SECONDS.
  *
- * The loans of a script's transaction are collected apart, and then handed over to the loans of the
- * leader, or of the client's server (peers/replies_ahead.h). Their numbers have LOAN_OF_SCRIPT and
- * are random, so they remain valid on another server.
+ * The loans of a script's transaction are collected separately, and then handed over to the loans
+ * of the leader, or of the client's server (peers/replies_ahead.h). Their numbers have
+ * LOAN_OF_SCRIPT and are random, so they remain valid on another server.
  */
 #ifndef STATE_COMMANDS_LARGE_LOANS_H
 #define STATE_COMMANDS_LARGE_LOANS_H
@@ -53,7 +53,7 @@ struct loans {
     bool awaits_commit;         /* These do not age, because a script's client is still waiting. */
     struct loans *server_loans; /* see loans_init_for; or NULL */
     struct hash_table numbers;
-    uint64_t aged_ms; /* when they last became a second older */
+    uint64_t aged_ms; /* when the loans were last aged, which is once a second */
     struct elements_garbage garbage;
     /* Whether this server may need the reply to the entry that is being applied. NULL: always. */
     bool (*has_client)(struct loans *loans);
@@ -97,18 +97,19 @@ bool loans_read(struct loans *loans, uint64_t number, size_t offset, size_t size
 /* Renews the loans with the numbers from `first` to `last`, unless the first one has ended. */
 void loans_renew(struct loans *loans, uint64_t first, uint64_t last);
 
-/* Ends a loan that nobody will read. That of another server has to end by itself. */
+/* Ends a loan that nobody will read. A loan on another server is left to expire. */
 void loans_end(struct loans *loans, const struct loan *loan);
 /* Ends all loans from this number on. */
 void loans_end_from(struct loans *loans, uint64_t first);
 
-/* Call it once a turn: ends unused loans, and frees some blocks. Returns false if more are left. */
+/* Call once per turn. Ends unused loans, and frees some blocks. Returns false if more blocks remain
+ * to be freed. */
 bool loans_step(struct loans *loans, uint64_t now_ms);
 
 /*
- * Gives the string of a loan its form, piece by piece:
+ * Encodes the string of a loan in its form (enum loan_form), chunk by chunk:
  *
- *     loan_put_head ──► for each piece that the caller appends: loan_note_piece ──► loan_put_tail
+ *     loan_put_head ──► for each chunk that the caller appends: loan_note_piece ──► loan_put_tail
  */
 struct loan_writer {
     struct loan loan;
@@ -116,7 +117,7 @@ struct loan_writer {
     uint64_t checksum;
 };
 
-/* Returns the size of the string in its form. */
+/* Returns the size of the string once it is encoded in the loan's form. */
 size_t loan_formed_size(const struct loan *loan);
 struct loan_writer loan_put_head(const struct loan *loan, struct buf *out);
 void loan_note_piece(struct loan_writer *writer, struct slice piece);

@@ -1,6 +1,6 @@
 /*
- * Uploads: bytes that do not fit one log entry. They are logged in parts, between which other
- * entries may stand, and a last entry refers to them:
+ * Uploads: bytes that do not fit one log entry. They are logged in parts, which may be interleaved
+ * with other entries, and a last entry refers to them:
  *
  *     PART │ PART │ ... │ PUT, APPEND or SET_RANGE with OPTION_UPLOADED   the bytes are its value
  *     PART │ PART │ ... │ CALL with OPTION_UPLOADED and OPTION_LARGE      the bytes are an element
@@ -53,7 +53,7 @@ static inline bool upload_has_elements(const struct command *command)
            (command->options & (OPTION_LARGE | OPTION_LARGE_MEMBERS)) != 0;
 }
 
-/* Whether the value of such a command has the size of its references. */
+/* Whether the value of such a command has a valid size for a list of references. */
 static inline bool upload_has_references(const struct command *command)
 {
     const size_t count = command->value.size / UPLOAD_REFERENCE_SIZE;
@@ -78,7 +78,7 @@ void upload_drop_parts(struct store *store, const struct command *command, struc
 /* Executes a write with OPTION_UPLOADED. Its uploads are gone afterwards, whatever the reply is. */
 void upload_execute(struct store *store, const struct command *command, struct reply *reply);
 
-/* Whether all uploads are complete to which the commands of a batch refer. */
+/* Whether all uploads that the commands of a batch refer to are complete. */
 bool uploads_are_complete(struct map *map, struct slice commands);
 
 /* Returns the bytes that all uploads take. */

@@ -1,5 +1,5 @@
-/* What the commands for lists share. list.c has their table and those that work at the ends of
- * a list; list_positions.c has those that look into it. */
+/* Declarations that the list commands share. list.c has their rows, and the commands that work on
+ * the ends of a list. list_positions.c has those that work by position or by value. */
 #ifndef STATE_COMMANDS_LIST_LIST_COMMANDS_H
 #define STATE_COMMANDS_LIST_LIST_COMMANDS_H
 

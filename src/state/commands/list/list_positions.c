@@ -1,4 +1,4 @@
-/* The commands that look into a list: by position, or for equal elements. */
+/* The commands that access a list's elements by position or by value. */
 #include "base/amounts.h"
 #include "base/limits.h"
 #include "state/commands/arguments.h"

@@ -2,9 +2,9 @@
  * The commands for unions, intersections and differences of sorted sets: their arguments, and what
  * becomes of the result. sorted_set_combine.c computes it.
  *
- * The members of a result arrive in their own order. A result that is stored gets them one by one,
- * and replaces the destination in the end, which may be one of the inputs. One that is returned is
- * first sorted by scores.
+ * The members of a result are not produced in score order. A stored result is built member by
+ * member and then replaces the destination, which may be one of the inputs. A returned result is
+ * first sorted by score.
  */
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"

@@ -1,6 +1,6 @@
 /*
- * The members of a union, intersection or difference of sorted sets, one after the other, each with
- * its score. They are found while the sets are read in the order of their members. So this takes
+ * The members of a union, intersection or difference of sorted sets, produced one at a time with
+ * their scores. They are found while the sets are read in the order of their members. So this takes
  * memory for each set, but not for each of their members.
  *
  * Plain sets may take part, too: each of their members has the score 1.
@@ -34,7 +34,8 @@ struct combined_set {
 struct combination {
     struct store *store;
     struct reply *reply; /* Its status is set if the searches run out of work. */
-    bool merges; /* All sets are read in order; otherwise the first one, and the others searched. */
+    bool merges; /* All sets are read in order. If false, the first is read and the others are
+                    searched. */
     bool
         descends; /* An intersection reads its first set from the highest score down, like Redis. */
     enum set_operation operation;
@@ -45,23 +46,24 @@ struct combination {
     uint16_t *orders;                 /* for a union: those of all small sorted sets */
     struct elements_place first_next; /* otherwise: that of the first set's next member */
     struct elements_walk descent;     /* the same with `descends` */
-    bool is_behind_score; /* The bytes of the member that was returned last follow its score, in an
-                             element of a small sorted set. Otherwise they are a whole key. */
+    bool is_behind_score; /* The last returned member points into an element that begins with its
+                             score. Otherwise the member is a whole key. */
 };
 
-/* Allocates memory for so many sets. */
+/* Allocates memory for `count_max` sets. */
 void combination_init(struct combination *combination, size_t count_max);
 
-/* Adds the set or sorted set of a key. Returns false if the key has another type, which the reply
- * then says. */
+/* Adds the set or sorted set of a key. Puts an error and returns false if the key has another
+ * type. */
 bool combination_add(struct store *store, struct combination *combination, struct slice key);
 
 /* Prepares reading, once the weights are known. There is at least one set. Returns false, with the
  * status set, if the work budget is too small. */
 bool combination_begin(struct store *store, struct combination *combination, struct reply *reply);
 
-/* Returns the next member, or false behind the last one. They are in order of their bytes if there
- * are many, unless the combination descends. */
+/* Returns the next member, or false at the end. Members come in byte order, except that they come
+ * in score order if the combination descends, or reads only its first set and that is a small
+ * sorted set. */
 bool combination_next(struct combination *combination, struct scored_member *ret_member);
 
 /* Frees everything. The members that were returned are still valid. */

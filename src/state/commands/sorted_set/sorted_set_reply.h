@@ -1,5 +1,4 @@
-/* Members of sorted sets in replies, and new sorted sets in place of stored keys: what the files of
- * their commands share. */
+/* Helpers that the sorted set commands share: putting members into replies, and storing results. */
 #ifndef STATE_COMMANDS_SORTED_SET_SORTED_SET_REPLY_H
 #define STATE_COMMANDS_SORTED_SET_SORTED_SET_REPLY_H
 

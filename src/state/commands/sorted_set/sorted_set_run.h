@@ -14,18 +14,18 @@ struct bound {
     double score;
     struct slice member;
     bool is_first;     /* before all members */
-    bool is_last;      /* behind all members */
+    bool is_last;      /* after all members */
     bool is_exclusive; /* The score or member itself does not belong to the range. */
 };
 
-/* Whether the set has different scores. */
+/* Whether the set's members have at least two distinct scores. */
 bool sorted_set_has_scores(const struct collection *set);
 
 /* The part of a run that a LIMIT asks for. */
 struct run_limit {
     bool is_reverse;  /* The set is read from its end. */
-    uint64_t skipped; /* So many members belong to the run, whatever they are. */
-    uint64_t count;   /* At most so many follow. */
+    uint64_t skipped; /* the offset; skipped members are not checked against the bounds */
+    uint64_t count;   /* the maximum number of members after those */
     bool is_counted;  /* Only the run's length is needed, so a large set is searched for its end. */
 };
 

@@ -17,7 +17,7 @@ struct read_request {
     size_t streams;
     const uint8_t *options_end; /* at the word STREAMS */
     struct reader keys;
-    struct reader ids; /* as many */
+    struct reader ids; /* one for each key */
 };
 
 /* Returns false with an error in store->page. The request points into the arguments. */

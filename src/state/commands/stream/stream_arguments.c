@@ -1,4 +1,4 @@
-/* Reads the arguments that several commands of streams have, and writes what several return. */
+/* Argument parsers and reply writers that several stream commands share. */
 #include "state/commands/admin/follow.h"
 #include "state/commands/executor/outline.h"
 #include "state/commands/large/large_elements.h"

@@ -1,7 +1,7 @@
 /*
- * XCLAIM and XAUTOCLAIM: a consumer takes over pending entries of others. Pending entries whose
- * entry was deleted are removed on that occasion. When the reply is full, the command ends early,
- * and the client asks again for the rest.
+ * XCLAIM and XAUTOCLAIM: a consumer takes over pending entries of others. Both also remove pending
+ * entries whose stream entry was deleted. If the reply is full and cannot be streamed
+ * (reply_may_be_cut), the command ends early, and the client asks again for the rest.
  */
 #include "state/commands/stream/stream_commands.h"
 

@@ -30,9 +30,9 @@ bool parse_new_id(struct store *store, struct slice argument, struct stream_id *
 bool parse_range_start(struct store *store, struct slice argument, struct stream_id *ret_id);
 bool parse_range_end(struct store *store, struct slice argument, struct stream_id *ret_id);
 
-/* What it means for an entry that is to be removed if groups still refer to it. */
+/* What happens when an entry is to be removed while groups still refer to it. */
 enum references {
-    REFERENCES_UNSAID,  /* the same as the next one */
+    REFERENCES_UNSAID,  /* no option given: acts like REFERENCES_KEEP */
     REFERENCES_KEEP,    /* KEEPREF: it is removed, and stays pending */
     REFERENCES_DELETE,  /* DELREF: it is removed, and is no longer pending */
     REFERENCES_PROTECT, /* ACKED: it stays */
@@ -47,12 +47,13 @@ struct trim_options {
     bool has_limit;
 };
 
-/* Reads the option's value if it is one about trimming. Returns false after an error. */
+/* If `word` is a trimming option, reads its value. Returns false after an error. */
 bool parse_trim_option(struct store *store, struct slice word, struct reader *arguments,
                        struct trim_options *options, bool *ret_is_option);
 bool check_trim_options(struct store *store, struct trim_options *options);
 
-/* Returns the work of trimming. The second one trims, and returns how many entries it removed. */
+/* trim_work returns the work of trimming. trim_entries trims, and returns how many entries it
+ * removed. */
 uint64_t trim_work(const struct stream *stream, const struct trim_options *options);
 uint64_t trim_entries(struct store *store, struct stream *stream,
                       const struct trim_options *options);
@@ -86,7 +87,7 @@ void put_id(struct store *store, struct stream_id id);
 void put_entry_reply(struct store *store, const struct stream *stream,
                      const struct stream_entry *entry);
 
-/* The same in an array of `more` further values, which the caller puts. */
+/* The same, but the array has room for `more` further values, which the caller puts. */
 void put_entry_with(struct store *store, const struct stream *stream,
                     const struct stream_entry *entry, size_t more);
 
@@ -119,10 +120,10 @@ bool parse_idempotence(struct store *store, struct slice word, struct reader *ar
 struct stream_message message_of(struct store *store, const struct idempotence *idempotence,
                                  struct reader fields);
 
-/* ---- stream_claim.c: the memory of deliveries ---- */
+/* ---- stream_claim.c: the memory cost of deliveries ---- */
 
-/* Returns a count of deliveries after one more. From level 8 on, it stays at INT64_MAX, with which
- * XNACK FATAL marks an entry. In scripts, that holds from level 9 on. */
+/* Returns the incremented delivery count. From level 8 on (level 9 in scripts), it saturates at
+ * INT64_MAX, the value with which XNACK FATAL marks an entry. */
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries);
 
 enum { XAUTOCLAIM_NUMBER = 1003, XCLAIM_NUMBER = 1004 }; /* of their rows */
@@ -133,21 +134,23 @@ bool row_delivers_entries(const struct command_row *row);
 
 enum { PENDING_WEIGHT = 100 }; /* about the weight of the two records of a pending entry */
 
-/* Returns the weight of so many new pending entries, and of their consumer if that is new. */
+/* Returns the weight of `count` new pending entries, and of their consumer if that is new. */
 uint64_t delivery_weight(const struct stream *stream, const struct stream_group *group,
                          struct slice consumer_name, uint64_t count);
 
 /* ---- stream_claim.c: XREADGROUP with CLAIM ---- */
 
-/* Returns the pending entries among which it looks for idle ones. */
+/* Returns the pending entries that CLAIM searches for idle ones. */
 struct record_range claim_looked_at(const struct stream *stream, const struct stream_group *group);
 
-/* Returns those that are idle for at least so long, the longest first. The caller frees them. */
+/* Returns the entries among them that have been idle for at least `min_idle_ms`, longest first. The
+ * caller frees the array. */
 struct stream_pending *claim_find_idle(const struct stream *stream,
                                        const struct stream_group *group, uint64_t min_idle_ms,
                                        uint64_t now_ms, size_t *ret_count);
 
-/* Returns how long it takes at least until an entry that exists is idle for so long. */
+/* Returns a lower bound for the time until an undeleted pending entry has been idle for
+ * `min_idle_ms`, or UINT64_MAX if there is none. */
 uint64_t claim_ms_until(const struct stream *stream, const struct stream_group *group,
                         uint64_t min_idle_ms, uint64_t now_ms);
 

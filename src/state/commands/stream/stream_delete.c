@@ -1,7 +1,7 @@
 /*
  * The commands that remove entries of a stream: XDEL, XDELEX, XACKDEL, and the trimming of XTRIM
- * and XADD. A group refers to an entry until it has read and acknowledged it. An option says what
- * that means for the entry (enum references).
+ * and XADD. A group refers to an entry until it has read and acknowledged it. An option decides
+ * what happens to an entry that is still referenced (enum references).
  */
 #include "state/commands/stream/stream_commands.h"
 

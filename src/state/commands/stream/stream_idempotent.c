@@ -1,6 +1,6 @@
 /*
  * Idempotent producers: the options IDMP and IDMPAUTO of XADD; XCFGSET, which sets how many
- * messages a stream remembers; and XIDMPRECORD, with which Redis restores that memory.
+ * messages a stream remembers; and XIDMPRECORD, with which Redis restores the remembered messages.
  */
 #include "state/commands/admin/follow.h"
 #include "state/commands/large/large_elements.h"

@@ -1,4 +1,4 @@
-/* XINFO and XPENDING: what a stream, its groups and their consumers are like. */
+/* XINFO and XPENDING: information about a stream, its groups and their consumers. */
 #include "state/commands/stream/stream_commands.h"
 
 #include "base/number.h"

@@ -1,11 +1,11 @@
 /*
- * XREAD and XREADGROUP: the entries of several streams behind given ids.
+ * XREAD and XREADGROUP: the entries of several streams after given ids.
  *
- * XREADGROUP also notes what it has delivered to which consumer, stream by stream: a client may
- * name one twice. Where the reply cannot be streamed (reply_may_be_cut), both commands return as
- * many entries as fit, and clients ask again for the others. XREADGROUP is allowed when memory is
- * full, so that queues can drain. It then delivers fewer entries, and stops before a stream whose
- * pending entries exceed the memory budget.
+ * XREADGROUP also notes what it has delivered to which consumer, one stream at a time, because a
+ * client may name a stream twice. Where the reply cannot be streamed (reply_may_be_cut), both
+ * commands return as many entries as fit, and clients ask again for the others. XREADGROUP is
+ * allowed when memory is full, so that queues can drain. It then delivers fewer entries, and stops
+ * before a stream whose pending entries exceed the memory budget.
  */
 #include "state/commands/stream/stream_commands.h"
 

@@ -1,6 +1,6 @@
 /*
- * BITFIELD: integers of any width in a string. The first bit of the value is the highest one of its
- * first byte, and that of an integer is its highest one.
+ * BITFIELD: integers of any width in a string. Bit 0 of the string is the most significant bit of
+ * its first byte, and integers are stored most significant bit first.
  */
 #include "base/limits.h"
 #include "base/number.h"

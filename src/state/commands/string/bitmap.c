@@ -1,6 +1,6 @@
 /*
- * Bitmaps: strings as arrays of bits. The first bit is the highest of the first byte. Bits behind
- * the end of a value are 0.
+ * Bitmaps: strings as arrays of bits. The first bit is the highest of the first byte. Bits past the
+ * end of a value are 0.
  */
 #include "state/commands/string/bitmap.h"
 #include "base/amounts.h"

@@ -1,12 +1,12 @@
-/* What others need to know of the commands for bits. */
+/* Declarations of the bitmap commands for other files. */
 #ifndef STATE_COMMANDS_STRING_BITMAP_H
 #define STATE_COMMANDS_STRING_BITMAP_H
 
 #include "state/commands/command_row.h"
 #include "state/commands/store.h"
 
-/* Returns the number of bytes whose bits the present call may name. Writes with the numbers of
- * released versions keep their limit, so that old entries have their old effect. */
+/* Returns the size, in bytes, of the largest bitmap that the current call may address. Writes with
+ * the call numbers of released versions keep their limit, so that old entries keep their effect. */
 static inline int64_t bitmap_size_max(const struct store *store)
 {
     const bool is_old = (store->row->flags & ROW_WRITES) != 0 && !store->is_newer;

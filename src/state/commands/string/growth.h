@@ -10,9 +10,9 @@
 struct map;
 
 /*
- * Returns how much memory the large results of BITOP in an encoded write or batch will take. `map`
- * is NULL while the keys cannot be read; then the result is UINT64_MAX if there is any BITOP. A
- * JOIN has the number from the server that has uploaded its commands.
+ * Returns how much memory the largest BITOP result in an encoded write or batch will take, if that
+ * is a large string. `map` is NULL while the keys cannot be read; then the result is UINT64_MAX if
+ * there is any BITOP. A JOIN carries the prediction of the server that uploaded its commands.
  */
 uint64_t bitop_growth(const struct map *map, struct slice write);
 

@@ -1,7 +1,7 @@
 /*
- * HyperLogLog: counts different elements with an error of about 0.8 %, in at most 12 KiB. An
+ * HyperLogLog: counts distinct elements with an error of about 0.8 %, in at most 12 KiB. An
  * element's hash chooses one of 16,384 registers, which keeps the highest rank that it has seen:
- * one more than the zeros with which the rest of a hash begins. The estimate is Ertl's ("New
+ * one more than the number of trailing zeros in the rest of the hash. The estimate is Ertl's ("New
  * cardinality estimation algorithms for HyperLogLog sketches", 2017).
  *
  * The counter is a string with the bytes that Redis stores:
@@ -32,7 +32,7 @@ enum hyperloglog_change {
     HYPERLOGLOG_DAMAGED, /* the runs do not cover the registers; nothing has changed */
 };
 
-/* Whether a string begins as a counter does, and has the right size if it is dense. */
+/* Whether a string has a counter's header, and the right size if it is dense. */
 bool hyperloglog_is_valid(struct slice value);
 bool hyperloglog_is_dense(struct slice value);
 
@@ -45,7 +45,7 @@ enum hyperloglog_change hyperloglog_add(struct buf *value, struct slice element)
 /* Returns false if the runs do not cover the registers. */
 bool hyperloglog_make_dense(struct buf *value);
 
-/* Raises each register to at least the given one. */
+/* Raises each register of the counter to at least its value in `registers`. */
 enum hyperloglog_change hyperloglog_raise(struct buf *value, const uint8_t *registers);
 
 /* Raises the given registers to those of a counter. Returns false if its runs do not cover them. */

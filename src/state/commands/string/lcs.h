@@ -15,8 +15,8 @@
  */
 enum { LCS_CELLS_MAX = LIMIT(128 * 1024 * 1024, 64 * 1024) };
 
-/* The limit of either size. Each byte needs a word of the table, however short the other string is.
- */
+/* The size limit for each string. Each byte needs a word of the table, however short the other
+ * string is. */
 enum { LCS_SIZE_MAX = LIMIT(4 * 1024 * 1024, 16 * 1024) };
 
 /*

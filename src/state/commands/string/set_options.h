@@ -14,7 +14,7 @@ enum set_option {
     SET_PX = 1 << 6,
     SET_EXAT = 1 << 7,
     SET_PXAT = 1 << 8,
-    SET_IF = 1 << 9, /* IFEQ and the like, with what the old value is compared with */
+    SET_IF = 1 << 9, /* IFEQ and the like, which compare the old value with an operand */
 
     SET_CONDITIONS = SET_NX | SET_XX | SET_IF,
     SET_TIMES = SET_EX | SET_PX | SET_EXAT | SET_PXAT,
@@ -30,7 +30,8 @@ struct set_options {
     struct slice operand;
 };
 
-/* `taken` has the options that the command accepts. Returns false if they are wrong. */
+/* `taken` has the options that the command accepts. Returns false if the given options are
+ * invalid. */
 bool parse_set_options(const struct slice *arguments, size_t count, unsigned taken,
                        struct set_options *ret_options);
 

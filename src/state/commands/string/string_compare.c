@@ -1,6 +1,6 @@
 /*
- * Comparing a value before it is replaced or deleted, for locks and other updates that must not
- * overwrite those of others. SET with such a condition is in string.c.
+ * Compare-and-set and compare-and-delete, for locks and other updates that must not overwrite
+ * another client's write. SET with such a condition is in string.c.
  *
  * The digest of a value is its XXH3 hash of 64 bits, as 16 hexadecimal digits.
  */

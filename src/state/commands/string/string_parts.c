@@ -1,6 +1,6 @@
 /*
- * Parts of strings: the commands that read, append or overwrite some bytes of a value, or tell how
- * many it has. The operation GET is here, too, since it reads the largest part.
+ * Parts of strings: the commands that read, append or overwrite some bytes of a value, or return
+ * its length. The operation GET is here too, as the special case of reading all bytes.
  */
 #include "base/limits.h"
 #include "state/commands/arguments.h"
