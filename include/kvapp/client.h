@@ -108,9 +108,9 @@ KVAPP_PUBLIC int kvapp_client_new(const struct kvapp_client_options *options,
                                   struct kvapp_client **ret_client);
 
 /* Closes the session and all connections, waiting only briefly. Pending requests fail with
- * KV_ERR_STOPPED, and writes that may have been applied with KV_ERR_OUTCOME_UNKNOWN. Requests that
- * their `done` submits fail, too; if every `done` submits another request, this call never returns.
- * `client` may be NULL. */
+ * KV_ERR_STOPPED, and writes that may have been applied with KV_ERR_OUTCOME_UNKNOWN. Requests
+ * submitted by their `done` callbacks fail, too; if every `done` submits another request, this call
+ * never returns. `client` may be NULL. */
 KVAPP_PUBLIC void kvapp_client_free(struct kvapp_client *client);
 
 /* Returns details of the last error, such as the address and the system error. Never returns
@@ -310,8 +310,8 @@ struct kvapp_word {
     }
 
 /*
- * Executes a Redis command, such as HSET, LPOP or ZRANGE. The first word is
- * its name, in upper or lower case. docs/PROTOCOL.md lists the commands and their results (Calls).
+ * Executes a Redis command, such as HSET, LPOP or ZRANGE. The first word is its name, in upper or
+ * lower case. docs/reference/native-calls.md lists the commands and their results.
  *
  *     const struct kvapp_word words[] = {
  *         KVAPP_WORD("hset"), KVAPP_WORD("planet"), KVAPP_WORD("moons"), {value, value_size}};
@@ -346,7 +346,7 @@ enum kvapp_value_kind {
     KVAPP_VALUE_ARRAY = 6,
     KVAPP_VALUE_SET = 7,   /* in any order, each once */
     KVAPP_VALUE_MAP = 8,   /* alternating keys and values */
-    KVAPP_VALUE_PAIRS = 9, /* the same, but a key may occur several times: members and scores */
+    KVAPP_VALUE_PAIRS = 9, /* like a map, but keys may repeat: members and scores */
 };
 struct kvapp_value {
     enum kvapp_value_kind kind;
@@ -354,8 +354,9 @@ struct kvapp_value {
     double number;     /* of a double */
     const void *bytes; /* of bytes, a status or an error; borrowed from the reply */
     size_t size;
-    size_t count; /* how many of the next values belong to this one: 6 for a map with 3 keys. Each
-                     of these can consist of further values, which follow it and do not count. */
+    /* The number of direct children, which follow this value: 6 for a map with 3 keys. Each child
+     * is followed by its own children, which are not counted here. */
+    size_t count;
 };
 /*
  * Reads the next value of the result of kvapp_call. Start with *cursor = 0. Returns false at the
@@ -401,10 +402,10 @@ KVAPP_PUBLIC int kvapp_outcome(struct kvapp_client *client, uint64_t session, ui
                                struct kvapp_reply *ret_reply);
 
 /*
- * Does the same, and makes sure that a write that was not applied never will be. It uses up the
- * write's sequence number with a no-op, and the status is then KV_ERR_CONDITION. After this call
- * the outcome is known, unless the servers had forgotten it. The call may be repeated, even after
- * an error.
+ * Like kvapp_outcome, but also makes sure that a write that was not applied never will be. It uses
+ * up the write's sequence number with a no-op, and the status is then KV_ERR_CONDITION. After this
+ * call the outcome is known, unless the servers had forgotten it. The call may be repeated, even
+ * after an error.
  */
 KVAPP_PUBLIC int kvapp_cancel(struct kvapp_client *client, uint64_t session, uint64_t sequence,
                               struct kvapp_reply *ret_reply);

@@ -3,7 +3,8 @@
  *
  * Functions return 0 or one of these negative codes. Unless documented otherwise, a failed call has
  * no effect and leaves its `ret_` arguments unchanged. The numbers are part of the native protocol
- * (docs/PROTOCOL.md) and never change. Messages may change between versions, so do not match them.
+ * (docs/reference/native-protocol.md) and never change. Messages may change between versions, so do
+ * not match them.
  */
 #ifndef KVAPP_ERR_H
 #define KVAPP_ERR_H

@@ -292,7 +292,7 @@ struct kvapp_node_options {
     uint64_t archive_retention;
     /* "NAME:HASH", with the SHA-256 of a password in hexadecimal. A cluster that has no users yet
      * gets this user with all permissions, and its `default` user is disabled. The node requires a
-     * login from its start [NULL: none]. */
+     * login from startup [NULL: none]. */
     const char *initial_admin;
 };
 
@@ -406,7 +406,7 @@ struct kvapp_entry {
     uint64_t index;
     uint64_t term;
     uint64_t time_ms;
-    const void *command; /* docs/PROTOCOL.md, "Commands" */
+    const void *command; /* see docs/reference/native-commands.md */
     size_t command_size; /* 0: the entry has no command */
 };
 
@@ -425,7 +425,7 @@ struct kvapp_proposal {
 };
 
 /*
- * Proposes a command (docs/PROTOCOL.md, "Commands"). Only the leader accepts it.
+ * Proposes a command (docs/reference/native-commands.md). Only the leader accepts it.
  *
  * Returns 0 if the node has accepted the command. It then calls `done` exactly once, during a later
  * kvapp_node_run or kvapp_node_step, or during kvapp_node_free. Until then, `proposal` must stay

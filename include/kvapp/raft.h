@@ -356,9 +356,9 @@ struct raft_config {
     uint64_t append_entries_max; /* maximum number of entries in one append */
     uint64_t uncommitted_max;    /* maximum number of uncommitted entries on a leader */
 
-    /* Returns the last of the entries first ... last that fits in one append together with the
-     * entries before it; at least `first`. It must have no side effects. Entries that the driver
-     * does not have yet count as small. NULL: all entries fit. */
+    /* Returns the highest index up to `last` such that the entries from `first` to that index fit
+     * in one append; at least `first`. It must have no side effects. Entries that the driver does
+     * not have yet count as small. NULL: all entries fit. */
     uint64_t (*fit)(void *context, uint64_t first, uint64_t last);
     void *fit_context;
 

@@ -37,7 +37,7 @@ int address_add_port(const char *address, uint32_t offset, char ret_address[ADDR
 /* Copies the host of a valid "host:port", without the brackets of an IPv6 address. */
 void address_host(const char *address, char ret_host[ADDRESS_SIZE_MAX]);
 
-/* Whether the host stands for all addresses of a machine, as --listen allows. */
+/* Whether the host is a wildcard address (all interfaces), which --listen allows. */
 bool address_host_is_wildcard(const char *host);
 
 enum address_zeros {
@@ -48,15 +48,15 @@ enum address_zeros {
 
 enum { ADDRESS_SENTENCE_SIZE = ADDRESS_SIZE_MAX + 160 };
 
-/* Looks for leading zeros in "host:port" or a host as a user has written it. If there are some,
- * writes a sentence about them. */
+/* Checks a user-supplied "host:port" or host for leading zeros. If it has any, writes a message
+ * that explains the problem. */
 enum address_zeros address_check_zeros(const char *address,
                                        char ret_sentence[ADDRESS_SENTENCE_SIZE]);
 
-/* Returns what else to say about a text that is no address, behind "host:port is needed". */
+/* Returns a hint to append to the message "host:port is needed" for an invalid address, or "". */
 const char *address_advice(struct slice address);
 
-/* Returns the part of an address that a message may show: without a password, as in
+/* Returns the part of an address that is safe to show in a message. Strips credentials, as in
  * redis://user:password@host:9080. */
 struct slice address_without_login(struct slice address);
 

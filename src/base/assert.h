@@ -1,7 +1,7 @@
 /*
  * Assertions. CHECK states a condition that only a bug can break. It stays on in release builds and
- * ends the process, because wrong data is worse than a server that is down. Input is handled, never
- * asserted.
+ * aborts the process, because wrong data is worse than a server that is down. Input is handled,
+ * never asserted.
  */
 #ifndef BASE_ASSERT_H
 #define BASE_ASSERT_H

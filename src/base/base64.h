@@ -6,7 +6,7 @@
 
 void base64_encode(struct slice bytes, struct buf *out);
 
-/* Appends the bytes that the text stands for. Returns false, and appends nothing, if it is not
+/* Appends the decoded bytes. Returns false, and appends nothing, if the text is not valid
  * base64. */
 bool base64_decode(struct slice text, struct buf *out);
 

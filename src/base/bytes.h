@@ -33,7 +33,8 @@ static inline struct slice slice_of_string(const char *string)
     return slice_of(string, strlen(string));
 }
 
-/* Returns where the bytes end. C does not allow adding even 0 to the NULL of an empty slice. */
+/* Returns a pointer past the last byte. An empty slice may have a NULL pointer, to which C does not
+ * allow adding even 0. */
 static inline const uint8_t *slice_end(struct slice bytes)
 {
     return bytes.size == 0 ? bytes.data : bytes.data + bytes.size;
@@ -45,10 +46,10 @@ bool slice_equal(struct slice a, struct slice b);
  * or >0. */
 int slice_compare(struct slice a, struct slice b);
 
-/* Returns how many bytes both begin with. */
+/* Returns the length of the longest common prefix. */
 size_t common_prefix_size(struct slice a, struct slice b);
 
-/* Compares with `word`, which is in lower case. Upper and lower case are equal. */
+/* Whether the bytes equal `word`, ignoring case. `word` must be in lower case. */
 bool slice_is_word(struct slice bytes, const char *word);
 
 /* Whether the bytes begin with `word`, compared as in slice_is_word. */
@@ -56,10 +57,10 @@ bool slice_starts_with_word(struct slice bytes, const char *word);
 
 bool slice_has_prefix(struct slice bytes, struct slice prefix);
 
-/* Takes the next word from a text in which blanks separate words. Returns false at the end. */
+/* Takes the next word from a space-separated list. Returns false at the end. */
 bool slice_next_word(const char **text, struct slice *ret_word);
 
-/* Whether the bytes are one of the words of such a text. Upper and lower case are equal. */
+/* Whether the bytes equal a word in the space-separated list `words`, ignoring case. */
 bool slice_is_one_of(struct slice bytes, const char *words);
 
 /* The position of the first byte that is not zero; bytes.size when all are. */
@@ -105,8 +106,8 @@ static inline uint64_t get_u64(const uint8_t *at)
 }
 
 /* A growable buffer. A zeroed struct is an empty buffer that owns no memory. The capacity doubles
- * when it is exhausted. Running out of memory ends the process: the owners limit their buffers, so
- * it means a bug or a machine without memory. */
+ * when it is exhausted. Running out of memory aborts the process. Owners bound the size of their
+ * buffers, so this indicates a bug or a machine that is out of memory. */
 struct buf {
     uint8_t *data;
     size_t size;
@@ -128,7 +129,7 @@ static inline void buf_move(struct buf *to, struct buf *from)
     *from = (struct buf){0};
 }
 
-/* Frees the memory of an empty buffer if it has more than `kept_max` bytes. */
+/* Frees the memory of an empty buffer if its capacity exceeds `kept_max`. */
 static inline void buf_shrink(struct buf *buf, size_t kept_max)
 {
     if (buf->size == 0 && buf->capacity > kept_max) {
@@ -255,7 +256,8 @@ static inline uint64_t reader_u64(struct reader *reader)
     return reader->failed ? 0 : get_u64(bytes.data);
 }
 
-/* Returns how many parts are left for reader_sized; 0 if the bytes are malformed. */
+/* Returns the number of remaining size-prefixed fields (see reader_sized); 0 if the bytes are
+ * malformed. */
 size_t reader_count_sized(struct reader reader);
 /* Reads a u32 size and returns that many bytes, borrowed from the slice. */
 static inline struct slice reader_sized(struct reader *reader)

@@ -1,7 +1,6 @@
 /*
  * The optimal string alignment distance, row by row: row[i][j] is the distance of the first i bytes
- * of `a` and the first j bytes of `b`. An exchange of neighbours looks two rows back, so three rows
- * are kept.
+ * of `a` and the first j bytes of `b`. A transposition looks two rows back, so three rows are kept.
  */
 #include "base/edit_distance.h"
 

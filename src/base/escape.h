@@ -1,4 +1,4 @@
-/* Makes bytes printable: what a server or a file holds must not control the terminal. */
+/* Escapes bytes for printing, so that data from a server or a file cannot control the terminal. */
 #ifndef BASE_ESCAPE_H
 #define BASE_ESCAPE_H
 

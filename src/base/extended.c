@@ -1,8 +1,8 @@
 /*
- * A text becomes a fraction of two large integers, whose quotient is then rounded once. So the
- * result is exact for every text, however long. To save time, the integers first have only the
- * highest 320 of their bits. If these cannot tell between which numbers the quotient is, they are
- * computed again with all bits.
+ * Parsing converts the text to a fraction of two big integers and rounds the quotient once, so the
+ * result is correctly rounded for input of any length. For speed, the first attempt keeps only the
+ * top 320 bits of each integer. If that is too imprecise to round the quotient, the integers are
+ * recomputed in full.
  */
 #include "base/extended.h"
 

@@ -1,8 +1,7 @@
 /*
  * Floating-point numbers with the precision of x86's `long double`: 64 bits, and a range up to
- * 1e4932. INCRBYFLOAT and HINCRBYFLOAT count with them. On other processors `long double` has
- * another precision, but all servers must store the same digits, so these functions compute with
- * integers alone.
+ * 1e4932. INCRBYFLOAT and HINCRBYFLOAT use them. `long double` has a different precision on other
+ * CPUs, but all servers must store the same digits, so these functions use only integer arithmetic.
  */
 #ifndef BASE_EXTENDED_H
 #define BASE_EXTENDED_H
@@ -14,18 +13,18 @@ struct extended {
     uint64_t significand; /* The highest bit is set, unless the number is 0 or below 1e-4931. */
     int exponent;
     bool is_negative;
-    bool is_infinite; /* or the difference of two infinite numbers */
+    bool is_infinite; /* also set for NaN (infinity minus infinity) */
 };
 
 /* Parses the text of a number as strtold does: "1.5", "+1", ".5", "1.", "1e3", "0x1p3", "inf", with
- * 1 to FLOAT_TEXT_SIZE_MAX bytes. Returns false for surrounding blanks, for "nan", and for
- * numbers outside the range, such as "1e5000", or "1e-5000", which would become 0. */
+ * 1 to FLOAT_TEXT_SIZE_MAX bytes. Returns false for leading or trailing whitespace, for "nan", and
+ * for numbers outside the range, such as "1e5000", or "1e-5000", which would become 0. */
 bool extended_parse(struct slice text, struct extended *ret_value);
 
-/* Returns the number with this value, which is finite. */
+/* Converts a double, which must be finite. */
 struct extended extended_of_double(double value);
 
-/* Returns the sum, rounded to the nearest number, and to an even one if two are as near. */
+/* Returns the sum, rounded to nearest, ties to even. */
 struct extended extended_add(struct extended a, struct extended b);
 
 /* Appends the number with at most 17 digits after the decimal point and without trailing zeros.

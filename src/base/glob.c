@@ -1,14 +1,14 @@
 /*
- * Matches patterns by keeping all possible states at once. A pattern is a row of stars and of
- * elements that take one byte each. A state is the number of elements that have been matched. The
+ * Matches patterns by keeping all possible states at once. A pattern is a sequence of stars and of
+ * elements that match one byte each. A state is the number of elements that have been matched. The
  * text read so far may have led to several states, so each has a bit, and the next byte moves all
  * of them together:
  *
  *     states' = (states & matching) << 1 | (states & stars)
  *
  * `matching` are the states whose next element accepts the byte, and `stars` those followed by a
- * star, which accepts any byte. So every byte is read once, whatever the pattern is. The usual way,
- * which returns to the last star after a mismatch, reads bytes again and again: for a text of 4 KiB
+ * star, which accepts any byte. So every byte is read once, whatever the pattern is. The usual
+ * algorithm backtracks to the last star after a mismatch, and so rereads bytes: for a text of 4 KiB
  * and a pattern of 2 KiB that takes 7 ms instead of 0.1 ms.
  */
 #include "base/glob.h"

@@ -6,7 +6,7 @@
  *     [abc]      one byte of the class; [a-z] is a range, and [^abc] any other byte
  *     \x         the byte x itself, also in a class
  *
- * No pattern is an error:
+ * Every pattern is valid:
  * - A class without a "]" extends to the end of the pattern. So "[" matches nothing, and "[^" any
  *   byte.
  * - A "]" closes the class, except after a backslash or as the end of a range. So "[]" matches
@@ -24,22 +24,22 @@
 /* Whether the pattern matches the whole text. To match many texts, use glob_new. */
 bool glob_matches(struct slice pattern, struct slice text);
 
-/* Returns the beginning that all matching texts share: the pattern up to its first special byte. */
+/* Returns the prefix that all matching texts share: the pattern up to its first special byte. */
 struct slice glob_prefix(struct slice pattern);
 
 /* Returns glob_prefix, and advances the pattern past it and the special element that follows. */
 struct slice glob_take_literal(struct slice *pattern);
 
-/* A pattern that is matched with many texts. Borrows the pattern's bytes, and reads them only once
- * for each value of a byte in the texts. */
+/* A compiled pattern, for matching many texts. It borrows the pattern's bytes, and scans them only
+ * once for each distinct byte value in the texts. */
 struct glob;
 
 struct glob *glob_new(struct slice pattern);
 bool glob_fits(struct glob *glob, struct slice text);
 void glob_free(struct glob *glob); /* may be NULL */
 
-/* The maximum number of steps, of about a nanosecond each, to match a text: a 64th of the product
- * of both sizes. */
+/* Returns an upper bound on the steps (about a nanosecond each) needed to match a text: pattern
+ * size times text size, divided by 64. */
 uint64_t glob_steps(const struct glob *glob, struct slice text);
 
 #endif

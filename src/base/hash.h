@@ -14,7 +14,7 @@ uint64_t hash_chain(const uint8_t first[32], struct slice second, struct slice t
 /* As hash_bytes_seeded, for the concatenation of the parts. */
 uint64_t hash_parts(const struct slice *parts, size_t count, uint64_t seed);
 
-/* As hash_bytes_seeded, for the pieces that `next` returns before the first empty one. */
+/* As hash_bytes_seeded, for the chunks that `next` returns before the first empty one. */
 uint64_t hash_pieces(struct slice (*next)(void *context), void *context, uint64_t seed);
 
 /* Only for hash.c. */

@@ -1,7 +1,7 @@
 /*
  * Linear hashing: the bucket of a hash is given by its lowest bits. While the number of buckets is
- * no power of two, hashes whose bucket does not exist yet use the one without the highest bit. A
- * new bucket takes its entries from that one.
+ * not a power of two, a hash whose bucket does not exist yet drops the highest bit of its bucket
+ * number. Adding a bucket splits that lower bucket.
  */
 #include "base/hash_table.h"
 

@@ -1,6 +1,6 @@
 /*
- * A table with hashes. The entries embed a `struct hash_node`, and the caller compares them. The
- * table grows by one bucket at a time (linear hashing), so no insertion takes long. It never
+ * An intrusive hash table. The entries embed a `struct hash_node`, and the caller compares them.
+ * The table grows by one bucket at a time (linear hashing), so no insertion takes long. It never
  * shrinks.
  *
  *     for (struct hash_node *node = hash_table_find(table, hash); node != NULL;
@@ -27,7 +27,7 @@ struct hash_table {
     size_t count; /* entries */
 };
 
-/* Frees the memory of the table, but no entry. */
+/* Frees the memory of the table, but not the entries. */
 void hash_table_done(struct hash_table *table);
 
 void hash_table_insert(struct hash_table *table, struct hash_node *node, uint64_t hash);

@@ -1,12 +1,13 @@
 /*
- * Finds the names that occur most often in a long sequence, with the memory for a few hundred
- * names: the Space-Saving algorithm (Metwally, Agrawal and El Abbadi, 2005).
+ * Finds the most frequent names in a long sequence while storing only a few hundred of them, using
+ * the Space-Saving algorithm (Metwally, Agrawal and El Abbadi, 2005).
  *
- * A new name gets a free counter, or else the counter of the name that seems to be the rarest.
- * With N for the sum of all weights and C for HEAVY_HITTERS_MAX:
+ * A new name gets a free counter, or else the counter of the name that seems to be the rarest. If N
+ * is the sum of all weights and C is HEAVY_HITTERS_MAX:
  *
- * - A name with more than N / C has a counter.
- * - Its counts are never too high, and at most N / C too low: what came before it got its counter.
+ * - Every name whose total weight exceeds N / C has a counter.
+ * - Its counts are never too high, and at most N / C too low, because they omit the occurrences
+ *   before the name got its counter.
  */
 #ifndef BASE_HEAVY_HITTERS_H
 #define BASE_HEAVY_HITTERS_H
@@ -17,14 +18,14 @@
 
 enum {
     HEAVY_HITTERS_MAX = 256,
-    HEAVY_HITTER_KINDS = 2, /* Each name is counted separately for things of two kinds. */
+    HEAVY_HITTER_KINDS = 2, /* Each name has two separate counts, such as reads and writes. */
 };
 
 struct heavy_hitter {
     struct hash_node hashed;
     struct heap_node ranked; /* its key is `rank`, or less if the name has occurred since */
-    uint64_t rank;           /* at least the weight of all occurrences */
-    uint64_t counts[HEAVY_HITTER_KINDS]; /* since the name has this counter */
+    uint64_t rank;           /* upper bound on the name's total weight */
+    uint64_t counts[HEAVY_HITTER_KINDS]; /* since the name got this counter */
     struct buf name;
 };
 
@@ -41,12 +42,12 @@ void heavy_hitters_done(struct heavy_hitters *hitters);
 /* Forgets all names. */
 void heavy_hitters_clear(struct heavy_hitters *hitters);
 
-/* Counts a name as if it had occurred `weight` times, with a thing of this kind. */
+/* Adds `weight` to the name's count of this kind. */
 void heavy_hitters_add(struct heavy_hitters *hitters, struct slice name, unsigned kind,
                        uint64_t weight);
 
-/* Returns the names with the highest counts, at most `max` and at most HEAVY_HITTERS_MAX. The
- * highest sum of both kinds comes first. They are valid until the next change. */
+/* Returns the names with the highest counts, at most `max` and at most HEAVY_HITTERS_MAX. They are
+ * sorted by the sum of both counts, highest first, and are valid until the next change. */
 size_t heavy_hitters_top(const struct heavy_hitters *hitters, size_t max,
                          const struct heavy_hitter *ret_top[]);
 

@@ -6,7 +6,7 @@
  *     value     0 1 2 ... 127 │ 128 ... 255 │ 256, 258 ... 510 │ 512, 516 ... │ ...
  *     width     1             │ 1           │ 2                │ 4            │
  *
- * To count a value costs a few instructions and no division.
+ * Adding a value costs a few instructions and no division.
  */
 #ifndef BASE_HISTOGRAM_H
 #define BASE_HISTOGRAM_H
@@ -42,12 +42,13 @@ void histogram_add_several(struct histogram *histogram, uint64_t value, uint64_t
 void histogram_clear(struct histogram *histogram);
 
 /* Add the values of another histogram with the same precision, or remove values that were added
- * before. The maximum stays what it was if values are removed. */
+ * before. Removing values does not lower the maximum. */
 void histogram_merge(struct histogram *histogram, const struct histogram *other);
 void histogram_subtract(struct histogram *histogram, const struct histogram *other);
 
-/* Returns the upper end of the first bucket up to which there are at least `per_mille` thousandths
- * of the values, but at most the maximum. Returns 0 if the histogram is empty. */
+/* Returns a percentile: the upper bound of the first bucket at which the cumulative count reaches
+ * `per_mille` thousandths of all values, capped at the maximum. Returns 0 if the histogram is
+ * empty. */
 uint64_t histogram_percentile(const struct histogram *histogram, uint32_t per_mille);
 
 /* Returns exactly how many values are less than 2^bits. `bits` is less than HISTOGRAM_BITS. */
@@ -56,8 +57,8 @@ uint64_t histogram_count_below(const struct histogram *histogram, uint32_t bits)
 void histogram_counts_below(const struct histogram *histogram, uint32_t bits, size_t count,
                             uint64_t *ret_counts);
 
-/* For a loop over the buckets that have values. Begin with *position 0. Returns false after the
- * last one. Otherwise *ret_end is the largest value that belongs to the bucket. */
+/* Iterates over the non-empty buckets. Start with *position = 0. Returns false after the last one.
+ * Otherwise *ret_end is the largest value that belongs to the bucket. */
 bool histogram_next(const struct histogram *histogram, size_t *position, uint64_t *ret_end,
                     uint64_t *ret_count);
 

@@ -26,7 +26,7 @@ enum {
     SHORT_KEY_SIZE_MAX = LIMIT(4096, 512),
     /* bytes of a member, a field name, or a stream entry without its large values */
     MEMBER_SIZE_MAX = LIMIT(32 * 1024 * 1024, 12 * 1024),
-    /* bytes of an element, or of a string in one piece; may be 0 */
+    /* bytes of an element, or of a string that is not split into blocks; may be 0 */
     VALUE_SIZE_MAX = LIMIT(1024 * 1024, 5 * 1024),
     /* bytes of a string in blocks: state/values/string_value.h */
     STRING_SIZE_MAX = LIMIT(512 * 1024 * 1024, 64 * 1024),
@@ -60,10 +60,10 @@ enum {
     KEY_PATTERN_SIZE_MAX = 2 * KEY_SIZE_MAX + 2,
     /* bytes of any other pattern, and of every pattern below feature level 9 */
     PATTERN_SIZE_MAX = LIMIT(4096, 512),
-    /* writes of one session, from its oldest unanswered one to its newest; servers keep the replies
-     * to this number of writes */
+    /* writes of one session, from the oldest pending one to the newest; servers keep this many
+     * replies */
     SESSION_WINDOW_MAX = LIMIT(4096, 64),
-    /* bytes of a script's answer in the log: storage/entry.h */
+    /* bytes of a script's reply in the log: storage/entry.h */
     ANSWER_SIZE_MAX = LIMIT(64 * 1024, 512),
     /* bytes of a script's messages in the log */
     LOGGED_MESSAGES_SIZE_MAX = LIMIT(512 * 1024, 2048),

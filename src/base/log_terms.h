@@ -22,7 +22,7 @@
 #include <stdint.h>
 
 /* Identifies an entry: two logs with an entry of equal index and term are equal up to it (§5.3 of
- * the Raft paper). Both are 0 for the position before the first entry that ever was. */
+ * the Raft paper). Both are 0 for the position before entry 1. */
 struct log_position {
     uint64_t index;
     uint64_t term;
@@ -79,10 +79,10 @@ uint64_t log_terms_first_difference(const struct log_terms *terms, uint64_t firs
                                     uint64_t term);
 
 /*
- * Returns the largest index that is at most `index` and has at most the given term. A log that has
- * an entry with this index and term can be equal to this one only up to there, since terms never
- * fall along a log. The terms before the base are unknown: if the search ends there, the result is
- * `index` or the index before the base, whichever is smaller.
+ * Returns the largest index that is at most `index` and has at most the given term. Another log
+ * that has an entry with this index and term can match this log only up to the result, since terms
+ * never decrease within a log. The terms before the base are unknown: if the search ends there, the
+ * result is `index` or the index before the base, whichever is smaller.
  */
 uint64_t log_terms_match_bound(const struct log_terms *terms, uint64_t index, uint64_t term);
 

@@ -2,8 +2,8 @@
  * Memory allocation. Most of these functions never return NULL. When no memory is left:
  *
  *     work with a pauser (pause.h)    waits, and tries again
- *     everything else                 takes the thread's reserve; without one the process ends with
- *                                     a message. Everything that was acknowledged is on the disk
+ *     everything else                 uses the thread's reserve; without one, the process aborts
+ *                                     with a message. All acknowledged writes are on disk
  */
 #ifndef BASE_MEMORY_H
 #define BASE_MEMORY_H
@@ -21,31 +21,32 @@ void *memory_grow(void *memory, size_t size);
 /* The same, but returns NULL and leaves the block unchanged if there is no memory. */
 void *memory_try_grow(void *memory, size_t size);
 
-/* Returns an array of `count` elements with room for one more. `size` is that of an element. */
+/* Grows an array of `count` elements, if necessary, so that one more fits, and returns it. `size`
+ * is the element size. */
 void *memory_make_room(void *array, size_t count, size_t *capacity, size_t size);
 
 /* Allocates address space, which is inaccessible at first. Returns NULL on failure. */
 void *memory_addresses_new(size_t size);
 void memory_addresses_free(void *addresses, size_t size);
 
-/* Grows or shrinks the writable range that begins at `begin`, within such address space. Bytes that
- * leave it return to the system. Returns false if there is no memory. */
+/* Grows or shrinks the writable range that begins at `begin`, within such address space. Shrinking
+ * returns the memory to the system. Returns false if there is no memory. */
 bool memory_addresses_resize(void *begin, size_t old_size, size_t size);
 
-/* For a caller that got no memory from a function above, and cannot do without it. Returns when the
- * caller should try again, or ends the process. */
+/* Call this when an essential allocation has failed. It waits for memory or releases the
+ * reserve, and the caller then retries. If neither is possible, it aborts the process. */
 void memory_find(size_t size);
 
-/* Ends the process because `what` could not be allocated, for code that does not use the functions
- * above. */
+/* Aborts the process because `what` could not be allocated, for code that does not use the
+ * functions above. */
 _Noreturn void memory_exhausted(const char *what);
 
-/* Memory that is kept until nothing else is left. Zeroed: there is none. */
+/* An emergency reserve, which is released when an allocation fails. A zeroed struct is empty. */
 struct memory_reserve {
     void *bytes;
 };
 
-/* Makes the reserve full again. Returns false if there is no memory for that. */
+/* Refills the reserve. Returns false if there is no memory for that. */
 bool memory_reserve_fill(struct memory_reserve *reserve);
 void memory_reserve_done(struct memory_reserve *reserve);
 
@@ -59,12 +60,13 @@ void memory_count(uint64_t *counter);
 /* Adds to the counter of memory_count, for libraries that call malloc directly. */
 void memory_add_to_count(size_t size);
 
-/* Is called for each block that these functions allocate or resize. Size 0: it is released. */
+/* `on_block` is called for each block that these functions allocate or resize. Size 0 means that
+ * the block is freed. */
 struct memory_observer {
     void (*on_block)(struct memory_observer *observer, void *address, size_t size);
 };
 
-/* For the simulator. NULL: nobody observes. */
+/* For the simulator. NULL: no observer. */
 void memory_observe(struct memory_observer *observer);
 
 /*
@@ -77,7 +79,7 @@ void memory_observe(struct memory_observer *observer);
  */
 void memory_tune_heap(uint64_t size);
 
-/* Returns free memory that the C library holds to the system. May take long. */
+/* Makes malloc return its free memory to the system. May be slow. */
 void memory_trim(void);
 
 char *memory_copy_string(const char *string);

@@ -6,11 +6,11 @@
  *     name{label="value"} 42
  *
  * The buckets of a histogram are cumulative: each has the number of values up to its label `le`. A
- * histogram of src/base counts exactly how many values are below a power of two, so these are the
- * bounds.
+ * histogram of src/base counts exactly how many values are below a power of two, so the bucket
+ * bounds are powers of two.
  *
- * The page is made while clients wait, and most of it are buckets. So they are not formatted by
- * printf.
+ * Clients wait while the page is generated, and most of its lines are buckets, so these are
+ * formatted without printf.
  */
 #include "base/metrics_text.h"
 

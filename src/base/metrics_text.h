@@ -27,8 +27,8 @@ void metric_seconds(struct buf *out, const char *name, const struct metric_label
                     uint64_t value_us);
 
 /* Append the buckets, the sum and the count of a histogram. Values of metric_durations are
- * microseconds, and those of metric_sizes are numbers of things. metric_durations treats NULL as
- * empty, because alerts need a series before it has a value. */
+ * microseconds, and those of metric_sizes are counts. metric_durations treats NULL as empty,
+ * because alerts need a series before it has a value. */
 void metric_durations(struct buf *out, const char *name, const struct metric_label *labels,
                       const struct histogram *histogram);
 void metric_sizes(struct buf *out, const char *name, const struct metric_label *labels,

@@ -14,7 +14,7 @@ enum mutation {
     MUTATION_commit_older_terms = 4, /* commit entries of older terms by counting their replicas */
     MUTATION_unclamped_commit = 5,
     MUTATION_truncate_on_any_append = 6,
-    MUTATION_skip_log_check = 7, /* compare no logs before a vote */
+    MUTATION_skip_log_check = 7, /* vote without comparing logs */
     MUTATION_reset_vote_in_term = 8,
     MUTATION_no_step_down = 9, /* a leader that sees a higher term stays leader */
     MUTATION_quorum_of_half = 10,
@@ -41,16 +41,15 @@ enum mutation {
     MUTATION_trim_while_sending = 28,
     MUTATION_fill_memory = 29,   /* accept puts without free memory */
     MUTATION_raise_unasked = 30, /* raise the feature level although a member does not support it */
-    MUTATION_series_in_parts = 31, /* apply each entry of a series by itself */
+    MUTATION_series_in_parts = 31, /* apply each entry of a series separately */
     MUTATION_take_unasked = 32,    /* take elements for clients without asking their server */
-    MUTATION_stop_at_once = 33,    /* a server that stops does not wait for elements on their way */
-    MUTATION_forget_waits = 34,    /* tell only the first leader of a wait */
+    MUTATION_stop_at_once = 33,    /* a stopping server ignores elements in flight */
+    MUTATION_forget_waits = 34,    /* do not resend waits to a new leader */
     MUTATION_element_out_of_snapshot = 35,
-    MUTATION_repeat_orphans = 36, /* send writes again that the next leader may still commit */
-    MUTATION_trust_old_users =
-        37, /* take writes that a server has checked against outdated users */
-    MUTATION_unlogged_messages = 38,        /* leave the messages of scripts out of the log */
-    MUTATION_void_unasked = 39,             /* void an entry although a member does not report */
+    MUTATION_repeat_orphans = 36,    /* send writes again that the next leader may still commit */
+    MUTATION_trust_old_users = 37,   /* accept writes that were authorized against outdated users */
+    MUTATION_unlogged_messages = 38, /* leave the messages of scripts out of the log */
+    MUTATION_void_unasked = 39,      /* void an entry without every member's report */
     MUTATION_watch_misses_deletes = 40,     /* etcd watches get no delete events */
     MUTATION_watch_keeps_permission = 41,   /* an etcd watch continues after its role is revoked */
     MUTATION_write_without_permission = 42, /* any etcd user may write any key */
@@ -58,7 +57,7 @@ enum mutation {
     MUTATION_evict_changed_key = 44,        /* evict a key that was written after it was chosen */
     MUTATION_keep_used_upload = 45,    /* an upload remains after a command has taken its value */
     MUTATION_unstreamed_deletes = 46,  /* leave deletions out of the change stream */
-    MUTATION_serve_before_replay = 47, /* a restarted server answers from its snapshot */
+    MUTATION_serve_before_replay = 47, /* a restarted server replies from its snapshot */
     MUTATION_keep_old_login = 48, /* a login without a leader outlasts the change of its password */
     MUTATION_messages_overtake = 49,    /* the leader's messages overtake earlier ones in the log */
     MUTATION_lock_without_waiting = 50, /* etcd's Lock does not wait for earlier holders */
@@ -73,7 +72,7 @@ enum mutation {
     MUTATION_failover_restarts_leases = 58,  /* each new leader gives all leases their TTL again */
     MUTATION_renew_despite_expiry = 59,      /* renew a lease whose expiry is already logged */
     MUTATION_discard_needed_log = 60,   /* a full follower discards entries that a quorum needs */
-    MUTATION_log_without_snapshot = 61, /* it takes entries before it has a snapshot again */
+    MUTATION_log_without_snapshot = 61, /* it accepts entries before its next snapshot */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -1,7 +1,6 @@
 /*
- * Converts numbers to text and back, as strictly as Redis does, for its protocol, its commands and
- * the values that they count with, and parses sizes and durations for options. The process's locale
- * has no influence.
+ * Converts numbers to and from text, as strictly as Redis does for its protocol, command arguments
+ * and numeric values. Also parses the sizes and durations in options. Independent of the locale.
  */
 #ifndef BASE_NUMBER_H
 #define BASE_NUMBER_H
@@ -9,7 +8,7 @@
 #include "base/bytes.h"
 
 /* Parses a 64-bit integer. Accepts only the text that number_format writes: digits, after a "-" if
- * the number is negative, without blanks, "+", leading zeros or "-0". */
+ * the number is negative, without spaces, "+", leading zeros or "-0". */
 bool number_parse(struct slice text, int64_t *ret_value);
 
 enum { INTEGER_TEXT_SIZE_MAX = 20 }; /* bytes, with the sign */
@@ -33,19 +32,18 @@ static inline int number_hex_digit(uint8_t byte)
     return lower >= 'a' && lower <= 'f' ? lower - 'a' + 10 : -1;
 }
 
-/* Parses what people write in options: a number of bytes, such as 1048576, 1024K, 1.5G or "2 GB".
- * K, M, G and T multiply by 1024, 1024^2, 1024^3 and 1024^4, in any letter case, and as KB and KiB,
- * too. */
+/* Parses a size in an option, such as 1048576, 1024K, 1.5G or "2 GB". K, M, G and T multiply by
+ * 1024, 1024^2, 1024^3 and 1024^4, in either case. Suffixes such as KB and KiB mean the same. */
 bool number_parse_size(struct slice text, uint64_t *ret_bytes);
 
-/* Parses a duration as people type it: milliseconds, or numbers with units, such as 250ms,
- * 60s, 1.5h, "5 minutes" or 1h30m. Returns false if that is more than a uint64_t of milliseconds,
- * and for 5M, which could mean months. */
+/* Parses a duration as people type it: milliseconds, or numbers with units, such as 250ms, 60s,
+ * 1.5h, "5 minutes" or 1h30m. Returns false if the milliseconds overflow a uint64_t, and for 5M,
+ * which could mean months. */
 bool number_parse_duration(struct slice text, uint64_t *ret_ms);
 
 enum { DURATION_TEXT_SIZE = 32 };
 
-/* Writes a duration for people, rounded down to one unit, such as "90 seconds" or "3 hours".
+/* Writes a human-readable duration, rounded down to one unit, such as "90 seconds" or "3 hours".
  * Returns `text`. */
 const char *number_describe_duration(uint64_t ms, char text[DURATION_TEXT_SIZE]);
 
@@ -60,12 +58,13 @@ enum { FLOAT_TEXT_SIZE_MAX = 5119 }; /* bytes; a longer text is not a number */
  * extended_parse (extended.h) accepts. */
 bool number_parse_double(struct slice text, double *ret_value);
 
-/* The same, but less strict, as Redis reads the ends of a range of scores: blanks may come first,
- * numbers outside the range of double become 0 or infinite, and no text at all is 0. */
+/* The same, but lenient, as Redis parses the bounds of a score range: leading whitespace is
+ * allowed, out-of-range numbers become 0 or infinity, and an empty string is 0. */
 bool number_parse_double_loosely(struct slice text, double *ret_value);
 
-/* The same for a text with a NUL, as Redis reads what SORT sorts by: blanks may come first, no text
- * at all is 0, and numbers below the range that has all digits are errors, too. */
+/* Parses a NUL-terminated string as Redis parses the weights of SORT: leading whitespace is
+ * allowed, and an empty string is 0. NaN, overflow and underflow (subnormal results too) are
+ * errors. */
 bool number_parse_weight(const char *text, double *ret_value);
 
 enum { DOUBLE_TEXT_SIZE_MAX = 32 }; /* with a NUL */
@@ -76,7 +75,7 @@ size_t number_format_double(double value, char text[DOUBLE_TEXT_SIZE_MAX]);
 
 enum { FIXED_TEXT_SIZE_MAX = 330 }; /* with a NUL */
 
-/* Writes the number with so many digits after the decimal point, at most 15. Returns the size
+/* Writes the number with `digits` (at most 15) digits after the decimal point. Returns the size
  * without the NUL. */
 size_t number_format_fixed(double value, int digits, char text[FIXED_TEXT_SIZE_MAX]);
 

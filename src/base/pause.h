@@ -1,6 +1,7 @@
 /*
- * Long work counts its steps, so that it can pause without knowing what runs in the pause. The
- * caller that starts the work sets a pauser, whose functions return when the work may continue.
+ * Cooperative yielding. Long-running work counts its steps at pause points, and need not know what
+ * runs while it is paused. The caller that starts the work sets a pauser, whose functions return
+ * when the work may continue.
  *
  *     the work     pause_point ... pause_point             memory_new: no memory is left
  *                                       │ budget used up               │
@@ -24,8 +25,8 @@ struct raw_request {
     size_t count;
 };
 
-/* What the work is about, so that a signal handler can name the request that crashed the process.
- * Whoever sets a field resets it to NULL before its target goes away. */
+/* The request being executed, so that a signal handler can report it if it crashes the
+ * process. Whoever sets a field resets it to NULL before its target goes away. */
 struct subject {
     const void *volatile command; /* a struct command */
     const struct raw_request *volatile words;
@@ -44,8 +45,8 @@ struct pauser {
     volatile uint64_t busy_ms; /* how long the work has run, if a watchdog counts that */
 };
 
-/* What the thread does now. It is no parameter, because every function that allocates memory or
- * walks through a tree would need it. */
+/* The thread's current work. It is thread-local rather than a parameter, because every function
+ * that allocates memory or walks through a tree would need it. */
 struct pausing {
     int64_t budget;
     int64_t allocations;
@@ -53,25 +54,25 @@ struct pausing {
     struct subject subject;
 };
 
-/* The shared library has it in the block that exists from the start of a thread, where access costs
- * no call. */
+/* With the initial-exec model, the shared library accesses this variable without a function
+ * call. */
 extern _Thread_local struct pausing pausing __attribute__((tls_model("initial-exec")));
 
 enum {
     PAUSE_COPIED_BYTES = 4, /* bytes that one unit of work copies or hashes */
-    PAUSE_COMPARE = 50,     /* the work of comparing two elements, */
-    PAUSE_SORT = 400,       /* and that for each of some thousand to sort them */
+    PAUSE_COMPARE = 50,     /* units of work to compare two elements */
+    PAUSE_SORT = 400,       /* units of work per element to sort a few thousand */
 };
 
-/* From now on the thread does the work of this pauser, until pause_end. */
+/* Makes this the thread's pauser until pause_end. */
 void pause_begin(struct pauser *pauser);
 void pause_end(void);
 
 /* Calls the pauser. */
 void pause_now(void);
 
-/* These set a field of the subject. The fence keeps the compiler from initializing the target only
- * after a signal handler could see it. */
+/* These set a field of the subject. The fences make sure that the target is initialized before a
+ * signal handler can see it. */
 static inline void subject_set_command(const void *command)
 {
     __atomic_signal_fence(__ATOMIC_SEQ_CST);

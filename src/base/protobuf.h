@@ -20,26 +20,26 @@ struct protobuf_field {
 /* Reads the next field. Returns false at the end, and for malformed bytes, which also set
  * message->failed. Fields of fixed size are skipped. */
 bool protobuf_next(struct reader *message, struct protobuf_field *ret_field);
-/* Reads one of packed numbers. */
+/* Reads one varint, such as an element of a packed field. */
 uint64_t protobuf_read_varint(struct reader *reader);
 
-/* Whether the bytes are a sequence of fields. It does not look into them. */
+/* Whether the bytes are a sequence of fields. The contents of the fields are not checked. */
 bool protobuf_is_message(struct slice message);
-/* These return the last field with this number, and look at all fields for it. */
+/* These scan the whole message and return the last field with this number. */
 uint64_t protobuf_number(struct slice message, uint32_t number);
 struct slice protobuf_bytes(struct slice message, uint32_t number);
 
 void protobuf_put_varint(struct buf *out, uint64_t value);
-/* These two append nothing for 0 and for no bytes. */
+/* These two append nothing for 0 or an empty slice. */
 void protobuf_put_number(struct buf *out, uint32_t number, uint64_t value);
 void protobuf_put_bytes(struct buf *out, uint32_t number, struct slice bytes);
 /* Appends the field even if it is empty, as messages, repeated fields and oneofs need. */
 void protobuf_put_message(struct buf *out, uint32_t number, struct slice message);
-/* The same without its `size` bytes, which the caller appends. */
+/* Appends only the field's tag and size. The caller appends the `size` bytes. */
 void protobuf_put_head(struct buf *out, uint32_t number, size_t size);
 
-/* For a message whose size is not known: append its fields between these two calls. The second one
- * moves them if they have more than 127 bytes. */
+/* For a message whose size is not known: append its fields between these two calls. protobuf_end
+ * moves the fields if they exceed 127 bytes. */
 size_t protobuf_begin(struct buf *out, uint32_t number);
 void protobuf_end(struct buf *out, size_t begin);
 

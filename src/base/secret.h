@@ -1,6 +1,6 @@
 /*
- * Recognises passwords, and keys and certificates that a user has pasted where the path of their
- * file belongs. No message, log or record may quote such a value, because others can read those.
+ * Detects secrets: passwords, and keys or certificates that a user has pasted in place of a file
+ * path. Messages, logs and records must not quote such a value, because other people can read them.
  */
 #ifndef BASE_SECRET_H
 #define BASE_SECRET_H
@@ -14,14 +14,15 @@ bool secret_is_in(struct slice text);
  * with an unescaped character would defeat that. */
 bool secret_is_in_url(struct slice text);
 
-/* Whether the value of a setting is secret: the name is that of a password, as "masterauth" is, or
- * the value has a key or is a URL with a password. The setting may be one that nobody knows. */
+/* Whether the value of a setting is secret: the name suggests a password, as "masterauth" does, or
+ * the value contains a key or a URL with a password. Also works for unknown settings. */
 bool secret_is_setting(struct slice name, struct slice value);
 
-/* Returns how many bytes of a user's word a message may show: up to 200, and nothing of a key. */
+/* Returns how many bytes of user input a message may show: up to 200, but only 10 (the length of
+ * "-----BEGIN") of a key or certificate. */
 int secret_shown(struct slice text);
 
-/* Compares in a time that does not tell where the bytes differ. */
+/* Constant-time comparison: the time taken does not reveal where the bytes differ. */
 bool secret_equal(struct slice a, struct slice b);
 
 #endif

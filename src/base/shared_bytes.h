@@ -1,4 +1,4 @@
-/* Bytes with several owners in one thread. The last one to release them frees them. */
+/* Reference-counted bytes, for use within one thread. */
 #ifndef BASE_SHARED_BYTES_H
 #define BASE_SHARED_BYTES_H
 
@@ -13,7 +13,7 @@ struct shared_bytes {
     uint8_t data[];
 };
 
-/* Some of the bytes of `owner`. It does not hold a reference. */
+/* A range of the bytes of `owner`. The slice does not hold a reference. */
 struct shared_slice {
     struct shared_bytes *owner;
     struct slice bytes;

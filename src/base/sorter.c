@@ -1,8 +1,8 @@
 /*
- * Each block is sorted when it is full. To read, the blocks with entries left form a heap, ordered
- * by their next entries. A block is freed when all of it was read.
+ * Each block is sorted when it is full. For reading, the non-empty blocks form a heap, ordered by
+ * their next entries. A block is freed once it has been read completely.
  *
- * If only the first entries are wanted, the others are dropped whenever there are twice as many.
+ * If only the first N entries are wanted, the rest are dropped whenever the sorter holds 2N.
  */
 #include "base/sorter.h"
 

@@ -1,7 +1,6 @@
 /*
- * Sorts many entries of equal size. It takes little memory besides that of the entries, and no long
- * step at the end: they are sorted in blocks while they arrive, and the blocks are merged while
- * they are read.
+ * Sorts many entries of equal size. It needs little extra memory and has no long final step:
+ * entries are sorted in blocks as they are added, and the blocks are merged as they are read.
  *
  *     struct sorter sorter;
  *     sorter_init(&sorter, sizeof entry, compare, context, SIZE_MAX);
@@ -25,7 +24,7 @@ struct sorter {
     size_t entry_size;
     sorter_compare_function *compare;
     void *context; /* for `compare` */
-    size_t wanted; /* The caller reads only this number of the first entries. */
+    size_t wanted; /* The caller reads only the first `wanted` entries. */
     size_t count;  /* of entries that are kept */
     struct sorter_block *blocks;
     size_t block_count;
@@ -33,18 +32,17 @@ struct sorter {
     bool has_returned; /* The next entry of the first block was returned already. */
 };
 
-/* Up to about twice as many entries as are wanted are kept, or those of one block if these are
- * more. */
+/* The sorter keeps up to about 2 * `wanted` entries, or one block of entries if that is more. */
 void sorter_init(struct sorter *sorter, size_t entry_size, sorter_compare_function *compare,
                  void *context, size_t wanted);
 
 /* Adds a copy of the entry. */
 void sorter_add(struct sorter *sorter, const void *entry);
 
-/* Ends adding. */
+/* Prepares for reading. No more entries may be added. */
 void sorter_begin(struct sorter *sorter);
 
-/* Returns the next entry, valid until the next call, or NULL behind the last one that is wanted. */
+/* Returns the next entry, valid until the next call, or NULL after the last wanted entry. */
 const void *sorter_next(struct sorter *sorter);
 
 void sorter_done(struct sorter *sorter);

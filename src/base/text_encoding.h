@@ -1,6 +1,6 @@
 /*
- * The encodings of the files that people write. Windows saves some in UTF-16, as PowerShell does
- * for `>`, and puts a byte order mark before the text.
+ * Detects and converts the encoding of user-written text files. Windows saves some in UTF-16, as
+ * PowerShell does for `>`, and puts a byte order mark before the text.
  */
 #ifndef BASE_TEXT_ENCODING_H
 #define BASE_TEXT_ENCODING_H
@@ -20,8 +20,8 @@ enum { TEXT_MARK_SIZE_MAX = 4 };
  * *ret_mark_size is the size of the byte order mark. */
 enum text_encoding text_encoding_of(struct slice bytes, size_t *ret_mark_size);
 
-/* Appends UTF-16 as UTF-8. Returns how many bytes it has read: not half a character at the end.
- * What is no character becomes U+FFFD. */
+/* Appends UTF-16 as UTF-8. Returns the number of bytes consumed, which excludes an incomplete
+ * character at the end. Unpaired surrogates become U+FFFD. */
 size_t text_decode_utf16(struct slice bytes, enum text_encoding encoding, struct buf *out);
 
 /* Appends a whole text as UTF-8, without a byte order mark. Returns NULL, or a sentence that says

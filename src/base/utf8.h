@@ -15,7 +15,7 @@ size_t utf8_from_character(uint32_t character, uint8_t ret_bytes[UTF8_SIZE_MAX])
 /* Whether all bytes are valid UTF-8: shortest forms, no surrogates, at most U+10FFFF. */
 bool utf8_is_valid(struct slice bytes);
 
-/* Appends the text as a string of JSON, with its quotes. Bytes that are not UTF-8 become U+FFFD. */
+/* Appends the text as a quoted JSON string. Bytes that are not UTF-8 become U+FFFD. */
 void utf8_put_json_string(struct slice text, struct buf *out);
 
 /* Like isspace in the C locale, whatever the locale of the process. */

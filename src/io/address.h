@@ -13,16 +13,15 @@ enum { PORT_TEXT_SIZE_MAX = 6 };
 bool address_split(const char *host_port, char ret_host[ADDRESS_SIZE_MAX],
                    char ret_port[PORT_TEXT_SIZE_MAX]);
 
-/* Returns "::1" for "[::1]", by way of `room`, and any other host as it is. */
+/* Strips the brackets from a host such as "[::1]", using `room` for the result. Returns any other
+ * host unchanged. */
 const char *address_without_brackets(const char *host, char room[ADDRESS_SIZE_MAX]);
 
-/* Returns the addresses of an IP address or of localhost, which has two. Returns false for other
- * names. */
+/* Resolves an IP address, or localhost (which has two addresses), without the resolver. Returns
+ * false for other names. */
 bool address_known(const char *host_port, struct io_addresses *ret_addresses);
 
-/* Returns true for localhost and for IP addresses that only this machine reaches: 127.x.y.z and
- * ::1.
- */
+/* Returns true for localhost and for loopback addresses: 127.x.y.z and ::1. */
 bool address_is_loopback(const char *host_port);
 /* The same for a host without a port. */
 bool address_host_is_loopback(const char *host);

@@ -2,9 +2,9 @@
  * The interface between io.c and the backends. Only src/io includes it.
  *
  * io.c owns the timers, the completions that are ready without waiting, and the order of steps in
- * io_run. A backend owns everything else, also the clock, so a simulated world can be a backend,
- * too. The struct of a backend starts with a `struct io`, and its streams and listeners start with
- * `struct io_stream` and `struct io_listener`.
+ * io_run. A backend owns everything else, including the clock, so a simulated world can be a
+ * backend, too. The struct of a backend starts with a `struct io`, and its streams and listeners
+ * start with `struct io_stream` and `struct io_listener`.
  *
  *     io_run ──► calls->run(until)      waits, sets now_us once, calls completions
  *            ──► the ready queue        completions that needed no waiting
@@ -57,7 +57,7 @@ struct io_stream {
     const struct io_stream_calls *calls;
     int fd; /* the socket; -1: none */
     struct io_address peer;
-    bool is_proxy;          /* It stands for a stream of a network thread (threads/proxy.c). */
+    bool is_proxy;          /* represents a stream of a network thread (threads/proxy.c) */
     struct tls_stream *tls; /* NULL: a plain stream, or a proxy */
     const struct tls_facts *tls_facts; /* NULL: no TLS, neither here nor on a network thread */
 };
@@ -67,7 +67,7 @@ struct io_listener {
     void (*close)(struct io_listener *listener);
 };
 
-/* Waits for a descriptor that is no stream. */
+/* Waits for a descriptor that is not a stream. */
 struct io_watch {
     void (*on_readable)(struct io_watch *watch);
     void *backend;
@@ -156,7 +156,7 @@ struct io_calls {
     void (*connect_start)(struct io *io, struct io_connect *connect,
                           const struct io_address *address);
     void (*connect_cancel)(struct io *io, struct io_connect *connect);
-    /* NULL: the socket is asked. */
+    /* NULL: io.c queries the socket. */
     bool (*stream_is_cut_off)(const struct io_stream *stream, uint64_t us);
     void (*file_start)(struct io *io, struct io_file_op *op, const struct io_file_request *request);
     int (*lock)(struct io *io, struct io_file *file);
@@ -165,7 +165,7 @@ struct io_calls {
     void (*file_close)(struct io *io, struct io_file *file);
     int (*map)(struct io *io, const char *path, size_t size, struct io_mapping *ret_mapping);
     void (*unmap)(struct io *io, struct io_mapping *mapping);
-    /* Returns the OpenSSL library context for TLS. NULL: the one of the process. */
+    /* Returns the OpenSSL library context for TLS. NULL: the process's default context. */
     struct ossl_lib_ctx_st *(*tls_library)(struct io *io);
 };
 
@@ -183,15 +183,15 @@ static inline size_t parts_size(const struct iovec *parts, size_t count)
 void io_base_init(struct io *io, const struct io_calls *calls, uint64_t now_us);
 void io_base_done(struct io *io);
 
-/* Queues a completion for this turn, or for the next one if this turn already runs its ready
- * queue. */
+/* Queues a completion for this turn, or for the next turn if the ready queue is already being
+ * run. */
 void io_ready_push(struct io *io, struct io_ready *ready, void (*run)(struct io_ready *ready));
 /* Calls the ready completions. Those that are added meanwhile wait for the next call. */
 void io_ready_run(struct io *io);
 
 /*
- * Make an io of a kernel backend. Return 0, or KV_ERR_IO with a line in `reason` that says what
- * failed ("io_uring_setup: Operation not permitted").
+ * Create an io with the libuv or the io_uring backend. Return 0, or KV_ERR_IO with a line in
+ * `reason` that says what failed ("io_uring_setup: Operation not permitted").
  */
 int libuv_new(char *reason, size_t reason_size, struct io **ret_io);
 int uring_new(char *reason, size_t reason_size, struct io **ret_io);

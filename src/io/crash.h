@@ -49,7 +49,7 @@ struct io_guard {
     void *backend;
 };
 
-/* Guards the calling thread, of which a process can have only one. Uses SIGVTALRM. Returns false if
+/* Guards the calling thread. A process can guard only one thread. Uses SIGVTALRM. Returns false if
  * the system provides no timers; faults are still reported then. */
 bool io_guard_start(struct io_guard *guard);
 void io_guard_stop(struct io_guard *guard);

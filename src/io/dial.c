@@ -4,8 +4,7 @@
  *     lookup ──► first address ──► after 250 ms or an error ──► the next one, in parallel ...
  *                      └───────────────► the first connection wins, the others are cancelled
  *
- * The record of a connection attempt frees itself: `on_done` is called when nothing is in flight
- * any more.
+ * The record of a connection attempt frees itself. `on_done` is called once nothing is in flight.
  */
 #include "io/backend.h"
 

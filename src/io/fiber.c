@@ -1,6 +1,6 @@
 /*
- * Two stacks, that of the caller and that of the function, which take turns. The sanitizer for
- * addresses must know of each change, since it keeps notes on the stack in use.
+ * Switches between the caller's stack and the fiber's stack. AddressSanitizer must be told of each
+ * switch, since it tracks the current stack.
  */
 #include "io/fiber.h"
 

@@ -1,6 +1,6 @@
 /*
- * A function that can pause in the middle, and be continued later. It runs on a stack of its own,
- * in the thread that starts and resumes it. So nothing happens at the same time.
+ * A coroutine: a function that can pause and be resumed later. It runs on its own stack, in the
+ * thread that starts and resumes it, so it never runs concurrently with its caller.
  *
  *     caller     fiber_start ─────┐             ┌──► ... fiber_resume ──┐          ┌──► true
  *     function                    └► fiber_pause┘                       └► return ─┘
@@ -15,14 +15,15 @@ struct fiber;
 
 struct fiber *fiber_new(void);
 
-/* The same with a smaller stack than a main thread has, for fibers of which there may be many. */
+/* The same with a smaller stack than a main thread has, for callers that need many fibers. */
 struct fiber *fiber_new_sized(size_t stack_size);
 
-/* If its function has not returned, it never will, and what it has allocated stays. Takes NULL. */
+/* If the fiber's function is paused, it is abandoned and its allocations leak. `fiber` may be
+ * NULL. */
 void fiber_free(struct fiber *fiber);
 
-/* Both run the function until it pauses or returns. They return true if it has returned; then the
- * fiber can start another one. */
+/* Both run the function until it pauses or returns. They return true if it has returned; the fiber
+ * can then start another function. */
 bool fiber_start(struct fiber *fiber, void (*function)(void *context), void *context);
 bool fiber_resume(struct fiber *fiber);
 

@@ -6,12 +6,12 @@
  * The caller of an operation embeds the struct that describes it. From the start of the operation
  * to its completion, the struct must stay in place and must not be changed. Each operation
  * completes exactly once: io_run calls its `on_done`. The call that starts the operation never
- * does, even if the operation fails at once. `on_done` may start further operations, also with the
- * same struct.
+ * does, even if the operation fails immediately. `on_done` may start further operations, even with
+ * the same struct.
  *
- * A result is >= 0 or a negative errno. This is the only place where kvapp uses the numbers of the
- * system, because error messages have to say what the system said (io_error_sentence). Resolver
- * errors and those of TLS have no errno, so there are IO_ERR_NAME_UNKNOWN and its neighbours.
+ * A result is >= 0 or a negative errno. This is the only place where kvapp uses errno values,
+ * because error messages must report the system's error (io_error_sentence). Resolver and TLS
+ * errors have no errno, so they have their own IO_ERR_ codes.
  *
  * One thread runs an io, from its first io_run to io_settle or io_free. A process can have several
  * ios, in one thread or in several.
@@ -27,7 +27,7 @@
 
 struct io;
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 enum io_backend {
     IO_BACKEND_AUTO, /* io_uring if the kernel allows it, else libuv */
@@ -36,7 +36,7 @@ enum io_backend {
 };
 
 /*
- * Makes an io, which the caller owns. Writes one line to `reason` that says which backend was
+ * Creates an io, which the caller owns. Writes one line to `reason` that says which backend was
  * chosen and why ("io_uring", "portable (libuv): io_uring_setup: Operation not permitted"). Returns
  * 0 or KV_ERR_IO, and writes the reason in both cases.
  */
@@ -45,7 +45,7 @@ int io_new(enum io_backend backend, char *reason, size_t reason_size, struct io 
 /* Frees the io. All its streams, listeners and files must be closed. `io` may be NULL. */
 void io_free(struct io *io);
 
-/* Waits until streams that were closed without a callback are gone, and ends the network threads,
+/* Waits until streams that were closed without a callback are gone, and stops the network threads,
  * whose streams and listeners must be closed. After that, and until something new is started,
  * another thread may free the io. */
 void io_settle(struct io *io);
@@ -71,7 +71,7 @@ enum { IO_MEMORY_LIMITS_MAX = 8 };
 struct io_memory {
     uint64_t used;  /* bytes that this process uses */
     bool has_holes; /* Freed blocks may stay in the heap. The simulator has no such holes. */
-    /* Version 2 of control groups charges socket buffers. If such a group has a limit: */
+    /* cgroup v2 charges for socket buffers. These are set if such a cgroup has a limit: */
     bool charges_sockets;
     uint64_t sockets; /* the bytes in all of its sockets */
     size_t limit_count;
@@ -93,7 +93,7 @@ static inline uint64_t io_memory_smallest(const struct io_memory *memory)
     return smallest;
 }
 
-/* Returns the least that any limit leaves, or UINT64_MAX if there is none. */
+/* Returns the available memory under the tightest limit, or UINT64_MAX if there is no limit. */
 static inline uint64_t io_memory_available(const struct io_memory *memory)
 {
     uint64_t left = UINT64_MAX;
@@ -105,8 +105,8 @@ static inline uint64_t io_memory_available(const struct io_memory *memory)
 
 /*
  * Opens /dev/null for each standard stream that is closed. Otherwise the next file or connection
- * gets its number and receives what the program prints, and libuv ends the process when it closes
- * such a number. io_new calls this, too.
+ * would reuse that descriptor and receive the program's output, and libuv aborts when it closes
+ * such a descriptor. io_new calls this, too.
  */
 void io_occupy_standard_streams(void);
 
@@ -129,20 +129,20 @@ int io_run(struct io *io, uint64_t deadline_us);
 void io_submit(struct io *io);
 
 /*
- * Says that `count` completions are expected soon. The next io_run, and only that one, waits until
- * it can handle them together, but after the first completion not longer than until `until_us`.
- * With network threads it may return then without any. This saves time; nothing depends on it.
+ * Hints that `count` completions are expected soon. The next io_run, and only that one, waits so
+ * that it can handle them together. Once it has a completion, it waits only until `until_us`. With
+ * network threads it may return at that time without any completion. This is only an optimization.
  */
 void io_expect(struct io *io, size_t count, uint64_t until_us);
 
-/* Returns a sentence for a negative result. Never returns NULL. */
+/* Returns the error message for a negative result. Never returns NULL. */
 const char *io_error_sentence(int64_t result);
 
 /*
- * Explains why this process may not use the file or directory `path`, which is `directory` or in
- * it: writes whose it is and how to change that, such as "; data/VOTE belongs to root, and this
- * process runs as kvapp: ...". For a read-only file system it writes the usual causes. Writes an
- * empty text if `result` is another error.
+ * Explains a permission error on `path`, which is `directory` or a file in it. Writes the file's
+ * owner and the fix, such as "; data/VOTE belongs to root, and this process runs as kvapp: ...".
+ * For a read-only file system it writes the usual causes. Writes an empty text if `result` is
+ * another error.
  */
 void io_explain_refusal(int64_t result, const char *directory, const char *path, char *text,
                         size_t size);
@@ -150,27 +150,28 @@ void io_explain_refusal(int64_t result, const char *directory, const char *path,
 /* ---- network threads ---- */
 
 /*
- * Starts threads that accept, receive, decrypt, encrypt and send for the listeners that ask for it
- * from now on (`uses_threads` in struct io_accept). Their streams are used like all others, and
- * io_run still calls every `on_done`. The threads block all signals, and end with io_settle or
+ * Starts network threads, which accept, receive, decrypt, encrypt and send for listeners that are
+ * created later with `uses_threads` (struct io_accept). Their streams are used like all others, and
+ * io_run still calls every `on_done`. The threads block all signals, and exit in io_settle or
  * io_free. Returns how many were started; if fewer than `count`, `reason` says why.
  */
 size_t io_threads_start(struct io *io, size_t count, char *reason, size_t reason_size);
-/* Returns half of the cores that this process may use, at most 8, and 0 with one or two cores. The
- * quota of its control groups counts, and so does `ulimit`. */
+/* Returns half of the cores that this process may use, at most 8, and 0 with one or two cores.
+ * Takes cgroup CPU quotas and `ulimit` into account. */
 size_t io_threads_default(void);
 size_t io_threads_count(const struct io *io);
-/* Returns the processor time of all network threads together. */
+/* Returns the total CPU time of all network threads. */
 uint64_t io_threads_busy_us(const struct io *io);
 
-enum { IO_THREAD_DESCRIPTORS_MAX = 8 }; /* what a network thread needs for itself */
+enum { IO_THREAD_DESCRIPTORS_MAX = 8 }; /* descriptors that a network thread itself needs */
 
 /* ---- time ---- */
 
 /*
  * Returns the monotonic time in microseconds. The clock only moves in io_run: before it calls the
- * first `on_done`, and once more after the last one. So until the next io_run, everything that the
- * last one delivered had arrived by this time, even if the process was stopped meanwhile.
+ * first `on_done`, and once more after the last one. So between two calls of io_run, this time is
+ * no earlier than the arrival of any event delivered so far, even if the process was stopped
+ * meanwhile.
  */
 uint64_t io_now_us(const struct io *io);
 /* Reads the same clock now, for a program that has not called io_run for a while. */
@@ -212,9 +213,9 @@ struct io_signal {
 };
 
 /*
- * Calls `on_done` from io_run for each SIGTERM and SIGINT, and for each SIGHUP if it takes that.
- * Only one io of a process can do this at a time. io_new ignores SIGPIPE for the whole process,
- * unless the program handles it. Returns 0 or a negative errno.
+ * Calls `on_done` from io_run for each SIGTERM and SIGINT, and for each SIGHUP if `takes_hangup` is
+ * set. Only one io of a process can do this at a time. io_new ignores SIGPIPE for the whole
+ * process, unless the program handles it. Returns 0 or a negative errno.
  */
 int io_signal_start(struct io *io, struct io_signal *signal);
 void io_signal_stop(struct io *io, struct io_signal *signal);
@@ -241,7 +242,7 @@ enum {
 };
 
 /* Parses "host:port" ("[::1]:80" for IPv6) if the host is an IP address or localhost. Never waits.
- * Returns 0, or KV_ERR_ADDRESS for any other text, also for other host names. */
+ * Returns 0, or KV_ERR_ADDRESS for any other text, including other host names. */
 int io_address_parse(const char *host_port, struct io_address *ret_address);
 
 /*
@@ -252,9 +253,8 @@ int io_address_parse(const char *host_port, struct io_address *ret_address);
 int io_resolve(struct io *io, const char *host_port, struct io_addresses *ret_addresses);
 
 /*
- * Returns true if the system's resolver says that none of the "host:port" has an address. Waits
- * until one of them has an address or all have none, for at most `wait_us`. After that time it
- * returns false.
+ * Returns true if the system's resolver reports that none of the "host:port" names has an address.
+ * Returns false as soon as one name resolves, or after `wait_us`.
  */
 bool io_none_resolves(const char *const *host_ports, size_t count, uint64_t wait_us);
 
@@ -295,7 +295,7 @@ struct io_listeners {
 /*
  * Listens on all `addresses` that this machine has. Ignores all other addresses, because a name may
  * have the address ::1 where IPv6 is off. Returns 0, or a negative errno if no address belongs to
- * this machine or if listening fails for another reason. After an error it does not listen at all.
+ * this machine or if listening fails for another reason. After an error, no listener remains open.
  */
 int io_listen_all(struct io *io, const struct io_addresses *addresses, struct io_accept *accept,
                   struct io_listeners *ret_listeners);
@@ -321,9 +321,9 @@ struct io_dial {
 
 /*
  * Connects to "host:port", with any address of the host, without blocking the loop. Resolves the
- * name each time, because addresses change; while the resolver is silent, uses its last result. If
- * an address does not respond within a quarter of a second, the next one is tried as well. There is
- * no timeout besides the system's; use io_dial_cancel.
+ * name each time, because addresses change; while the resolver does not respond, uses its last
+ * result. If an address does not respond within a quarter of a second, the next one is tried as
+ * well. There is no timeout besides the system's; use io_dial_cancel.
  */
 void io_dial_start(struct io *io, struct io_dial *dial, const char *host_port);
 /* Like io_connect_cancel. */
@@ -338,8 +338,8 @@ struct io_receive {
      * errno. After the end or an error, `on_done` is not called again.
      */
     void (*on_done)(struct io_receive *receive, struct slice bytes, int64_t result);
-    /* Set it before io_receive_start to read at most about 100 KiB ahead of a pause, at some cost
-     * in throughput. Otherwise io_uring and network threads may keep megabytes for each stream. */
+    /* Set this before io_receive_start to limit read-ahead to about 100 KiB, at some cost in
+     * throughput. Otherwise io_uring and network threads may keep megabytes for each stream. */
     bool is_frugal;
 };
 
@@ -358,8 +358,9 @@ struct io_send {
     void (*on_done)(struct io_send *send, int64_t result);
     struct iovec parts[IO_SEND_PARTS_MAX]; /* set by the caller; the io may change them */
     size_t part_count;
-    /* Nothing waits for this send, so its success need not end a wait: on_done may come only with
-     * the next event. The caller may clear this later, and must then call io_run without a wait. */
+    /* The caller is not waiting for this send, so a successful completion need not wake io_run:
+     * `on_done` may be delayed until the next event. The caller may clear this flag later, and must
+     * then call io_run without a wait. */
     bool is_quiet;
 };
 
@@ -382,24 +383,24 @@ void io_stream_close(struct io *io, struct io_stream *stream, struct io_close *c
 void io_stream_discard_on_close(struct io *io, struct io_stream *stream);
 
 /*
- * Returns true if the peer's system does not acknowledge what was sent, even after TCP sent it
- * again, and nothing arrived from it for `us`. Then the machine or the network has failed. A
- * process that is stopped or does not read does not cause this.
+ * Returns true if the peer's host has not acknowledged sent data, even after a TCP retransmission,
+ * and nothing has arrived from it for `us`. This means that the machine or the network has failed.
+ * A peer process that is stopped or not reading does not cause it.
  */
 bool io_stream_is_cut_off(const struct io *io, const struct io_stream *stream, uint64_t us);
 
 /*
- * Lets TCP send lost packets again after 20 ms. The system's minimum is 200 ms, which is longer
- * than an election timeout. Needs Linux 6.15 and does nothing on older kernels.
+ * Lowers TCP's minimum retransmission timeout to 20 ms. The system's minimum is 200 ms, which is
+ * longer than an election timeout. Needs Linux 6.15 and does nothing on older kernels.
  */
 void io_stream_resend_soon(struct io *io, struct io_stream *stream);
 
-/* Returns the memory that the kernel's buffers of the stream take now. */
+/* Returns the current size of the stream's kernel socket buffers. */
 size_t io_stream_memory(struct io *io, struct io_stream *stream);
 
 /* Returns the address of the peer; size 0 if it is not known. */
 const struct io_address *io_stream_address(const struct io_stream *stream);
-/* Returns the stream's file descriptor, only to show it to people; -1 if it has none. */
+/* Returns the stream's file descriptor, for display only; -1 if it has none. */
 int io_stream_descriptor(struct io *io, struct io_stream *stream);
 /* Writes the peer's address as "host:port". */
 void io_stream_peer(const struct io_stream *stream, char ret_text[ADDRESS_SIZE_MAX]);

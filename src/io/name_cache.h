@@ -1,9 +1,9 @@
 /*
- * The host names to which an io connects, with the last result of the resolver for each.
+ * Caches the resolver's last result for each host name that an io connects to.
  *
  * A name has at most one request to the resolver in flight, however many connections wait for it.
- * The last result is kept, because the name server may be silent for hours while the servers keep
- * their addresses.
+ * The last result is kept, because the name server may be unreachable for hours while the servers
+ * keep their addresses.
  */
 #ifndef IO_NAME_CACHE_H
 #define IO_NAME_CACHE_H

@@ -1,6 +1,7 @@
 /*
- * Finds the program that listens on a port: the table of sockets has the inode of its socket, and
- * one of its open files is that inode. Other users' programs can be seen only by root.
+ * Finds the process that listens on a port: looks up the socket's inode in the kernel's socket
+ * table, then searches the open files of all processes for it. Only root can see other users'
+ * processes.
  */
 #include "io/process.h"
 

@@ -19,8 +19,8 @@ void posix_memory(const struct io *io,
 /* Does the same with the files below `root`, which tests set (posix_memory.c). */
 void posix_memory_below(const char *root, struct io_memory *ret_memory);
 
-/* Returns how many network threads suit a process that may run on so many cores, with the control
- * groups below `root` (threads/threads_default.c). */
+/* Returns the default number of network threads for a process that may run on `cores` cores, given
+ * the cgroup files under `root` (threads/threads_default.c). */
 size_t posix_threads_for(const char *root, uint64_t cores);
 
 /* Starts a thread that blocks all signals, so that the program's own threads handle them. */
@@ -28,8 +28,8 @@ int posix_start_thread(void *(*run)(void *context), void *context, pthread_t *re
 /* The same with a small stack, since stacks count against RLIMIT_DATA. */
 int posix_start_small_thread(void *(*run)(void *context), void *context, pthread_t *ret_thread);
 
-/* Ignores SIGPIPE, so that a closed connection does not end the process. A handler of the program
- * stays in place. */
+/* Ignores SIGPIPE, so that a closed connection does not kill the process. An existing handler is
+ * left in place. */
 void posix_ignore_sigpipe(void);
 
 /*
@@ -50,23 +50,23 @@ struct socket_listener {
     struct io *io;
     int fd;
     struct io_accept *accept; /* NULL: closed */
-    struct io_timer pause;    /* after an error; its `on_done` is the backend's, and waits again */
+    struct io_timer pause;    /* after an error; the backend's `on_done` resumes waiting */
 };
 
-/* Sets all fields except pause.done. Sets SO_REUSEADDR, but never SO_REUSEPORT. */
+/* Sets all fields except pause.on_done. Sets SO_REUSEADDR, but never SO_REUSEPORT. */
 int socket_listen(struct socket_listener *listener, struct io *io, const struct io_address *address,
                   struct io_accept *accept);
 
 /*
  * Accepts the connections that have arrived, but not too many in one turn. Returns false after an
- * error, when the backend must not wait for connections until the pause is over: if the process has
- * no descriptors left, the loop would otherwise spin. `accept` may have closed the listener.
+ * error. The backend must then stop waiting for connections until the pause is over, or the loop
+ * would spin while the process is out of descriptors. `accept` may have closed the listener.
  */
 bool socket_accept(struct socket_listener *listener);
 
-/* Accepts one connection of a listening socket. Returns -EAGAIN if none waits. */
+/* Accepts one connection of a listening socket. Returns -EAGAIN if none is pending. */
 int socket_accept_next(int listening);
-/* Begins the pause, and tells the owner of the listener. */
+/* Starts the `pause` timer, and reports the error to the listener's owner. */
 void socket_accept_failed(struct socket_listener *listener, int64_t err);
 
 /* Returns the peer's address; size 0 if it is not known. */
@@ -78,8 +78,8 @@ bool socket_is_cut_off(int fd, uint64_t us);
 void socket_resend_soon(int fd);
 
 /*
- * Removes `size` bytes from the front of the parts, and empty parts there. *parts then points to
- * the first part that is left.
+ * Removes `size` bytes from the front of the parts, and skips leading empty parts. *parts then
+ * points to the first part that is left.
  */
 void parts_advance(struct iovec **parts, size_t *count, size_t size);
 

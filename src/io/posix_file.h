@@ -1,6 +1,6 @@
 /*
  * File operations as blocking system calls. The libuv backend runs them in worker threads. The
- * io_uring backend uses them for operations that the kernel does not offer there.
+ * io_uring backend uses them for operations that io_uring does not support.
  */
 #ifndef IO_POSIX_FILE_H
 #define IO_POSIX_FILE_H
@@ -8,7 +8,7 @@
 #include "io/backend.h"
 #include "io/uring_direct.h"
 
-/* An open file of both kernel backends. */
+/* An open file, in both the libuv and the io_uring backend. */
 struct io_file {
     int fd;
     bool directory;
@@ -31,8 +31,8 @@ void posix_file_forget(struct io *io, struct io_file *file);
 uint32_t posix_file_sector_size(struct io *io, struct io_file *file);
 void posix_file_close(struct io *io, struct io_file *file);
 
-/* Returns the result of making a directory. NFS and other file systems may look at the rights to
- * the parent first, and so answer -EACCES for a directory that exists. It counts as -EEXIST. */
+/* Normalizes the result of mkdir. NFS and other file systems may check the permissions on the
+ * parent first, and so return -EACCES for a directory that exists. That is converted to -EEXIST. */
 int posix_file_directory_made(const char *path, int result);
 
 /* Executes the whole operation, on any thread: continues short reads and writes, and retries

@@ -1,6 +1,6 @@
 /*
- * Reads the files in which Linux describes a process and its control groups. All paths lie below a
- * `root`, which is "" except in tests.
+ * Reads the /proc and cgroup files of this process. All paths are relative to `root`, which is ""
+ * except in tests.
  */
 #ifndef IO_POSIX_GROUPS_H
 #define IO_POSIX_GROUPS_H
@@ -16,7 +16,7 @@ bool posix_read_text(const char *directory, const char *name, char text[FILE_TEX
 /* Returns the number in a file, or UINT64_MAX for "max", -1 or a missing file. */
 uint64_t posix_read_number(const char *directory, const char *name);
 
-/* Gets the directory of a control group, whose `version` is 1 or 2. */
+/* Called with the directory of a control group, whose `version` is 1 or 2. */
 typedef void (*posix_group_fn)(void *context, int version, const char *directory);
 
 /*

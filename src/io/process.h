@@ -1,5 +1,5 @@
 /*
- * What the system knows of this process, for INFO and the metrics: posix_process.c.
+ * Operating system statistics of this process, for INFO and the metrics: posix_process.c.
  */
 #ifndef IO_PROCESS_H
 #define IO_PROCESS_H
@@ -7,8 +7,8 @@
 #include "io/io.h"
 
 struct io_process {
-    uint64_t user_us;     /* processor time in the program */
-    uint64_t system_us;   /* processor time in the kernel */
+    uint64_t user_us;     /* CPU time in user mode */
+    uint64_t system_us;   /* CPU time in the kernel */
     uint64_t memory;      /* resident bytes */
     uint64_t memory_peak; /* the highest value of `memory` so far */
     uint64_t files_max;   /* files that the process may have open; UINT64_MAX: no limit */
@@ -16,25 +16,25 @@ struct io_process {
     char program[256];    /* path of the executable; empty if it is unknown or longer */
 };
 
-/* Takes some ten microseconds. Numbers that the system does not tell are 0. */
+/* Takes tens of microseconds. Values that the system does not report are 0. */
 void io_process(struct io_process *ret_process);
 
-/* Returns how many bytes this process can still store in the file system of a path, and the size of
- * that file system. Returns false if the system does not tell. */
+/* Returns the free space available to this process in the file system of `path`, and the size of
+ * that file system. Returns false if the system does not report them. */
 bool io_disk_space(const char *path, uint64_t *ret_free, uint64_t *ret_size);
 
-/* Writes which program keeps others from listening at a TCP address of this machine, such as
- * "redis-server (process 12)". Returns false if that is not known. */
+/* Describes the process that occupies a local TCP address, such as "redis-server (process 12)".
+ * Returns false if that is not known. */
 bool io_port_owner(const struct io_address *address, char *ret_text, size_t size);
 
 /* Blocks the calling thread for this time. */
 void io_block_us(uint32_t us);
 
-/* Returns the number of open descriptors, or 0. Takes a millisecond for some thousands. */
+/* Returns the number of open descriptors, or 0. Takes about a millisecond for a few thousand. */
 uint64_t io_process_files(void);
 
-/* Returns when the process started, in milliseconds since 1970, or 0. Another call may have another
- * result if the system's clock was set meanwhile. */
+/* Returns when the process started, in milliseconds since 1970, or 0. The result may change when
+ * the system clock is set. */
 uint64_t io_process_start_ms(void);
 
 #endif

@@ -5,7 +5,7 @@
  *     tool     creates and locks the file, writes "REQUEST\n" ─► waits ─► removes the file
  *     server                        finds the file, executes it ─► appends "REPLY\n"
  *
- * A request counts only while the tool holds the lock. So a file that was left behind by a crash,
+ * A request is valid only while the tool holds the lock. So a file that was left behind by a crash,
  * or copied with the directory, is never executed. All functions block.
  */
 #ifndef IO_REQUEST_FILE_H
@@ -13,7 +13,7 @@
 
 #include <stdbool.h>
 
-enum { REQUEST_LINE_SIZE = 1024 }; /* of a request or a reply, with the zero byte */
+enum { REQUEST_LINE_SIZE = 1024 }; /* of a request or a reply, including the NUL */
 
 struct request_file;
 

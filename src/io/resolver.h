@@ -4,8 +4,8 @@
  *
  * getaddrinfo blocks for up to half a minute if no name server replies, and it cannot be cancelled.
  * So each request has its own thread, which owns all its data and sends the result through a pair
- * of sockets. If the request was cancelled, the thread finds the socket closed and ends. The io,
- * and even the process, can end before that.
+ * of sockets. If the request was cancelled, the thread finds the socket closed and exits. The io
+ * can be freed, and the process can exit, without waiting for the thread.
  */
 #ifndef IO_RESOLVER_H
 #define IO_RESOLVER_H

@@ -8,8 +8,8 @@
  * A large message for many connections is stored once, and each of their buffers refers to it.
  * It is sent in chunks, so `send_began_us` shows whether the receiver still reads.
  *
- * A message may have a gap that its owner fills piece by piece. Then all bytes behind the gap, and
- * all later messages, are held:
+ * A message may have a gap that its owner fills in chunks. All bytes after the gap, and all later
+ * messages, are then held back:
  *
  *     in flight │ ready: send_buffer_begin_ahead appends here │ held: send_buffer_begin does here
  */
@@ -25,7 +25,7 @@ struct send_buffer_mark {
     size_t end;          /* offset in `delayed` */
 };
 
-/* Shared bytes, and the offset of the buffer's own byte that follows them. */
+/* Shared bytes, to be inserted at offset `at` of the buffer's own bytes. */
 struct send_buffer_insert {
     struct shared_slice shared;
     size_t at;
@@ -51,9 +51,9 @@ struct send_buffer {
                                      `ready`, */
     struct buf in_flight_inserts; /* and between those in `in_flight` */
     size_t shared_size;           /* size of all these shared bytes */
-    size_t sent_own;              /* of a send in parts: bytes of `in_flight`, */
-    size_t sent_inserts;          /* and bytes of in_flight_inserts, that the send has reached */
-    size_t sent_shared;           /* bytes of the next insert that it has reached */
+    size_t sent_own;              /* progress of a chunked send: offset in `in_flight`, */
+    size_t sent_inserts;          /* offset in `in_flight_inserts`, */
+    size_t sent_shared;           /* and offset in the shared bytes of the next insert */
     size_t released_inserts;      /* bytes of in_flight_inserts that were sent and released */
     bool is_holding;
     struct buf held;
@@ -75,13 +75,16 @@ void send_buffer_clear(struct send_buffer *buffer);
 struct buf *send_buffer_begin(struct send_buffer *buffer);
 void send_buffer_end(struct send_buffer *buffer);
 
-/* Appends a message, or more of the last one, without a copy, unless messages are delayed. */
+/* Appends shared bytes, as a new message or as a continuation of the last one. They are copied only
+ * if messages are being delayed or held. */
 void send_buffer_share(struct send_buffer *buffer, struct shared_slice shared);
 
-/* Between send_buffer_begin and send_buffer_end: holds the bytes from offset `at` of that buffer
- * on, unless earlier ones are held. Returns their position, for send_buffer_pass. */
+/* Call between send_buffer_begin and send_buffer_end. Holds back the bytes of that buffer from
+ * offset `at` on, unless earlier bytes are already held. Returns their position, for
+ * send_buffer_pass. */
 size_t send_buffer_hold(struct send_buffer *buffer, size_t at);
-/* Lets the held bytes before a position be sent. SIZE_MAX ends the holding. */
+/* Releases the held bytes before `position` for sending. SIZE_MAX releases all and stops
+ * holding. */
 void send_buffer_pass(struct send_buffer *buffer, size_t position);
 /* As send_buffer_begin and send_buffer_end, for bytes that go before those that are held. */
 struct buf *send_buffer_begin_ahead(struct send_buffer *buffer);
@@ -94,7 +97,7 @@ void send_buffer_flush(struct send_buffer *buffer);
 
 /* Returns the number of bytes that wait or are in flight. */
 size_t send_buffer_size(const struct send_buffer *buffer);
-/* Returns the bytes that the buffer has allocated, and its estimated part of shared bytes. */
+/* Returns the bytes that the buffer has allocated, and its estimated share of the shared bytes. */
 size_t send_buffer_memory(const struct send_buffer *buffer);
 /* Frees the memory that an empty buffer keeps for later messages. */
 void send_buffer_shrink(struct send_buffer *buffer);

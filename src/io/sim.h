@@ -51,7 +51,7 @@ struct sim_event {
     bool by_driver; /* an event of the driver */
 };
 
-/* Calls event->run from sim_world_step at `at_us`, or at once if that time has passed. Moves an
+/* Calls event->run from sim_world_step at `at_us`, or immediately if that time has passed. Moves an
  * event that is already scheduled. */
 void sim_world_schedule(struct sim_world *world, struct sim_event *event, uint64_t at_us);
 /* The same for the time `us` from now. */
@@ -66,7 +66,7 @@ uint64_t sim_world_hash(const struct sim_world *world);
 /* Writes a line with time and host for each event to `trace`, which is borrowed. NULL: none. */
 void sim_world_trace(struct sim_world *world, const struct trace *trace);
 
-/* Bytes that start on their way. */
+/* Bytes that a host has just sent. */
 struct sim_sent {
     uint64_t connection; /* its number */
     int side;            /* 0: the sender is the one that connected */
@@ -76,7 +76,7 @@ struct sim_sent {
     uint64_t arrival_us; /* UINT64_MAX: the link is blocked, or the other machine is off */
 };
 
-/* Somebody who sees what hosts send each other, without any influence on it. */
+/* A passive observer of the traffic between hosts. */
 struct sim_observer {
     void (*on_sent)(struct sim_observer *observer, const struct sim_sent *sent);
 };
@@ -158,15 +158,14 @@ const char *sim_host_address(const struct sim_host *host);
 struct io *sim_host_io(const struct sim_host *host);
 
 /*
- * Starts a process with the io *ret_io, and switches the machine on if it is off. No process may
- * run before. The process ends normally by closing everything and calling io_free, or by
- * sim_host_crash.
+ * Starts a process with the io *ret_io, and switches the machine on if it is off. The host must not
+ * have a running process. The process either exits normally, by closing everything and calling
+ * io_free, or is ended by sim_host_crash.
  */
 void sim_host_boot(struct sim_host *host, struct io **ret_io);
 
 enum sim_crash {
-    SIM_CRASH_POWER, /* The machine is off until the next boot. Chance decides about unsynced data.
-                      */
+    SIM_CRASH_POWER, /* The machine is off until the next boot. Unsynced data may be lost. */
     SIM_CRASH_KILL,  /* Like kill -9: the connections are closed, but the machine and its page cache
                         stay. */
 };
@@ -188,8 +187,9 @@ void sim_host_pause(struct sim_host *host, uint64_t until_us);
 void sim_host_resume(struct sim_host *host);
 bool sim_host_is_paused(const struct sim_host *host);
 
-/* Returns the world's wall time at which bytes from this host last arrived after it was paused or
- * had closed their connection, or 0. A slow link can deliver them long after they were sent. */
+/* Returns the world's wall time of the last late arrival from this host, or 0. Bytes are late if
+ * they arrive while the sender is paused or after it has closed the connection. A slow link can
+ * deliver them long after they were sent. */
 uint64_t sim_host_late_arrival_us(const struct sim_host *host);
 
 /* Gives the process a turn now, because the driver called one of its functions, or because it has
@@ -199,9 +199,9 @@ void sim_host_wake(struct sim_host *host);
 void sim_host_signal(struct sim_host *host, int number);
 
 /*
- * For programs that are the process of a host themselves: io_run of this host's ios follows the
- * whole contract of io.h, so it waits and moves the time of the world. The turns of other hosts
- * wait until their io_run.
+ * For programs that run as a host's process themselves, without a driver. io_run on this host then
+ * follows the full contract of io.h: it waits, and advances the time of the world. The turns of
+ * other hosts wait until their io_run.
  */
 void sim_host_drive_itself(struct sim_host *host);
 
@@ -217,7 +217,7 @@ void sim_threads_start(struct io *io);
 
 /* Sets what io_memory returns on this host. By default, memory has no limit. */
 void sim_memory_set(struct sim_host *host, const struct io_memory *memory);
-/* From now until the next sim_memory_set, that memory changes by as much as *allocated does. */
+/* Makes the host's memory usage track the changes of *allocated, until the next sim_memory_set. */
 void sim_memory_follow(struct sim_host *host, const uint64_t *allocated);
 
 /* ---- clocks ---- */
@@ -257,8 +257,7 @@ void sim_link_set(struct sim_host *from, struct sim_host *to, const struct sim_l
 void sim_link_block(struct sim_host *from, struct sim_host *to, bool blocked);
 /* Resets every connection between two hosts. Both ends notice it. */
 void sim_link_reset(struct sim_host *a, struct sim_host *b);
-/* Does what TCP's keepalive does after minutes: breaks connections whose other end has closed
- * without this end learning of it. */
+/* Simulates a TCP keepalive timeout: breaks all half-open connections. */
 void sim_network_keep_alive(struct sim_world *world);
 
 /* ---- names ---- */
@@ -266,8 +265,8 @@ void sim_network_keep_alive(struct sim_world *world);
 /* Sets the reply of the world's name server for a host name: IP addresses, separated by spaces, the
  * best one first. An empty text removes the name. */
 void sim_name_set(struct sim_world *world, const char *host, const char *addresses);
-/* Sets how long the name server takes to reply. If it is silent, the resolvers of the hosts give up
- * after 20 s. */
+/* Sets how long the name server takes to reply. If `silent` is set, it never replies, and the
+ * resolvers of the hosts give up after 20 s. */
 void sim_name_server(struct sim_world *world, uint64_t delay_us, bool silent);
 
 /* ---- disks ---- */
@@ -283,14 +282,14 @@ struct sim_disk_faults {
     struct sim_latency device; /* latency of syncs and durable writes */
     uint32_t spike_ppm;        /* the probability that an operation takes longer */
     uint32_t spike_max_us;     /* the longest additional time */
-    uint32_t stall_ppm; /* the probability that the whole disk stops, starting with an operation */
-    uint32_t stall_max_us;    /* the longest stop */
-    uint32_t read_error_ppm;  /* the probability that a read fails with -EIO */
-    uint32_t write_error_ppm; /* the probability that a write fails with -EIO after a part */
-    uint32_t sync_error_ppm;  /* the probability that a sync fails with -EIO; unsynced data then
-                                 counts as synced, but may not be on the disk */
-    uint32_t lost_write_ppm;  /* the probability that a sync leaves out a page without an error */
-    uint32_t misdirect_ppm;   /* the probability that a sync writes a page to a wrong place */
+    uint32_t stall_ppm;        /* the probability that an operation stalls the whole disk */
+    uint32_t stall_max_us;     /* the longest stall */
+    uint32_t read_error_ppm;   /* the probability that a read fails with -EIO */
+    uint32_t write_error_ppm;  /* the probability that a write fails with -EIO after a part */
+    uint32_t sync_error_ppm;   /* the probability that a sync fails with -EIO; unsynced data then
+                                  counts as synced, but may not be on the disk */
+    uint32_t lost_write_ppm;   /* the probability that a sync leaves out a page without an error */
+    uint32_t misdirect_ppm;    /* the probability that a sync writes a page to a wrong place */
     /* What happens to each unsynced sector at a power loss. With the remaining probability, its new
      * content is lost. */
     uint32_t keep_ppm;
@@ -301,7 +300,7 @@ struct sim_disk_faults {
      * of it become random or it cannot be read, even where it was synced. */
     uint32_t ruin_ppm;
     uint32_t sector_size; /* size of a physical sector; a power of two from 512 to 65536 */
-    /* True: any subset of the unsynced changes of names survives a power loss. False: only a
+    /* True: any subset of the unsynced directory changes survives a power loss. False: only a
      * prefix. */
     bool any_names;
     uint64_t space; /* bytes that files can use; 0: no limit */
@@ -313,10 +312,10 @@ const struct sim_disk_faults *sim_disk_get(const struct sim_host *host);
 /* Changes the settings from now on. A larger `space` ends -ENOSPC. */
 void sim_disk_set(struct sim_host *host, const struct sim_disk_faults *faults);
 
-/* Stops every operation until `until_us`; UINT64_MAX: until the next call; 0: ends the stop. */
+/* Stalls every operation until `until_us`; UINT64_MAX: until the next call; 0: ends the stall. */
 void sim_disk_stall(struct sim_host *host, uint64_t until_us);
-/* Like sim_disk_stall, but stops only reads. Writes still reach the page cache and the device. Each
- * of the two functions ends a stop that the other one has started. */
+/* Like sim_disk_stall, but stalls only reads. Writes still reach the page cache and the device.
+ * Each of the two functions ends a stall that the other one has started. */
 void sim_disk_stall_reads(struct sim_host *host, uint64_t until_us);
 
 /* Creates a directory and its parents, durably. Returns 0 or a negative errno. */
@@ -326,7 +325,8 @@ int sim_disk_make_path(struct sim_host *host, const char *path);
  * -ENOENT, or -EINVAL if the file is shorter. */
 int sim_disk_flip(struct sim_host *host, const char *path, uint64_t offset, unsigned bit);
 
-/* Flips a bit of the first place where a file has these bytes. Returns false if there is none. */
+/* Flips a bit in the first occurrence of these bytes in any file. Returns false if there is
+ * none. */
 bool sim_disk_flip_bytes(struct sim_host *host, struct slice bytes);
 
 /* Makes the page of 4096 bytes at `offset` unreadable until a part of it is written. Returns the
@@ -340,14 +340,15 @@ uint64_t sim_disk_damage(const struct sim_host *host);
 /* Returns the bytes that files use, as `space` counts them. */
 uint64_t sim_disk_used(const struct sim_host *host);
 
-/* Empties the disk. No process may run. */
+/* Empties the disk. The host must not have a running process. */
 void sim_disk_wipe(struct sim_host *host);
 
 /* A copy of the durable data, which the caller frees. */
 struct sim_image;
 struct sim_image *sim_disk_snapshot(const struct sim_host *host);
 void sim_image_free(struct sim_image *image);
-/* Puts the disk back to the state of the image, which can be used again. No process may run. */
+/* Restores the disk from the image, which remains usable. The host must not have a running
+ * process. */
 void sim_disk_restore(struct sim_host *host, const struct sim_image *image);
 
 #endif

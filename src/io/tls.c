@@ -1,12 +1,12 @@
 /*
- * The files of TLS: certificate, key and trusted authorities, read into an SSL_CTX of OpenSSL. To
- * read them again means to make a new SSL_CTX. Streams keep a reference to the one with which they
- * began, so their certificates stay the same.
+ * Loads the certificate, the key and the trusted CAs into an OpenSSL SSL_CTX. A reload creates a
+ * new SSL_CTX. Each stream keeps a reference to the SSL_CTX that it started with, so its
+ * certificates do not change.
  *
  * There are no session tickets, for two reasons. Without them every handshake checks the
- * certificates, so one that has expired cannot be used for a new connection. And a client that only
- * sends would never read a ticket; when it closes the connection, its system would reset it because
- * of the unread bytes, and what it sent last could be lost.
+ * certificates, so an expired certificate cannot be used for a new connection. And a client that
+ * only sends would never read a ticket; when it closes the connection, its kernel would send a
+ * reset because of the unread bytes, and the last data that it sent could be lost.
  */
 #include "io/tls.h"
 

@@ -1,6 +1,6 @@
 /*
- * Why TLS failed, in sentences for logs and messages. They speak of "this side" and "the other
- * side", because the same sentence is read at servers and at clients.
+ * Error messages for TLS failures. They say "this side" and "the other side", because both servers
+ * and clients use them.
  */
 #include "io/tls_check.h"
 #include "io/tls_stream.h"

@@ -1,4 +1,4 @@
-/* Answers questions about the TLS of a stream, wherever its handshake has run. */
+/* Accessors for the TLS state of a stream, whichever thread ran its handshake. */
 #include "io/tls_stream.h"
 
 #include "io/backend.h"

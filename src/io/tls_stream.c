@@ -1,15 +1,16 @@
 /*
- * A stream over a stream. OpenSSL never sees a socket: it reads from `unread` and writes to `out`.
+ * A TLS stream layered on a backend stream. OpenSSL never sees a socket: it reads from `unread` and
+ * writes to `out`.
  *
  *     owner ──► io.c ──► send ─► SSL_write ─► out ─► in_flight ──► backend
  *     owner ◄── receive ◄─ SSL_read ◄─ unread ◄────────────────── backend
  *
- * Until the handshake is over, the backend's stream receives all the time. After that it receives
- * while the owner does. A part of a record, and what arrived when the owner paused, stays in `kept`
- * in its encrypted form: at most one receive of the backend.
+ * During the handshake, the backend's stream receives continuously. Afterwards it receives only
+ * while the owner does. An incomplete record, and data that arrived after the owner paused, stay
+ * encrypted in `kept`, which holds at most one receive of the backend.
  *
- * The owner is only called from io_run. Where a function that the owner has called finds something
- * to report, it sets the timer `later`, which is due in the same turn or the next one.
+ * The owner's callbacks run only from io_run. If a call by the owner produces something to report,
+ * it sets the timer `later`, which is due in the same turn or the next one.
  */
 #include "io/tls_stream.h"
 

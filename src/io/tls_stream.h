@@ -1,6 +1,6 @@
 /*
- * TLS between the owner of a stream and the backend. tls_stream_start replaces the functions of
- * the stream with those of TLS, which call the former ones.
+ * TLS between the owner of a stream and the backend. tls_stream_start replaces the functions of the
+ * stream with those of TLS, which wrap the original ones.
  */
 #ifndef IO_TLS_STREAM_H
 #define IO_TLS_STREAM_H
@@ -14,7 +14,7 @@ struct tls_stream;
 
 enum { TLS_ERROR_SIZE = 400 };
 
-/* What the owner of a stream can ask about its TLS (tls_facts.c). */
+/* The TLS state that the owner of a stream can query (tls_facts.c). */
 struct tls_facts {
     bool is_ready;     /* the handshake has succeeded */
     bool is_verified;  /* the other side has shown a valid certificate */
@@ -24,27 +24,27 @@ struct tls_facts {
     char peer[128]; /* the common name in `certificate` */
 };
 
-/* Puts TLS, which io_tls_accept or io_tls_connect has prepared, on a stream of the backend. */
+/* Starts TLS on a backend stream. io_tls_accept or io_tls_connect has prepared `tls`. */
 void tls_stream_start(struct tls_stream *tls, struct io *io, struct io_stream *stream,
                       struct slice received);
-/* Says that the stream had ended with this result before tls_stream_start. */
+/* Reports that the underlying stream ended with this result before tls_stream_start. */
 void tls_stream_end_below(struct tls_stream *tls, int64_t result);
-/* Frees TLS that was never started. */
+/* Frees a tls_stream that was never started. */
 void tls_stream_free(struct tls_stream *tls);
 
 /* For io_send_before_crash: encrypts the bytes, and returns everything that the backend has not
  * been given yet. */
 struct slice tls_encrypt_now(struct tls_stream *tls, struct slice bytes);
 
-/* ---- for the files of TLS ---- */
+/* ---- internal to tls*.c ---- */
 
 /* Writes the cause of a failed handshake to `text`, unless the check of the certificate has already
  * written a better one. Empties OpenSSL's queue of errors. */
 void tls_explain_failure(const SSL *session, uint64_t now_ms, char text[TLS_ERROR_SIZE]);
-/* Writes why the other side's certificate was refused. `name` is the one it should have, or "". */
+/* Writes why the other side's certificate was refused. `name` is the expected host name, or "". */
 void tls_explain_refusal(X509_STORE_CTX *check, const char *name, char text[TLS_ERROR_SIZE]);
 
-/* Returns the other side's certificate, and in *ret_chain what it has sent with it; NULL: none.
+/* Returns the other side's certificate, and in *ret_chain the chain that came with it; NULL: none.
  * Both belong to the stream. */
 X509 *tls_stream_certificate(const struct io_stream *stream, STACK_OF(X509) * *ret_chain);
 

@@ -1,15 +1,15 @@
 /*
  * The io_uring backend: setup and turns. A turn is one io_uring_enter, which submits everything
- * that was started since the last one and waits (uring_wait.c). io_submit adds one without a wait.
- * The kernel executes requests while it takes them, one after the other, and starts disk writes
- * only after it has taken all.
+ * that was started since the last one and waits (uring_wait.c). io_submit makes an extra call that
+ * does not wait. The kernel executes the requests one by one as it consumes them, but starts disk
+ * writes only after it has consumed all of them.
  *
  * Invariants:
  *
  * - Only one thread submits, the thread of the first io_run. The ring is created disabled, and that
  *   thread enables it. The kernel does its deferred work only when this thread enters the ring.
- * - A turn handles the completions that were there when its wait ended, and no later ones. So it
- *   ends.
+ * - A turn handles the completions that were there when its wait ended, and no later ones, so
+ *   every turn terminates.
  * - A receive buffer is borrowed for one callback. At the end of a turn, the kernel has all of
  *   them.
  * - Sockets are blocking: io_uring waits until they are ready.

@@ -106,7 +106,7 @@ void uring_connect_cancel(struct io *io, struct io_connect *connect);
 /* Makes a stream from a connected socket, which it then owns. */
 struct io_stream *uring_stream_new(struct uring *uring, int fd, const struct io_address *peer);
 int uring_adopt(struct io *io, int fd, struct io_stream **ret_stream);
-/* Whether this is the completion of a whole send that is quiet (struct io_send). */
+/* Whether this completion finishes a quiet send (io_send.is_quiet). */
 bool uring_ends_quiet_send(struct uring_request *request, int result);
 
 #endif

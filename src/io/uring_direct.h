@@ -1,5 +1,5 @@
 /*
- * Writes that bypass the page cache (O_DIRECT). The log makes thousands of them a second.
+ * Writes that bypass the page cache (O_DIRECT). The log issues thousands of them per second.
  *
  * A durable write through the page cache is copied into the cache, and a thread of the kernel waits
  * for the device. Without the cache, the write goes to the device directly and no thread waits.
@@ -11,11 +11,11 @@
  * cache. Whole pages that are already aligned are written in place, durable or not.
  * Writes with IO_WRITE_CACHED, such as the zeros that fill a new segment, are never direct.
  *
- * While other programs use all processors, a direct write takes longer than one through the cache:
- * a kernel thread for the whole machine completes it, and has to wait until one of them has used up
- * its share of time. A thread that belongs to this process runs sooner. So when direct writes
- * become slow, some go through the cache, and the faster kind is used for a while. This applies
- * only to small writes, whose latency matters more than their CPU time.
+ * When other processes keep all CPUs busy, a direct write is slower than a buffered one. It is
+ * completed by a system-wide kernel thread, which must wait until one of those processes has used
+ * up its time slice, whereas a thread of this process is scheduled sooner. So when direct writes
+ * become slow, a few writes go through the cache, and the faster method is then used for a while.
+ * This applies only to small writes, whose latency matters more than their CPU time.
  *
  * Both kinds of writes can be used on one file, but not on the same bytes at the same time. The
  * kernel removes directly written pages from the cache.
@@ -31,13 +31,13 @@ enum {
     URING_DIRECT_COPY_MAX = 4 * 1024 * 1024, /* bytes of a write that is copied */
 };
 
-/* Measures durable writes, and decides how the next one is made. */
+/* Measures durable writes, and decides whether the next one is direct or buffered. */
 struct uring_direct_pace {
-    uint32_t slow_count; /* direct writes in a row that were slow, */
-    uint64_t slow_us;    /* and their time together */
-    uint32_t tried;      /* writes through the cache since then, */
-    uint64_t tried_us;   /* and their time together */
-    uint32_t rest;       /* writes for which nothing is measured */
+    uint32_t slow_count; /* consecutive slow direct writes */
+    uint64_t slow_us;    /* their total duration */
+    uint32_t tried;      /* buffered writes since then */
+    uint64_t tried_us;   /* their total duration */
+    uint32_t rest;       /* writes left until measuring resumes */
     bool uses_cache;
 };
 

@@ -8,8 +8,8 @@
  *                                  ├─ durable, and a large copy ──► fdatasync ──► done
  *                                  └─ not supported ──► as above
  *
- * SIZE and LIST are system calls, made at once and completed through the ready queue. SIZE does not
- * wait, and io_uring has no operation for LIST, which is only used at startup.
+ * SIZE and LIST are system calls, made immediately and completed through the ready queue. SIZE does
+ * not wait, and io_uring has no operation for LIST, which is only used at startup.
  */
 #include "io/uring.h"
 

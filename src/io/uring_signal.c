@@ -1,6 +1,6 @@
 /*
- * Receives signals through a signalfd. They are blocked in the calling thread
- * and in the threads that it creates later. So a process must call this before it creates threads.
+ * Receives signals through a signalfd. They are blocked in the calling thread and in the threads
+ * that it creates later. So a process must call io_signal_start before it creates threads.
  */
 #include "io/uring.h"
 

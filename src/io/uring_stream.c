@@ -10,15 +10,16 @@
  *     closing                  cancel the receive and the send; when nothing is in flight any
  *                              more, close the descriptor and complete the close
  *
- * A cancellation names its request, which the kernel finds in a hash table. One that names the
- * descriptor searches the requests of all streams, so closing many would take quadratic time.
+ * A cancellation identifies its target by request, which the kernel finds in a hash table.
+ * Cancelling by descriptor would search the requests of all streams, so closing many would take
+ * quadratic time.
  *
  * The kernel may deliver bytes until a cancellation takes effect. The stream keeps them, and the
  * end of the stream, for the next io_receive_start. The number of receive buffers limits how much
- * that can be. A frugal stream receives one buffer for each request instead.
+ * that can be. A frugal stream (io_receive.is_frugal) receives one buffer per request instead.
  *
- * The stream waits for every request, also for cancellations. So no request refers to a descriptor
- * when it is closed, or to a record when it is freed.
+ * A closing stream waits for every request, including cancellations. So no request refers to a
+ * descriptor when it is closed, or to a record when it is freed.
  */
 #include "base/memory.h"
 #include "io/posix.h"

@@ -1,13 +1,13 @@
 /*
- * Waits for completions. The kernel takes a thread that waits in io_uring_enter for one that waits
- * for a disk, and counts its time in the pressure of its control group (io.pressure). So only short
- * waits, as under load, take place there:
+ * Waits for completions. The kernel accounts a wait in io_uring_enter as iowait, which raises the
+ * I/O pressure of the cgroup (io.pressure). So only short waits, which are typical under load, are
+ * done that way:
  *
  *     something to submit ─► submit and wait for SHORT_US, in one system call ─┐ nothing came
  *     nothing to submit ───────────────────────────────────────────────────────┴─► wait_idle
  *
- * wait_idle tells the kernel that the time does not count. Linux can do that since 6.15. Before, it
- * waits for an eventfd, which the kernel signals with each completion.
+ * On Linux 6.15 and later, wait_idle tells the kernel not to count the wait as iowait. On older
+ * kernels it waits for an eventfd, which the kernel signals with each completion.
  */
 #include "io/posix.h"
 #include "io/uring.h"

@@ -1,7 +1,7 @@
 /*
- * A log batch: the entries that one disk write adds to the log. It begins at a sector and fills
- * whole ones, so that a torn write never touches a batch that was synced before. The segment says
- * how large the sectors are.
+ * A log batch: the entries that one disk write adds to the log. It starts at a sector boundary and
+ * fills whole sectors, so that a torn write never touches a batch that was synced before. The
+ * segment says how large the sectors are.
  *
  *      0        8     12      16    20    24       32          40      48            56      64
  *      ├────────┼─────┼───────┼─────┼─────┼────────┼───────────┼───────┼─────────────┼───────┤
@@ -14,14 +14,14 @@
  *      then `size` bytes of `count` entries in the encoding of entry.h, then zeros to the sector.
  *
  * The header's checksum is seeded with the segment's salt and the batch's offset. So bytes from
- * another place, from earlier use of the file, or from a payload are never taken for a batch. The
- * binding combines the checksums of the entries, so that header and entries of two different writes
- * to one place are not taken for one batch either.
+ * another place, from earlier use of the file, or from a payload are never mistaken for a batch.
+ * The binding combines the checksums of the entries, so that header and entries of two different
+ * writes to one place are not mistaken for one batch either.
  *
- * A batch replaces everything from its first index on. Without entries it is a truncation; or, when
- * it begins behind the last index, the first half of an end marker: it changes nothing, but its
- * sequence proves that every earlier batch was synced. A batch with the flag `reset` (1) replaces
- * the whole log, which begins anew with any first index.
+ * A batch replaces everything from its first index on. An empty batch is a truncation, unless it
+ * begins after the last index. In that case it is the first half of an end marker: it changes
+ * nothing, but its sequence proves that every earlier batch was synced. A batch with the flag
+ * `reset` (1) replaces the whole log, which restarts at any first index.
  *
  * Every batch has the term of the entry before its first one, because that entry may have been
  * removed by compaction.

@@ -1,5 +1,5 @@
 /*
- * Keeps the newest entries in memory, in their one encoding, one after the other in blocks. Log
+ * Keeps the newest entries in memory, encoded (entry.h) and stored back to back in blocks. Log
  * writes and messages to peers use the bytes from here without a copy.
  *
  *     ring[index] ──► entry in a block
@@ -30,7 +30,7 @@ struct cache_block {
     struct cache_block *next;
     size_t capacity;
     size_t used;
-    struct shared_bytes *bytes; /* They outlive the block while somebody else refers to them. */
+    struct shared_bytes *bytes; /* Other references may keep them alive after the block. */
 };
 
 struct cache {
@@ -52,7 +52,7 @@ struct cache {
 void cache_init(struct cache *cache, uint64_t size_max, uint64_t next);
 void cache_done(struct cache *cache);
 
-/* Returns room for the encoding of entry cache->next. The caller must fill it at once. */
+/* Returns room for the encoding of entry cache->next. The caller must fill it immediately. */
 uint8_t *cache_extend(struct cache *cache, size_t size);
 
 /* Removes the entries from `from` on; the next entry has that index. */
@@ -69,8 +69,8 @@ static inline struct slice cache_entry(const struct cache *cache, uint64_t index
     return slice_of(at, entry_size_at(at));
 }
 
-/* Returns entry `*index` together with those up to `last` that lie directly behind it, and moves
- * the index past them. */
+/* Returns entry `*index` and the following entries up to `last` that are contiguous with it in
+ * memory. Advances `*index` past them. */
 struct shared_slice cache_run(const struct cache *cache, uint64_t *index, uint64_t last);
 
 /* Keeps the bytes of an entry where they are until cache_release, even if the entry leaves the

@@ -1,11 +1,10 @@
 /*
- * What a data directory contains, and whether each part of it is sound. A starting server, `kvapp
- * inspect`, `kvapp verify` and `kvapp recover` judge directories with these functions, so that all
- * of them come to the same result.
+ * Classifies and validates the contents of a data directory. A starting server, `kvapp inspect`,
+ * `kvapp verify` and `kvapp recover` all use these functions, so that they reach the same verdict.
  *
  *     names ─► IDENTITY ─► VOTE ─► snapshots ─► the log (log_walk.h) ─► do log and snapshot fit?
  *
- * The caller reads the files and finds the words. This module does no input or output.
+ * The caller reads the files and words the error messages. This module does no I/O.
  */
 #ifndef STORAGE_DATA_DIR_H
 #define STORAGE_DATA_DIR_H
@@ -29,7 +28,7 @@ struct file_name segment_name(uint64_t number);
 struct file_name snapshot_name(uint64_t index);
 
 enum data_file_kind {
-    DATA_FILE_UNKNOWN, /* kvapp makes no file with such a name */
+    DATA_FILE_UNKNOWN, /* not a name that kvapp creates */
     DATA_FILE_LOCK,
     DATA_FILE_IDENTITY,
     DATA_FILE_VOTE,
@@ -66,7 +65,7 @@ struct data_snapshot {
     struct snapshot_walk walk; /* how far the file could be read */
 };
 
-/* Begins zeroed, except for `names`. */
+/* Initialize it to zero, except for `names`. */
 struct data_dir {
     struct buf names; /* sorted; a zero byte ends each name */
     bool has_identity;
@@ -81,9 +80,9 @@ struct data_dir {
     struct vote_copies votes;
     struct vote vote; /* the newest valid copy */
 
-    uint64_t *segments; /* their numbers, rising */
+    uint64_t *segments; /* their numbers, in ascending order */
     size_t segment_count;
-    size_t log_begin; /* position of the log's first segment; VOTE has given up those before it */
+    size_t log_begin; /* position of the log's first segment; VOTE marks earlier ones obsolete */
 
     struct data_snapshot *snapshots; /* ordered by index */
     size_t snapshot_count;
@@ -93,18 +92,18 @@ struct data_dir {
 
 void data_dir_done(struct data_dir *dir);
 
-/* Finds out what the names say. */
+/* Classifies the files in `names`, and fills in the fields that depend only on their names. */
 void data_dir_take_names(struct data_dir *dir);
 
-/* Judges the content of IDENTITY. Returns the errors of identity_decode. */
+/* Decodes and validates the content of IDENTITY. Returns the errors of identity_decode. */
 int data_dir_take_identity(struct data_dir *dir, struct slice file);
 
 /* Returns the identity from IDENTITY, or NULL if that is missing or damaged. */
 const struct identity *data_dir_owner(const struct data_dir *dir);
 
-/* Judges the content of VOTE. Returns the errors of vote_choose. May be called again when a running
- * server has changed the file: what an earlier call has found stays after an error, and so does the
- * beginning of the log. */
+/* Decodes and validates the content of VOTE. Returns the errors of vote_choose. May be called again
+ * if a running server has changed the file. Once a call has succeeded, later calls do not change
+ * `log_begin`, and those that fail change nothing. */
 int data_dir_take_votes(struct data_dir *dir, struct slice file);
 
 /* Whether a log or snapshots exist. A snapshot shows that the directory had a log. */
@@ -113,7 +112,7 @@ bool data_dir_has_state(const struct data_dir *dir);
 /* Whether VOTE or a snapshot shows that there was a log, but no segment exists. */
 bool data_dir_lacks_log(const struct data_dir *dir);
 
-/* Returns the highest number of a segment; there must be one. */
+/* Returns the highest segment number. At least one segment must exist. */
 uint64_t data_dir_last_segment(const struct data_dir *dir);
 
 /* Returns the number of the segment that the log lacks before segments[at], or 0. */
@@ -121,16 +120,17 @@ uint64_t data_dir_missing_before(const struct data_dir *dir, size_t at);
 /* Returns the lowest number of a segment that the log lacks, or 0. */
 uint64_t data_dir_missing_segment(const struct data_dir *dir);
 
-/* Judges the header of the segment `number`. Returns the errors of segment_decode, or
+/* Validates the header of the segment `number`. Returns the errors of segment_decode, or
  * KV_ERR_NOT_FOUND if it is the header of another segment. Sets `ret_segment` also if the segment
  * belongs to another server (KV_ERR_MISMATCH) or has another number. */
 int data_dir_judge_segment(const struct data_dir *dir, uint64_t number,
                            const uint8_t header[SECTOR_SIZE], struct segment *ret_segment);
 
-/* Judges snapshots[at], which was read to its end or to the first damage. Takes over the walk. */
+/* Records the result of reading snapshots[at] to its end or to the first damage. Takes ownership of
+ * the walk. */
 void data_dir_take_snapshot(struct data_dir *dir, size_t at, struct snapshot_walk *walk);
 
-/* Returns the snapshot that counts, or NULL. */
+/* Returns the chosen snapshot, which is the newest undamaged one, or NULL. */
 const struct data_snapshot *data_dir_snapshot(const struct data_dir *dir);
 
 enum snapshot_match {
@@ -138,8 +138,8 @@ enum snapshot_match {
     SNAPSHOT_REPLACES_LOG,    /* the log does not lead to the snapshot, and is discarded */
     SNAPSHOT_BEFORE_GAP,      /* the log begins too late: entries are missing */
     SNAPSHOT_NOT_REPLACED,    /* the log does not hold what the damaged snapshot held */
-    SNAPSHOT_CONTRADICTS_LOG, /* the log begins right behind the snapshot, but after an entry of
-                                 another term */
+    SNAPSHOT_CONTRADICTS_LOG, /* the log begins right after the snapshot, but its previous term
+                                 differs */
 };
 
 /* Compares the chosen snapshot with the log, whose entries have these terms. */

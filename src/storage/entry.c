@@ -1,5 +1,5 @@
-/* Encodes and decodes entries; entry.h shows the format. The checksum covers every byte behind it,
- * so an entry with a matching checksum is only malformed if its sender has a fault. */
+/* Encodes and decodes entries; entry.h shows the format. The checksum covers every byte after it,
+ * so an entry with a valid checksum can be malformed only if its sender has a bug. */
 #include "storage/entry.h"
 
 #include "base/hash.h"

@@ -6,7 +6,7 @@
  *      │checksum│ index  │ term   │time_ms │ size │kind │ zero   │ payload ... │
  *      └────────┴────────┴────────┴────────┴──────┴─────┴────────┴─────────────┘
  *
- * Little-endian. The checksum is XXH3-64 over everything behind it. The leader computes it once;
+ * Little-endian. The checksum is XXH3-64 over everything after it. The leader computes it once;
  * every follower, recovery, and every read from the disk check it.
  */
 #ifndef STORAGE_ENTRY_H
@@ -45,14 +45,14 @@ static inline bool entry_is_forwarded(enum entry_kind kind)
 
 /*
  * A command that another server has forwarded to the leader. That server recognizes it in its own
- * log, and can answer its client even if the leader dies:
+ * log, and can reply to its client even if the leader dies:
  *
  *     tag u64 │ answer (size u32, bytes) │ command
  */
 struct forwarded_command {
     uint64_t tag;         /* of the request: protocol/peer/forward.h */
-    struct slice answer;  /* of a script, which only the leader runs; empty: that of the command, or
-                             larger than ANSWER_SIZE_MAX */
+    struct slice answer;  /* the reply of a script, which only the leader runs; empty: the command's
+                             own reply applies, or the reply exceeds ANSWER_SIZE_MAX */
     struct slice command; /* one of state/commands/command.h */
 };
 
@@ -80,7 +80,7 @@ static inline size_t entry_size_at(const uint8_t *at)
 }
 
 /* Writes the entry's encoding to `at`, which has room for entry_encoded_size(payload.size). The
- * payload may be in its place already. */
+ * payload may already be at its destination. */
 void entry_encode(const struct entry *entry, uint8_t *at);
 
 /*

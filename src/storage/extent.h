@@ -38,7 +38,7 @@ void extents_done(struct extents *extents);
 void extents_batch_begin(struct extents *extents, uint64_t segment, uint64_t offset,
                          uint64_t first_index);
 void extents_batch_entry(struct extents *extents, size_t size);
-/* `end` is the offset in the segment behind the batch and its padding. */
+/* `end` is the offset in the segment just after the batch and its padding. */
 void extents_batch_end(struct extents *extents, uint64_t end);
 
 /* Returns the position in `at` of the extent that holds the entry, or `count` when there is none.

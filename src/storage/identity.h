@@ -1,13 +1,14 @@
 /*
- * IDENTITY: tells to which node of which cluster the directory belongs. It is written once.
+ * IDENTITY: records the node and the cluster that the directory belongs to. It is written once.
  *
  *      0        8     12      16         24      32          40
  *      ├────────┼─────┼───────┼──────────┼───────┼───────────┼───────────────┐
  *      │checksum│magic│version│cluster id│node id│incarnation│initial members│
  *      └────────┴─────┴───────┴──────────┴───────┴───────────┴───────────────┘
  *
- * The incarnation is a random number, drawn when the file is made. It shows the other servers when
- * a node starts with a new directory, and so no longer knows what it has acknowledged.
+ * The incarnation is a random number, chosen when the file is created. It lets the other servers
+ * detect that a node has started with a new directory, and has therefore forgotten what it
+ * acknowledged.
  *
  * The initial members are in an encoding that storage does not read. They are the cluster's members
  * until the log has a membership. A server that joins an existing cluster has no initial members.

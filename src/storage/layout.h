@@ -15,13 +15,13 @@
 enum {
     SECTOR_SIZE = 512, /* the unit of the formats; the first layout assumes it for the disk */
     /* Limits for the physical sector size that a disk reports. A disk that reports 512 is treated
-       like one with 4096, because many such disks, virtual ones above all, stand on larger sectors,
-       and the system writes pages. */
+       like one with 4096, because many such disks, especially virtual ones, are backed by larger
+       sectors, and the kernel writes whole pages. */
     DISK_SECTOR_SIZE_MIN = 4096,
     DISK_SECTOR_SIZE_MAX = 64 * 1024,
     BATCH_SIZE_MAX = 4 * 1024 * 1024,   /* bytes of a log batch, with header and padding */
     SEGMENT_SIZE_MIN = 4 * SECTOR_SIZE, /* room for the header and some batches */
-    SEGMENT_SECTORS_MIN = 8, /* least number of sectors in a segment of the sector layout */
+    SEGMENT_SECTORS_MIN = 8, /* minimum number of sectors in a segment of the sector layout */
     LAYOUT_VERSION = 5,
     SECTOR_LAYOUT_VERSION = 6, /* version of segment headers in the sector layout */
     SENTENCE_SIZE = 1024,      /* bytes of an error message about a file */

@@ -5,9 +5,10 @@
  *       └──on the disk──► open segment ──► read ──► check and pack ──► done
  *
  * One read covers consecutive extents of one segment. It checks each batch header and entry again,
- * and moves the entries together, so that `on_done` gets their encodings without headers, padding
- * and replaced entries in between. Each read opens the file: it fetches about as much as one append
- * carries, and a long log must not need a descriptor for each of its files.
+ * and packs the entries, so that `on_done` gets their encodings without headers, padding and
+ * replaced entries in between. Each read opens the file itself, so that a long log does not need a
+ * descriptor per segment. This is cheap, because a read fetches about as much data as one append
+ * carries.
  */
 #include "storage/log_read.h"
 

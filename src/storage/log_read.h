@@ -1,4 +1,4 @@
-/* How truncation and recycling of segments take care of reads in flight. storage_read_start
+/* Coordinates log truncation and segment recycling with reads in flight. storage_read_start
  * (storage.h) starts a read. */
 #ifndef STORAGE_LOG_READ_H
 #define STORAGE_LOG_READ_H

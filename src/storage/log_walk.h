@@ -2,16 +2,16 @@
  * The rules by which the log is read back. Recovery and `kvapp inspect` share them, so that both
  * find the same batches and the same damage.
  *
- *     batch ─► batch ─► ... ──the next one is missing──► gap ──nothing behind it──► end of the log
+ *     batch ─► batch ─► ... ──the next one is missing──► gap ──nothing after it───► end of the log
  *       ▲                                                 │ │
  *       └──── the next segment begins with it ◄───────────┘ └──a later batch──► damaged
  *
  * Batch N + 1 is written only after batch N was synced. So when batch N cannot be read, and a later
- * batch stands anywhere behind it, or VOTE records that batch N was synced, then batch N was stored
- * and is damaged. Otherwise nobody was told that it is stored, and it is a torn tail.
+ * batch exists anywhere after it, or VOTE records that batch N was synced, then batch N was stored
+ * and is damaged. Otherwise it was never reported as stored, and it is a torn tail.
  *
  * The caller opens the segments in order, enters each of them, and asks for the next event until
- * the segment ends. This module does no input or output.
+ * the segment ends. This module does no I/O.
  */
 #ifndef STORAGE_LOG_WALK_H
 #define STORAGE_LOG_WALK_H
@@ -21,18 +21,16 @@
 #include "storage/segment.h"
 
 enum log_event {
-    LOG_NO_BYTES,   /* `bytes` returned NULL: call again when the bytes have been read */
-    LOG_BATCH,      /* `batch` and `entries` are undamaged; call log_walk_skip_batch next */
-    LOG_GAP,        /* the next batch is not at the position, or is damaged: see `gap` */
-    LOG_GAP_CLOSED, /* the missing batch is at the beginning of this segment, the one behind the gap
-                     */
-    LOG_LATER_BATCH,     /* `batch` stands behind the gap, so the missing batch was stored and is
-                            damaged */
+    LOG_NO_BYTES,        /* `bytes` returned NULL: call again when the bytes have been read */
+    LOG_BATCH,           /* `batch` and `entries` are undamaged; call log_walk_skip_batch next */
+    LOG_GAP,             /* the next batch is not at the position, or is damaged: see `gap` */
+    LOG_GAP_CLOSED,      /* the missing batch begins this segment, which follows the gap */
+    LOG_LATER_BATCH,     /* `batch` follows the gap, so the missing batch is damaged, not torn */
     LOG_UNKNOWN_VERSION, /* the batch at the position is in a newer format */
     LOG_SEGMENT_END,
 };
 
-/* The place where the next batch should stand. */
+/* The position at which the next batch was expected. */
 struct log_gap {
     bool open;
     bool has_header; /* the batch's header is undamaged, but its entries are not */
@@ -48,12 +46,12 @@ struct log_walk {
     uint64_t end;           /* offset at which the readable part of the segment ends */
     uint64_t position;
     uint64_t expected; /* sequence of the next batch; 0: not known, since the log was compacted */
-    bool resyncs;      /* behind damage: accept the next undamaged batch, whatever its sequence */
+    bool resyncs;      /* after damage: accept the next undamaged batch, whatever its sequence */
     bool has_first;    /* a batch was placed: the log's first index is known */
-    bool was_reset;    /* a batch that begins the log anew was placed */
+    bool was_reset;    /* a batch with the `reset` flag was placed */
     struct log_gap gap;
-    /* Bytes of this segment, from the gap on, that should be zeros and are not; 0: there are none.
-     * A recycled segment may hold anything there. */
+    /* The range of unexpected non-zero bytes in this segment, from the gap on; 0: there are none. A
+     * recycled segment may hold anything there. */
     uint64_t stray_begin;
     uint64_t stray_end; /* rounded up to the sector */
 
@@ -80,8 +78,9 @@ enum log_order {
     LOG_DISAGREES, /* the batch does not fit the entries before it */
 };
 
-/* Decides how the current batch continues the log. `terms` hold the entries of earlier batches;
- * removes those that this batch replaces. Changes nothing when it returns LOG_DISAGREES. */
+/* Decides how the current batch continues the log. `terms` holds the entries of earlier batches,
+ * and those that this batch replaces are removed from it. Changes nothing when it returns
+ * LOG_DISAGREES. */
 enum log_order log_walk_place_batch(struct log_walk *walk, struct log_terms *terms);
 
 /* Whether the log cannot end here, since VOTE records that the missing batch was synced. */

@@ -17,7 +17,7 @@ void payload_list_add(struct payload_list *list, uint64_t index, struct slice pa
 /* Removes the entries from `from` on. */
 void payload_list_truncate(struct payload_list *list, uint64_t from);
 
-/* Removes the entries up to `index`. */
+/* Removes the entries up to and including `index`. */
 void payload_list_remove_below(struct payload_list *list, uint64_t index);
 
 #endif

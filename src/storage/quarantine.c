@@ -1,18 +1,18 @@
 /*
  * Moves a damaged log and its snapshots to damaged-N/, so that the peers can send them again.
  *
- *     a leader has answered a server whose log is lost, see recovery_retry.c
+ *     a leader has replied to a server whose log is lost, see recovery_retry.c
  *          └─► VOTE: lost until, lost term, quarantine N ──┐
  *     a start finds such a VOTE, of an earlier process or  │
  *     of storage_mark_diverged                             │
  *          └───────────────────────────────────────────────┴─► make damaged-N/ ─► move the files
- *          ─► sync both directories ─► VOTE: quarantine 0 ─► write, or go on with the start
+ *          ─► sync both directories ─► VOTE: quarantine 0 ─► write, or continue the startup
  *
  * Nothing is deleted, unless this server had discarded the beginning of its log on a full disk
- * (snapshot_discard.c): then the remains are deleted instead of moved. VOTE says durably that the
- * log is lost before the first file moves. After a crash the next start finds the number in VOTE
- * and moves the rest. VOTE is written to both slots each time. If only an older record survived,
- * the next start would find no log and no loss bound.
+ * (snapshot_discard.c): then the remains are deleted instead of moved. The loss of the log is
+ * durably recorded in VOTE before the first file is moved. After a crash the next start finds the
+ * number in VOTE and moves the rest. VOTE is written to both slots each time. If only an older
+ * record survived, the next start would find no log and no loss bound.
  *
  * Term and vote stay as they are. The log may have a later term than VOTE, but this server has not
  * voted or acknowledged anything in it, because that waits until VOTE is written.

@@ -1,20 +1,20 @@
 /*
- * Reads from a disk that may fail for a moment: repeats a failed read for two seconds. What still
- * cannot be read then counts as damaged.
+ * Tolerates transient disk errors by retrying a failed read for two seconds. Data that is still
+ * unreadable is treated as damaged.
  *
  *     read ──fails──► pause ─► read ──fails──► ... ─► last try fails ─► done with the error
  *                                                          └─salvages─► page by page; pages that
  *                                                                       cannot be read are filled
  *
- * The caller's usual checks find the filled pages damaged. Files are opened in the same way,
- * without the last step.
+ * The caller's usual checks then detect the filled pages as damage. Files are opened in the same
+ * way, without the last step.
  */
 #ifndef STORAGE_READ_RETRY_H
 #define STORAGE_READ_RETRY_H
 
 #include "io/io.h"
 
-/* READ_FILLER stands for every byte of a page that cannot be read. */
+/* An unreadable page is filled with READ_FILLER. */
 enum { READ_PAGE_SIZE = 4096, READ_FILLER = 0xee };
 
 /* Whether the error is a fault of the disk or its file system, and not of this process or its

@@ -1,6 +1,6 @@
 /*
  * Recovery opens a data directory. It reads and checks everything before it writes anything, so
- * that a start that is refused leaves the directory as it was.
+ * that a failed recovery leaves the directory unchanged.
  *
  *     recovery.c             make directories ─► LOCK ─► list ─► IDENTITY ─► VOTE ──┐
  *     recovery_snapshot.c    ┌─ verify the newest snapshot, or the one before ◄──────┘
@@ -16,14 +16,14 @@
  *
  *     recovery_loss_bound.c  up to which index can the log have had entries?
  *     recovery_retry.c       open with an empty log, while the files stay where they are
- *     quarantine.c           move the files to damaged-N/ once a leader has answered
+ *     quarantine.c           move the files to damaged-N/ once a leader has replied
  *
  * One operation is in flight at a time, and each step starts the next one.
  *
  * Reads may come from the system's page cache, which can hold data that never reached the disk: a
- * killed process leaves writes there, and after a failed sync the system takes pages for clean that
- * it has not written. So recovery syncs VOTE and the end of the log first, drops their pages from
- * the cache, and then reads them from the disk.
+ * killed process leaves writes there, and after a failed sync the kernel marks pages as clean
+ * although it has not written them. So recovery syncs VOTE and the end of the log first, drops
+ * their pages from the cache, and then reads them from the disk.
  */
 #ifndef STORAGE_RECOVERY_H
 #define STORAGE_RECOVERY_H
@@ -53,9 +53,9 @@ typedef void recovery_step(struct storage_recovery *recovery);
  * own. */
 struct segment_reader {
     bool syncs_end; /* sync segments that may hold the end of the log before reading them */
-    /* The segment is open, and its header is right. */
+    /* The segment is open, and its header is valid. */
     void (*on_entered)(struct storage_recovery *recovery);
-    /* recovery_segment_bytes can now return the bytes that it did not have. */
+    /* The bytes for which recovery_segment_bytes returned NULL are now available. */
     void (*resume)(struct storage_recovery *recovery);
     /* The segment cannot be used: KV_ERR_DAMAGED, KV_ERR_VERSION, KV_ERR_MISMATCH. */
     void (*on_damaged)(struct storage_recovery *recovery, int err, const char *what);
@@ -65,8 +65,7 @@ struct storage_recovery {
     struct storage *storage;
     bool busy;
     bool opens;    /* the operation in flight opens a file */
-    bool repaired; /* this start has just completed the quarantine that an earlier process had begun
-                    */
+    bool repaired; /* this start has completed an earlier process's quarantine */
     recovery_step *step;
     int64_t result;        /* of the operation before the step, see io.h */
     const char *what;      /* what the operation in flight does, for an error message; or NULL */
@@ -107,7 +106,7 @@ struct storage_recovery {
     size_t segment_at;       /* position in dir.segments of the next one to read */
     uint64_t bound_sequence; /* sequence of the newest batch that was found */
     uint64_t bound_last;     /* highest index in any batch */
-    bool bound_has_remains;  /* something stands behind the newest batch */
+    bool bound_has_remains;  /* there is data after the newest batch */
     bool bound_is_partial;   /* a part of the log is missing */
 
     struct file_name quarantine; /* damaged-N */
@@ -140,13 +139,13 @@ void recovery_open_file(struct storage_recovery *recovery, recovery_step *step, 
 void recovery_read(struct storage_recovery *recovery, recovery_step *step, const char *name,
                    uint64_t offset, void *bytes, size_t size);
 
-/* Ends the recovery with an error and a sentence. */
+/* Ends the recovery with an error code and a message. */
 __attribute__((format(printf, 3, 4))) void recovery_fail(struct storage_recovery *recovery, int err,
                                                          const char *format, ...);
 
 /*
- * Handles damage to log or snapshots, which the sentence describes. If peers can send them again,
- * the storage opens without them. Otherwise the recovery ends with KV_ERR_DAMAGED and advice.
+ * Handles damage to log or snapshots, which `format` describes. If peers can send them again, the
+ * storage opens without them. Otherwise the recovery ends with KV_ERR_DAMAGED and advice.
  */
 __attribute__((format(printf, 2, 3))) void recovery_log_is_lost(struct storage_recovery *recovery,
                                                                 const char *format, ...);
@@ -154,7 +153,7 @@ __attribute__((format(printf, 2, 3))) void recovery_log_is_lost(struct storage_r
 /* Ends the recovery because a file is in a newer format. */
 void recovery_fail_version(struct storage_recovery *recovery, const char *name);
 
-/* Ends the recovery because the system failed to do `what` with a file. */
+/* Ends the recovery because the operation `what` failed on a file. */
 void recovery_fail_io(struct storage_recovery *recovery, int64_t result, const char *what,
                       const char *name);
 /* Starts the recovery again. `repaired`: after a quarantine, which has changed the list of files.
@@ -165,13 +164,14 @@ void recovery_restart(struct storage *storage, bool repaired);
  * Returns false when there are no more tries. */
 bool recovery_retry(struct storage_recovery *recovery);
 
-/* Ends the recovery because the file `name` mentions a later record of VOTE than VOTE holds. */
+/* Ends the recovery because the file `name` refers to a VOTE record that is newer than the one on
+ * disk. */
 void recovery_fail_vote(struct storage_recovery *recovery, uint64_t record, const char *name);
 
-/* Opens a segment. The reader's `on_entered` or `on_damaged` follows. */
+/* Opens a segment. The reader's `on_entered` or `on_damaged` is called later. */
 void recovery_open_segment(struct storage_recovery *recovery, uint64_t number,
                            const struct segment_reader *reader);
-/* The function `bytes` of struct log_walk. When it returns NULL, the reader's `resume` follows. */
+/* Implements log_walk.bytes. If it returns NULL, the reader's `resume` is called later. */
 const uint8_t *recovery_segment_bytes(struct log_walk *log, uint64_t size);
 
 /* Closes recovery->file, unless that is the tail, which stays open. */

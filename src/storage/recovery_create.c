@@ -1,9 +1,9 @@
 /*
- * Makes the files of a new data directory, first IDENTITY and then VOTE:
+ * Creates the files of a new data directory, first IDENTITY and then VOTE:
  *
  *     open NAME.tmp ─► write and sync ─► rename to NAME ─► sync the directory
  *
- * A crash on the way leaves a directory whose next start continues here.
+ * After a crash at any step, the next start resumes the creation.
  */
 #include "storage/recovery.h"
 

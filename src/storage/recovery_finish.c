@@ -1,6 +1,6 @@
 /*
- * The writes that complete a recovery, after everything was found to be right: removes leftover
- * files, makes names durable, and overwrites a torn tail.
+ * The writes that complete a recovery, after all checks have passed: removes leftover files, makes
+ * names durable, and overwrites a torn tail.
  *
  * Recovery synced the files before it read them (recovery.h). Their names are synced here, before
  * the storage reports anything that it found in them.

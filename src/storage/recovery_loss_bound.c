@@ -1,13 +1,13 @@
 /*
  * Finds the loss bound of a damaged log: the highest index that any of its entries can have had.
- * Looks for headers of batches in everything that can be read, whatever is damaged in between.
+ * Scans all readable data for batch headers, skipping over any damage.
  *
- * The newest batch stands at the end of the log. So the highest index in any batch is the bound, if
- * the newest batch is among those that were found. There is no bound when that is uncertain:
+ * The newest batch is at the end of the log. So the highest index in any batch is the bound, if the
+ * newest batch is among those that were found. There is no bound when that is uncertain:
  *
  *     a segment is missing, or its header (with the salt of its batches) is damaged
  *     VOTE records a newer batch
- *     anything stands behind the newest batch that was found: a torn batch was never acknowledged,
+ *     there is any data after the newest batch that was found: a torn batch was never acknowledged,
  *     but a damaged one may look like it, and so may the old content of a recycled segment
  */
 #include "storage/recovery.h"

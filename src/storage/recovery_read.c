@@ -1,4 +1,4 @@
-/* Opens and reads files for recovery, and repeats what fails (read_retry.h). */
+/* Opens and reads files for recovery, and retries failed operations (read_retry.h). */
 #include "storage/recovery.h"
 
 #include "storage/storage_internal.h"

@@ -1,6 +1,6 @@
 /*
- * What recovery does about a damaged log: it starts again after a pause, or opens with an empty log
- * and leaves the damaged one where it is.
+ * Handles a damaged log: either retries the recovery after a pause, or opens the storage with an
+ * empty log and leaves the damaged files in place.
  */
 #include "storage/recovery.h"
 

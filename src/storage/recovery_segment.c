@@ -1,11 +1,11 @@
 /*
- * Opens a segment and reads it through a window in memory: for recovery_log.c and, after that has
- * found damage, for recovery_loss_bound.c.
+ * Opens a segment and reads it through a window in memory. Used by recovery_log.c and, if the log
+ * is damaged, by recovery_loss_bound.c.
  *
  *     open ─► sync, if it may hold the end of the log ─► size ─► header ─► entered
  *     recovery_segment_bytes ──not in the window──► read ─► continue
  *
- * The window has WINDOW_SIZE bytes, or those of one batch if that is larger.
+ * The window holds WINDOW_SIZE bytes, or one whole batch if that is larger.
  */
 #include "storage/recovery.h"
 

@@ -1,22 +1,22 @@
 /*
- * Decides which snapshot counts, and whether the log fits to it.
+ * Chooses the snapshot to load, and checks that the log is consistent with it.
  *
  *     newest file ─► verify every byte ──whole──► chosen ─► read the log ─► compare them ─► finish
  *          ▲                └──damaged──┐
  *          └──── the one before it ◄────┘
  *
  * A damaged snapshot is renamed (recovery_finish.c) only when the log can replace it: the log
- * begins right behind the chosen snapshot, or before, and holds the damaged one's last entry.
+ * begins no later than right after the chosen snapshot, and holds the damaged one's last entry.
  * Otherwise entries that this server acknowledged are lost (recovery_log_is_lost).
  *
  * The chosen snapshot's last entry is (S, T):
  *
- *     the log holds (S, T), or begins right behind it     both stay
+ *     the log holds (S, T), or begins right after it      both stay
  *     the log ends before S, or has another term at S     the log is discarded (see below)
- *     the log begins behind S + 1                         entries are missing: the log is lost
+ *     the log begins after S + 1                          entries are missing: the log is lost
  *
- * The log is discarded in two cases: a crash came between the renaming of a received snapshot and
- * the log's reset, or this server's disk was behind what the other servers had stored.
+ * The log is discarded in two cases: the server crashed between renaming a received snapshot and
+ * resetting the log, or its disk lagged behind what the other servers had stored.
  */
 #include "storage/recovery.h"
 #include "storage/storage_internal.h"

@@ -1,6 +1,7 @@
 /*
- * Segments: the log's files, log-%016x with rising numbers. Each has its full size from the start,
- * so that a write into it changes no metadata. The first sector is the header, and batches follow.
+ * Segments: the log's files, log-%016x with increasing numbers. Each has its full size from the
+ * start, so that a write into it changes no metadata. The first sector is the header, and batches
+ * follow.
  *
  *      0        8     12      16     24   32   40         48      56    60          64
  *      ├────────┼─────┼───────┼──────┼────┼────┼──────────┼───────┼─────┼───────────┤
@@ -12,8 +13,8 @@
  * was made. A log may have segments of both layouts, in any order.
  *
  * The file gets a new random salt with each number, so that the old content of a recycled file is
- * not taken for batches of the new segment. This module has the format and the table of segments;
- * segment_prealloc.h makes the files.
+ * not mistaken for batches of the new segment. This module has the format and the table of
+ * segments; segment_prealloc.h creates the files.
  */
 #ifndef STORAGE_SEGMENT_H
 #define STORAGE_SEGMENT_H
@@ -31,7 +32,7 @@ struct segment {
     uint64_t salt;
     uint32_t sector_size; /* the first batch begins at the second sector */
     bool sector_layout;   /* see layout.h */
-    bool recycled;        /* old content, not zeros, stands behind the last batch */
+    bool recycled;        /* the last batch is followed by old content, not zeros */
 };
 
 static inline struct batch_place segment_place(const struct segment *segment, uint64_t offset)
@@ -50,7 +51,7 @@ void segment_encode(const struct segment *segment, const struct identity *identi
 int segment_decode(const uint8_t at[SECTOR_SIZE], const struct identity *identity,
                    struct segment *ret_segment);
 
-/* The segments that exist, with numbers without a gap. The preallocated one is the last. */
+/* The segments that exist, numbered consecutively. The preallocated one is the last. */
 struct segments {
     struct segment *at;
     size_t count;

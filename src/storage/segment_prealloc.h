@@ -1,6 +1,6 @@
 /*
- * Makes the log's next segment before it is needed, in the background, and recycles or removes
- * segments that compaction has freed.
+ * Preallocates the log's next segment in the background, and recycles or removes segments that
+ * compaction has freed.
  *
  *     idle ──► create spare.tmp ─► fill with zeros ───────────────────────────────► full size
  *       ├──► rename a freed segment to spare.tmp ─► sync directory ─► open ─► size ─► full size
@@ -15,8 +15,9 @@
  * segment's name and a wrong header is damaged. At most one preallocated segment is kept.
  *
  * Filling a file with zeros doubles the bytes that the log writes. So while the log grows quickly,
- * as many freed segments are kept as the log has, which it would soon allocate again anyway.
- * Otherwise, or if the disk was recently short of space, only one is kept.
+ * freed segments are kept for reuse, up to the number of segments in the log, which would soon
+ * allocate them again anyway. Otherwise, or if the disk was recently short of space, only one is
+ * kept.
  *
  * A disk without space is not a failure. The unfinished file is removed, so that a snapshot may
  * find space, and the attempt is repeated. The pause is long compared with an attempt.
@@ -65,7 +66,7 @@ struct segment_prealloc {
     struct iovec parts[PREALLOC_PARTS_MAX];
     uint8_t header[SECTOR_SIZE];
     uint64_t freed_first; /* number of the first segment that compaction has freed */
-    uint64_t freed_end;   /* number behind the last freed segment */
+    uint64_t freed_end;   /* number of the last freed segment, plus one */
 };
 
 void segment_prealloc_init(struct segment_prealloc *prealloc, struct storage *storage);
@@ -77,7 +78,7 @@ void segment_prealloc_continue(struct segment_prealloc *prealloc);
 /* Ends the pause after an attempt without space. */
 void segment_prealloc_retry(struct segment_prealloc *prealloc);
 
-/* Notes that a file found no space, so that freed segments are removed. */
+/* Notes that a write failed for lack of space, so that freed segments are removed. */
 void segment_prealloc_note_shortage(struct segment_prealloc *prealloc);
 
 /* Recycles or removes the segments from `first` up to number - 1, which are not needed any more. */

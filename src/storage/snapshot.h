@@ -8,16 +8,16 @@
  *
  * A file gets its final name after all its bytes were synced, and storage reports it after the
  * directory was synced. Storage keeps the newest two: when the newest is damaged, the older one and
- * the log behind it take its place. So the log is only compacted below storage_snapshot_oldest + 1.
+ * the log after it take its place. So the log is only compacted below storage_snapshot_oldest + 1.
  *
- * A failure here is reported to the caller that works on the snapshot, and does not stop storage:
- * the log goes on.
+ * A snapshot failure is reported to the caller that started the operation. It does not stop
+ * storage, and log writes continue.
  *
  * The structs are embedded in structs of the caller. They begin zeroed except for `on_done`, and
  * stay in place while a call is in flight. Each call is followed by one `on_done`, from io_run,
- * with a sentence that names the file when err is not 0. After an error the work has ended, except
- * where stated otherwise, and the struct can be used again. storage_close ends calls in flight with
- * KV_ERR_STOPPED, and other work without a callback.
+ * with a message that names the file when err is not 0. After an error the work has ended, except
+ * where stated otherwise, and the struct can be used again. storage_close fails calls in flight
+ * with KV_ERR_STOPPED, and cancels other work without a callback.
  */
 #ifndef STORAGE_SNAPSHOT_H
 #define STORAGE_SNAPSHOT_H
@@ -43,7 +43,8 @@ void storage_snapshot_keep_one(struct storage *storage, bool keeps_one);
 bool storage_snapshot_may_discard(const struct storage *storage);
 
 /* Removes all snapshots, and the log up to `index`, in the background. Until a new snapshot is
- * durable, a start finds the log lost. So the caller must know that other servers have it. */
+ * durable, a restart treats the log as lost. So the caller must be sure that other servers have the
+ * data. */
 void storage_snapshot_discard(struct storage *storage, uint64_t index);
 
 /* Whether the files are still being removed. Meanwhile no snapshot may be written or received. */
@@ -70,8 +71,8 @@ void storage_snapshot_begin(struct storage *storage, struct storage_snapshot_wri
 
 /*
  * Adds the next chunk of 1 to SNAPSHOT_CHUNK_SIZE_MAX bytes, which only need to be valid during the
- * call. The call compresses the chunk, so it should have about 64 KiB: that takes some 0.4 ms of
- * the turn. After `on_done` the next chunk may follow.
+ * call. The call compresses the chunk, so it should have about 64 KiB: that blocks the event loop
+ * for about 0.4 ms. After `on_done` the next chunk may follow.
  */
 void storage_snapshot_chunk(struct storage *storage, struct slice raw);
 
@@ -79,17 +80,17 @@ void storage_snapshot_chunk(struct storage *storage, struct slice raw);
  * newest two are removed. */
 void storage_snapshot_commit(struct storage *storage);
 
-/* Gives the snapshot up, at any time before storage_snapshot_commit. `on_done` comes once for this
- * call, and not for a call that is in flight. */
+/* Abandons the snapshot, at any time before storage_snapshot_commit. `on_done` is called once for
+ * this call, and not for a call that is in flight. */
 void storage_snapshot_abandon(struct storage *storage);
 
 /* ---- loading, for the state machine ---- */
 
 struct storage_snapshot_read {
     /*
-     * Gives the next chunk as storage_snapshot_chunk got it, only valid during the call. An empty
-     * chunk with err 0 ends the snapshot. KV_ERR_NOT_FOUND: there is no snapshot; KV_ERR_DAMAGED;
-     * KV_ERR_IO.
+     * Receives the next chunk as it was passed to storage_snapshot_chunk. It is valid only during
+     * the call. An empty chunk with err 0 ends the snapshot. KV_ERR_NOT_FOUND: there is no
+     * snapshot; KV_ERR_DAMAGED; KV_ERR_IO.
      */
     void (*on_done)(struct storage_snapshot_read *read, int err, struct slice raw,
                     const char *sentence);
@@ -103,7 +104,7 @@ void storage_snapshot_read_next(struct storage *storage, struct storage_snapshot
 
 /* ---- reading the file, for transfers and backups ---- */
 
-/* Identifies a snapshot file. The salt tells it from any other file of the same index. */
+/* Identifies a snapshot file. The salt distinguishes it from other files with the same index. */
 struct storage_snapshot_offer {
     uint64_t index;
     uint64_t term;
@@ -152,7 +153,7 @@ struct storage_receive {
 
 /*
  * Starts to receive the snapshot that a leader offers, one at a time. When `on_done` is called,
- * receive->offset says where to continue: behind the bytes that an interrupted transfer of the same
+ * receive->offset says where to continue: after the bytes that an interrupted transfer of the same
  * file (with the same salt) has left.
  */
 void storage_receive_begin(struct storage *storage, struct storage_receive *receive,
@@ -169,7 +170,7 @@ void storage_receive_bytes(struct storage *storage, uint64_t offset, struct slic
 void storage_receive_end(struct storage *storage);
 
 /* Interrupts the transfer, at any time before storage_receive_end. The received bytes stay, so that
- * a later transfer can continue. No `on_done` follows, and the struct can be used again at once. */
+ * a later transfer can continue. No `on_done` follows, and the struct can be reused immediately. */
 void storage_receive_abandon(struct storage *storage);
 
 #endif

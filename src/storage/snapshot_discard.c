@@ -3,10 +3,10 @@
  *
  *     create discard.tmp ─► sync directory ─► remove snapshot.part, the older and the newest file
  *
- * A start that finds neither a snapshot nor the beginning of the log has lost its log. The empty
- * file discard.tmp tells it to delete the remains, which would otherwise keep the disk full in
- * damaged-N/ (quarantine.c). Safety does not depend on that file, so errors are ignored here. The
- * next snapshot removes it.
+ * If recovery finds neither a snapshot nor the beginning of the log, the log is lost. The empty
+ * file discard.tmp tells recovery to delete the remains, which would otherwise keep the disk full
+ * in damaged-N/ (quarantine.c). Safety does not depend on that file, so errors are ignored here.
+ * The next snapshot removes it.
  */
 #include "storage/snapshot.h"
 

@@ -2,12 +2,13 @@
  * Receives a snapshot from a leader: appends the bytes to the temporary file, and verifies the
  * complete file at the end.
  *
- *     begin ─► check what an earlier transfer left ──same file──► resume behind its last chunk
+ *     begin ─► check what an earlier transfer left ──same file──► resume after its last chunk
  *                         └──nothing, or another file──► create
  *     bytes ─► append ─► ... ─► end: sync ─► verify the complete file ─► rename
  *                                                     └──damaged──► remove
  *
- * After a crash the file may have holes, so nothing in it counts before its checksums are verified.
+ * After a crash the file may have holes, so no part of it is trusted until its checksums are
+ * verified.
  */
 #include "storage/snapshot.h"
 

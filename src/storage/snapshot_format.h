@@ -19,12 +19,13 @@
  *      │checksum│magic│zero│chunks│raw bytes│
  *      └────────┴─────┴────┴──────┴─────────┘
  *
- * A checksum covers everything behind it. The checksums of chunks and of the end record are seeded
- * with the file's random salt plus their offset, so that a chunk from another file or another
- * offset is not accepted.
+ * A checksum covers the rest of its record. The checksums of chunks and of the end record are
+ * seeded with the file's random salt plus their offset, so that a chunk from another file or
+ * another offset is not accepted.
  *
- * A backup that etcdctl has saved has a trailer behind the end: zeros to a multiple of 512 bytes,
- * then the SHA-256 of all that. Readers skip the sum, since the checksums cover the same bytes.
+ * A backup that etcdctl has saved has a trailer after the end record: zeros to a multiple of 512
+ * bytes, then the SHA-256 of all that. Readers skip the SHA-256, since the checksums cover the same
+ * bytes.
  */
 #ifndef STORAGE_SNAPSHOT_FORMAT_H
 #define STORAGE_SNAPSHOT_FORMAT_H
@@ -41,7 +42,7 @@ enum {
     SNAPSHOT_TRAILER_SUM_SIZE = 32,
 };
 
-/* Returns where the sum of a trailer begins, for a snapshot of this size. */
+/* Returns the offset of the trailer's SHA-256, for a snapshot of this size. */
 static inline uint64_t snapshot_padded_size(uint64_t size)
 {
     return (size + SECTOR_SIZE - 1) / SECTOR_SIZE * SECTOR_SIZE;
@@ -79,12 +80,12 @@ struct snapshot_chunk {
     uint32_t stored_size;
 };
 
-/* Writes the header in front of `chunk->stored_size` bytes that are already there. */
+/* Writes the chunk header at `at`. The `chunk->stored_size` stored bytes must already follow it. */
 void snapshot_chunk_encode(const struct snapshot_chunk *chunk, struct snapshot_place place,
                            uint8_t *at);
 
-/* Decodes the header. Its sizes are within their limits, but only count after snapshot_chunk_check.
- * Returns 0 or KV_ERR_MALFORMED. */
+/* Decodes the header. Its sizes are within their limits, but cannot be trusted until
+ * snapshot_chunk_check succeeds. Returns 0 or KV_ERR_MALFORMED. */
 int snapshot_chunk_decode(const uint8_t at[SNAPSHOT_CHUNK_HEADER_SIZE],
                           struct snapshot_chunk *ret_chunk);
 

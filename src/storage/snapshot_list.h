@@ -1,5 +1,5 @@
 /*
- * The whole snapshots in the data directory, and the work on snapshots that is under way. Internal
+ * The complete snapshots in the data directory, and the snapshot operations in progress. Internal
  * to src/storage; snapshot.h is the interface.
  */
 #ifndef STORAGE_SNAPSHOT_LIST_H
@@ -53,7 +53,7 @@ void snapshot_work_end(struct snapshot_work *work);
 /* Whether files may be written: the storage is open, and has neither failed nor lost its log. */
 bool snapshot_may_write(const struct storage *storage);
 
-/* Writes a sentence that begins with "DIR/name". */
+/* Formats an error message that begins with "DIR/name". */
 __attribute__((format(printf, 5, 6))) void snapshot_sentence(char *text, size_t size,
                                                              const struct storage *storage,
                                                              const char *name, const char *format,

@@ -4,8 +4,9 @@
  *     step ─► open ─► size ─► read ──ready──► step ─► header, chunk 0 ─► chunk ─► chunk ─► end
  *       └───────────── needs more of the file: read ──ready──► step again
  *
- * A step returns the next part of the file, or starts a read, after which `on_ready` asks for the
- * same step again. So chunks that are already in memory do not need a turn of the loop each.
+ * A step returns the next part of the file, or starts a read, after which `on_ready` is called and
+ * the caller repeats the step. So chunks that are already in memory do not need a turn of the loop
+ * each.
  */
 #ifndef STORAGE_SNAPSHOT_WALK_H
 #define STORAGE_SNAPSHOT_WALK_H
@@ -53,7 +54,7 @@ struct snapshot_walk {
     struct buf raw;
 };
 
-/* Takes over `path`. The first step opens the file. */
+/* Takes ownership of `path`. The first step opens the file. */
 void snapshot_walk_init(struct snapshot_walk *walk, struct io *io, char *path, uint64_t cluster_id,
                         void (*on_ready)(struct snapshot_walk *walk));
 /* Accepts a zeroed struct; it must not be busy. */

@@ -1,6 +1,6 @@
 /*
  * The calls of storage.h that work in memory: staging, flushing, reading from the cache,
- * compaction. storage.c writes what they change.
+ * compaction. storage.c writes their changes to disk.
  */
 #include "storage/log_read.h"
 #include "storage/storage_internal.h"

@@ -25,7 +25,7 @@
 struct histogram;
 struct storage;
 
-/* Callbacks. They come from io_run, never from inside a call of storage. */
+/* Callbacks. They are called from io_run, never from within a storage function. */
 struct storage_handler {
     /*
      * The recovery has ended. With err 0 the storage is open. Otherwise the recovery has changed
@@ -108,7 +108,7 @@ struct storage_recovered {
     uint64_t node_id;             /* from IDENTITY */
     uint64_t incarnation;         /* from IDENTITY; not 0 */
     struct slice initial_members; /* from IDENTITY; valid until storage_close */
-    /* The memberships in the log behind the snapshot, by index; valid until storage_close. */
+    /* The memberships in the log after the snapshot, by index; valid until storage_close. */
     const struct storage_payload *memberships;
     size_t membership_count;
     const struct storage_payload *decisions; /* the same for all ENTRY_DECISION in the log */
@@ -122,7 +122,7 @@ struct storage_recovered {
     uint64_t last_index;    /* index of the last entry; first_index - 1 if the log is empty */
     uint64_t torn_bytes;    /* length of the torn tail that was cut off */
     /* The newest whole snapshot; index 0: there is none. The log holds the snapshot's last entry,
-     * or begins right behind it. storage_snapshot_read_next returns the state. */
+     * or begins right after it. storage_snapshot_read_next returns the state. */
     uint64_t snapshot_index;
     uint64_t snapshot_term;
     uint64_t snapshot_digest;
@@ -134,29 +134,29 @@ struct storage_recovered {
     uint64_t lost_term; /* the term that was stored when the log was lost */
 };
 
-/* For the time after `on_opened` has reported 0. */
+/* May be called after `on_opened` has reported 0. */
 void storage_recovered(struct storage *storage, struct storage_recovered *ret_recovered);
 
 /* ---- a lost log ---- */
 
 /*
- * To be called once a leader has answered, because only then the log can be sent again. Moves the
- * log and its snapshots to damaged-N/ and then writes everything that was flushed since the start.
- * Until then storage changes nothing on the disk, because the next start may be able to read what
- * this one could not. Does nothing when no log is lost.
+ * Call this once a leader has replied, because only a leader can resend the log. Moves the log and
+ * its snapshots to damaged-N/ and then writes everything that was flushed since the start. Until
+ * then storage changes nothing on the disk, because the damage may be a transient read error that a
+ * restart resolves. Does nothing when no log is lost.
  */
 void storage_quarantine(struct storage *storage);
 
-/* Whether the log is lost, maybe only because the disk failed to read it, and waits for
- * storage_quarantine. */
+/* Whether the log awaits storage_quarantine after a disk read error, in which case its data may
+ * still be intact. */
 bool storage_is_unreadable(const struct storage *storage);
 
-/* To be called when the server durably holds everything again that it may have acknowledged.
+/* Call this once the server has durably recovered every entry that it may have acknowledged.
  * Removes the record of the lost log from VOTE, in the background. */
 void storage_repaired(struct storage *storage);
 
 /*
- * Marks a log that is not damaged as lost, because it has led to a wrong state. The next start
+ * Marks an undamaged log as lost, because applying it produced a diverged state. The next start
  * quarantines log and snapshots. For servers with peers. Only storage_close may follow; it waits
  * until the mark is durable.
  */
@@ -164,8 +164,8 @@ void storage_mark_diverged(struct storage *storage);
 
 /*
  * Marks the directory as an older copy of this server's data, which lacks votes that the server has
- * given since, or entries that it has acknowledged. No start accepts the directory any more
- * (KV_ERR_OUTDATED), except with takes_outdated. Only storage_close may follow; it waits until the
+ * given since, or entries that it has acknowledged. From then on, opening the directory fails with
+ * KV_ERR_OUTDATED unless takes_outdated is set. Only storage_close may follow; it waits until the
  * mark is durable.
  */
 void storage_mark_outdated(struct storage *storage);
@@ -173,11 +173,11 @@ void storage_mark_outdated(struct storage *storage);
 /* ---- format ---- */
 
 /*
- * Writes the log in the sector layout from now on: when the power fails, no damaged physical sector
- * then holds anything that was stored earlier. The log continues in a new segment as soon as that
- * is ready; nothing waits for it. Earlier versions that do not know the layout cannot read the
- * directory any more. Later starts find the layout in the newest segment. May be called at any time
- * and more than once.
+ * Writes the log in the sector layout from now on, so that a power failure cannot damage a physical
+ * sector that holds earlier data. The log continues in a new segment as soon as that is ready;
+ * nothing waits for it. Earlier versions that do not know the layout cannot read the directory any
+ * more. Later starts find the layout in the newest segment. May be called at any time and more than
+ * once.
  */
 void storage_use_sector_layout(struct storage *storage);
 
@@ -188,7 +188,7 @@ uint64_t storage_last_index(const struct storage *storage);
 
 /*
  * Stages an entry with index storage_last_index() + 1. Encodes it with its checksum and copies the
- * payload. storage_get returns the entry at once; a flush makes it durable.
+ * payload. storage_get returns the entry immediately; a flush makes it durable.
  */
 void storage_append(struct storage *storage, const struct entry *entry);
 /* The same, but the payload consists of these parts. */
@@ -203,9 +203,9 @@ void storage_append_encoded(struct storage *storage, struct slice encoded);
 void storage_truncate(struct storage *storage, uint64_t from);
 
 /*
- * Stages a new beginning of the log at index + 1, after an entry of `term`. For a received snapshot
- * that the log does not lead to; it must be the newest snapshot. Once this is durable, the old
- * segments are recycled in the background.
+ * Stages a reset: the log restarts at index + 1, after an entry of `term`. Use it after receiving a
+ * snapshot whose last entry is not in the log. That snapshot must be the newest one. Once this is
+ * durable, the old segments are recycled in the background.
  */
 void storage_reset(struct storage *storage, uint64_t index, uint64_t term);
 
@@ -217,7 +217,7 @@ void storage_flush(struct storage *storage, uint64_t ticket);
 
 /*
  * Whether the disk has no space for the log's next segment. Storage tries again from time to time,
- * and at once when compaction frees a segment. Until then it writes log batches as long as the
+ * and immediately when compaction frees a segment. Until then it writes log batches as long as the
  * current segment has room. Votes have their own space, but wait for batches that were flushed
  * before them.
  */
@@ -226,10 +226,11 @@ bool storage_is_full(const struct storage *storage);
 /* How many bytes of entries the log can still take without new space on the disk. */
 uint64_t storage_room(const struct storage *storage);
 
-/* Whether storage_compact up to `index` would free a segment, which can then be the next one. */
+/* Whether storage_compact up to `index` would free a segment, which could then be recycled as the
+ * next segment. */
 bool storage_compact_frees(const struct storage *storage, uint64_t index);
 
-/* Whether a write to the log, also one of the recovery, waits until the disk has space for the next
+/* Whether a log write, including one by recovery, is waiting for disk space for the next
  * segment. */
 bool storage_waits_for_space(const struct storage *storage);
 
@@ -239,8 +240,9 @@ bool storage_waits_for_space(const struct storage *storage);
  * io_run. KV_ERR_NOT_CACHED: the entry is only on the disk. KV_ERR_NOT_FOUND: there is none. */
 int storage_get(const struct storage *storage, uint64_t index, struct slice *ret_encoded);
 
-/* Returns the encoding of entry `*index`, which is in the cache, and of those up to `last` that lie
- * directly behind it. Moves the index past them. A reference to the owner keeps them valid. */
+/* Returns the encoding of entry `*index`, which is in the cache, and of the following entries up to
+ * `last` that are contiguous with it in memory. Advances `*index` past them. A reference to the
+ * owner keeps them valid. */
 struct shared_slice storage_run(const struct storage *storage, uint64_t *index, uint64_t last);
 
 /* The encoding of this entry, which is in the cache, stays valid until storage_release. */
@@ -252,8 +254,8 @@ uint64_t storage_cached_from(const struct storage *storage);
 
 /*
  * Returns the largest index up to `last` such that the encodings of the entries from `first` to
- * there take at most size_max bytes; at least `first`. For entries that are not cached it uses a
- * bound, and may return less.
+ * there take at most size_max bytes; at least `first`. For uncached entries it uses an upper bound
+ * on their size, so the result may be lower.
  */
 uint64_t storage_fit(const struct storage *storage, uint64_t first, uint64_t last,
                      uint64_t size_max);
@@ -262,7 +264,7 @@ uint64_t storage_fit(const struct storage *storage, uint64_t first, uint64_t las
 struct storage_read {
     /*
      * With err 0, `entries` holds the encodings of `count` entries (at least 1), beginning with
-     * `first`; their checksums are right. The bytes are only valid during the call. Errors:
+     * `first`; their checksums are verified. The bytes are only valid during the call. Errors:
      * KV_ERR_DAMAGED, with a sentence that names file and offset; KV_ERR_IO; KV_ERR_NOT_FOUND when
      * a truncation has removed `first` meanwhile.
      */

@@ -1,5 +1,5 @@
 /*
- * The struct behind `struct storage`, and the calls with which its parts report progress and
+ * The definition of `struct storage`, and the calls with which its parts report progress and
  * failures. Internal to src/storage.
  *
  *     opening ──► open ──────► closing ──► ending ──► freed
@@ -100,7 +100,7 @@ struct storage {
     uint64_t disk_last; /* last index of the log on the disk; higher than synced_last when the disk
                            still has entries that were truncated in memory */
     uint64_t flushed_last;  /* index of the last entry that was flushed */
-    bool reset_staged;      /* the next log batch begins the log anew */
+    bool reset_staged;      /* the next log batch resets the log */
     uint64_t compact_index; /* entries below it can be removed when no old entries are being
                                replaced; 0: nothing to do */
     uint64_t ticket;        /* the ticket of the newest flush */
@@ -140,8 +140,8 @@ void storage_segment_init(const struct storage *storage, struct segment *segment
  * disk. A write to such a segment may share a physical sector with older data. */
 bool storage_needs_larger_sectors(const struct storage *storage, const struct segment *segment);
 
-/* Decides what comes next after an operation has completed: another write, a callback, or the end.
- * Only called from io_run. */
+/* Takes the next step after an operation has completed: starts another write, calls a callback, or
+ * finishes closing. Only called from io_run. */
 void storage_continue(struct storage *storage);
 
 /* Resets the log in memory, as storage_reset does; the next log batch resets it on the disk. */
@@ -150,7 +150,7 @@ void storage_restart_log(struct storage *storage, uint64_t index, uint64_t term)
 /* Does the compaction that storage_compact has asked for, unless old entries are being replaced. */
 void storage_compact_continue(struct storage *storage);
 
-/* Gives up the segments below `number`. They are recycled once VOTE records the new first
+/* Releases the segments below `number`. They are recycled once VOTE records the new first
  * segment. */
 void storage_keep_segments(struct storage *storage, uint64_t number);
 

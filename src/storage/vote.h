@@ -19,7 +19,7 @@
  *     quarantine N    the files of the lost log are being moved to damaged-N/ (quarantine.c)
  *     outdated        1: the directory is an older copy, and no server may start with it
  *
- * The valid slot with the higher sequence counts, so that a torn write costs nothing.
+ * The valid slot with the higher sequence is used, so a torn write loses nothing.
  *
  *     idle ──vote_store──► writing slot A ──done──► echoing to slot B ──done──► idle
  *                              ▲                         │
@@ -31,8 +31,8 @@
  *
  * On disks whose physical sectors are larger than 4096 bytes, one torn write could destroy both
  * slots. There the sector layout (layout.h) makes the file wide: once slot 0 has the newest vote,
- * it alone counts, and the next write goes to the new offset of slot 1. The old offset is not used
- * again. If the disk has no space, the file stays as it is.
+ * recovery needs only that slot, and the next write goes to the new offset of slot 1. The old
+ * offset is not used again. If the disk has no space, the file stays as it is.
  */
 #ifndef STORAGE_VOTE_H
 #define STORAGE_VOTE_H
@@ -68,8 +68,8 @@ struct vote {
  * although VOTE has a term. */
 bool vote_expects_log(const struct vote *vote);
 
-/* Records that the log is lost, and no entry had an index above `last`. An earlier, higher bound
- * stays. The files are to be moved to damaged-N/ with this number. */
+/* Records that the log is lost, with the loss bound `last`. An existing higher bound is kept. The
+ * files are to be moved to damaged-N/ with this number. */
 void vote_lose_log(struct vote *vote, uint64_t last, uint64_t quarantine);
 
 void vote_encode(const struct vote *vote, const struct identity *identity, uint8_t at[SECTOR_SIZE]);
@@ -83,14 +83,14 @@ struct vote_copies {
     uint64_t file_size;
     int errs[2]; /* the errors of vote_decode; KV_ERR_DAMAGED also for a missing slot */
     struct vote at[2];
-    int newest;  /* the slot that counts; -1: none */
+    int newest;  /* the newest valid slot; -1: none */
     bool echoed; /* the other slot has the same content */
 };
 
 /*
  * Decodes both slots of a complete file, and chooses the newest valid one. Returns 0; or
  * KV_ERR_VERSION if either slot has a newer format; or the error of a slot if neither is valid.
- * Sets `ret_copies` also then, except for a file of a wrong size (KV_ERR_DAMAGED).
+ * Sets `ret_copies` even on error, unless the file has the wrong size (KV_ERR_DAMAGED).
  */
 int vote_choose(struct slice file, const struct identity *identity, struct vote_copies *ret_copies);
 
@@ -124,8 +124,8 @@ uint64_t vote_store(struct vote_file *vote);
 /* Starts the next write, if there is one, such as the echo that echo_wanted asks for. */
 void vote_continue(struct vote_file *vote);
 
-/* Makes the file wide if the layout and the disk ask for it, so that no physical sector holds both
- * slots. */
+/* Makes the file wide if the layout and the disk's sector size require it, so that no physical
+ * sector holds both slots. */
 void vote_widen(struct vote_file *vote);
 
 /* Returns the offset for the next record: the slot without the newest record, which must survive a

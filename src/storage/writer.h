@@ -56,15 +56,14 @@ void writer_write(struct writer *writer, uint64_t last);
 /* Writes an empty batch, the first half of an end marker. */
 void writer_write_end_marker(struct writer *writer);
 
-/* Notes that the entries from `from` on no longer count, in case the write in flight contains them.
- * */
+/* Notes that the entries from `from` on were truncated. The write in flight may contain them. */
 void writer_truncate(struct writer *writer, uint64_t from);
 
 /* Notes that the log was reset in memory, and that its last index is `last` now. */
 void writer_reset(struct writer *writer, uint64_t last);
 
-/* Gives the writer the preallocated segment, and continues a write that waited for it. Takes over
- * the file. */
+/* Gives the writer the preallocated segment, and continues a write that waited for it. Takes
+ * ownership of the file. */
 void writer_segment_ready(struct writer *writer, const struct segment *segment,
                           struct io_file *file);
 

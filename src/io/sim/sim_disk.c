@@ -1,6 +1,6 @@
 /*
- * The disk keeps the names of each directory twice, as processes see them and durably. One journal
- * for the whole disk has the changes between the two, in their order.
+ * The disk keeps two versions of each directory: the names that processes see, and the durable
+ * names. One journal for the whole disk lists the changes between the two, in order.
  *
  *     create, rename, unlink ──► names, journal ── sync of the directory ──► durable names
  *                                               ── power loss ──► each change is kept or lost

@@ -78,7 +78,8 @@ void sim_disk_sync_names(struct sim_disk *disk, struct sim_inode *directory);
 /* Makes all names and all files durable. */
 void sim_disk_sync_all(struct sim_disk *disk);
 
-/* Decides at random what remains of everything that is not durable. No file may be open. */
+/* Simulates a power loss: randomly keeps or discards each change that is not durable. No file may
+ * be open. */
 void sim_disk_power_loss(struct sim_disk *disk, const struct sim_disk_faults *faults,
                          struct prng *prng, struct sim_counters *counters);
 

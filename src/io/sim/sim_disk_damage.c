@@ -1,4 +1,4 @@
-/* What the driver does to a disk from outside: settings, damage and old copies. */
+/* The driver's controls for a simulated disk: settings, fault injection and disk images. */
 #include "io/sim/sim_world.h"
 
 #include "base/memory.h"

@@ -1,11 +1,11 @@
 /*
- * File operations of a simulated process. Each one takes a random time and is then executed at
- * once, completely or with an error.
+ * File operations of a simulated process. Each one takes a random time and is then executed in a
+ * single step, which either completes or fails.
  *
  *     started ──► its time passes ──► executed ──► done, in the next turn of the process
  *                    │  ▲
- *                    ▼  │ the stop ends
- *                  waits while the disk is stopped
+ *                    ▼  │ the stall ends
+ *                  waits while the disk is stalled
  *
  * A write is executed when it completes. If the process dies before, a prefix of it may be in the
  * page cache. A sync covers the data that was written before it started, and with a probability of

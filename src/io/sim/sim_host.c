@@ -6,8 +6,8 @@
  *      └──────── power loss ──────┘
  *
  * A process has its next turn at its first timer or when something is ready, whichever comes first.
- * But the last turn must be over, and the process must not be paused. If the ready queue of a
- * host's io has more than quiet sends, ready_us says since when.
+ * But the last turn must be over, and the process must not be paused. ready_us is the time since
+ * which the io's ready queue has held a completion other than a quiet send.
  */
 #include "io/sim/sim_world.h"
 

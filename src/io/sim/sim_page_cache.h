@@ -44,7 +44,7 @@ enum sim_sync_fault { SIM_SYNC_GOOD, SIM_SYNC_LOSES, SIM_SYNC_MISDIRECTS };
 /*
  * Makes the changed sectors of [offset, offset + size) and the size of the file durable. `size`
  * UINT64_MAX: to the end. With a fault, one page is left out or written to another place. Returns
- * true if there was a page for the fault.
+ * true if the fault affected a page.
  */
 bool sim_page_cache_sync(struct sim_page_cache *content, uint64_t offset, uint64_t size,
                          enum sim_sync_fault fault, struct prng *prng);
@@ -56,8 +56,8 @@ void sim_page_cache_sync_failed(struct sim_page_cache *content, struct prng *prn
 /* Drops synced data from the page cache, so that reads return what is on the disk. */
 void sim_page_cache_forget(struct sim_page_cache *content);
 
-/* Simulates a power loss: decides at random about each changed sector. Then the page cache has the
- * durable content. */
+/* Simulates a power loss: randomly decides the fate of each changed sector. Then the page cache has
+ * the durable content. */
 void sim_page_cache_power_loss(struct sim_page_cache *content, const struct sim_disk_faults *faults,
                                struct prng *prng, struct sim_counters *counters, uint64_t *damage);
 

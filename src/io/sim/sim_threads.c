@@ -1,7 +1,8 @@
 /*
- * Network threads without threads. Both halves of each stream are the real ones (io/threads), and
- * run in the turns of the one process. The world decides when the calls of each queue arrive. So
- * what a stream delivers is late, and other streams, files and timers overtake it.
+ * Simulates network threads in a single thread. Both halves of each stream use the real code
+ * (io/threads) and run in the turns of the same process. The world decides when the calls in each
+ * queue arrive, so a stream's events are delayed, and other streams, files and timers can overtake
+ * them.
  */
 #include "io/sim/sim_world.h"
 

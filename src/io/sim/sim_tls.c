@@ -3,8 +3,8 @@
  * the bytes on the network would differ from run to run. The world has a library context of its
  * own, whose random numbers come from the seed.
  *
- * That takes a provider, which is OpenSSL's way to add an algorithm: here the generator
- * "KVAPP-SIM". The others are those of OpenSSL's default provider.
+ * This requires an OpenSSL provider, which adds the random generator "KVAPP-SIM". All other
+ * algorithms come from the default provider.
  */
 #include "io/sim/sim_world.h"
 

@@ -27,7 +27,7 @@ struct sim_world {
     struct sim_event *trap;       /* NULL: none */
     uint64_t trap_at;             /* the number of events after which the trap runs */
     struct list connections;      /* of sim_connection.node */
-    uint64_t connection_count;    /* all that ever were */
+    uint64_t connection_count;    /* connections created so far */
     uint64_t hash;
     struct sim_counters counters;
     const struct trace *trace;
@@ -77,7 +77,7 @@ struct sim_route { /* from one host to another */
     struct list parked; /* of sim_pipe.parked: they wait for the link or the machine */
 };
 
-/* A point through which the clocks of a host go: at world_us they showed local_us and wall_us. */
+/* A reference point for the clocks of a host: at world_us they showed local_us and wall_us. */
 struct sim_clock {
     uint64_t world_us;
     uint64_t local_us;
@@ -125,8 +125,8 @@ struct sim_host {
     struct sim_disk_faults disk_faults;
     struct prng disk_chance;
     uint64_t disk_stalled_until_us;
-    bool disk_stalls_reads;   /* the stop only concerns reads */
-    struct list disk_waiting; /* of sim_file_work.held: they wait for the end of the stop */
+    bool disk_stalls_reads;   /* the stall affects only reads */
+    struct list disk_waiting; /* of sim_file_work.held: they wait for the stall to end */
     struct sim_event disk_healed;
 };
 
@@ -158,7 +158,8 @@ static inline struct sim_io *sim_io_of(struct io *io)
 /* Queues a completion and gives the process a turn. */
 void sim_ready(struct sim_io *io, struct io_ready *ready, void (*run)(struct io_ready *ready));
 
-/* Schedules the next turn of every host again, because processes set timers without notice. */
+/* Reschedules the next turn of every host, because processes set timers without telling the
+ * world. */
 void sim_hosts_settle(struct sim_world *world);
 
 /* ---- the network: sim_network.c, sim_resolver.c, sim_pipe.c, sim_stream.c ---- */
@@ -231,7 +232,7 @@ uint64_t sim_route_delay(struct sim_world *world, const struct sim_route *route)
 /* sim_network.c */
 /* Frees the connection if neither side needs it any more. */
 void sim_connection_release(struct sim_connection *connection);
-/* Lets everything continue that waits for a route. */
+/* Resumes everything that is waiting for the route. */
 void sim_route_open(struct sim_world *world, struct sim_route *route);
 int sim_listen(struct io *io, const struct io_address *address, struct io_accept *accept,
                struct io_listener **ret_listener);
@@ -281,7 +282,7 @@ bool sim_stream_is_cut_off(const struct io_stream *stream, uint64_t us);
 /* Returns the stream that the owner of a listener gets for a new connection. */
 struct io_stream *sim_threads_take(struct sim_io *io, const struct io_accept *accept,
                                    struct io_stream *stream);
-/* Lets all calls that are on their way arrive in the next turn. */
+/* Delivers all calls in flight in the next turn. */
 void sim_threads_hurry(struct sim_io *io);
 
 /* ---- TLS: sim_tls.c ---- */

@@ -1,7 +1,7 @@
 /*
- * The calls lie one behind the other in chunks, each with its bytes. A call without a function ends
- * a chunk, and its subject is the next chunk. The reader never reads beyond published_count, so
- * that counter alone orders the accesses of the two threads.
+ * Calls are stored back to back in chunks, each followed by its bytes. A call without a function
+ * marks the end of a chunk, and its subject points to the next chunk. The reader never reads beyond
+ * published_count, so that counter alone orders the accesses of the two threads.
  */
 #include "io/threads/call_queue.h"
 

@@ -1,6 +1,6 @@
 /*
- * Calls from one thread to another, in their order. A queue has one writer and one reader, and no
- * lock. The writer gathers calls, and publishes all of them at once.
+ * A lock-free FIFO queue of calls from one thread to another, with a single writer and a single
+ * reader. The writer gathers calls, and publishes them as a batch.
  *
  * A queue has no limit of its own: its users limit what they put into it.
  */
@@ -11,7 +11,7 @@
 
 #include <stdatomic.h>
 
-/* Separates fields that different threads write, so that they never share a line of the cache. */
+/* Separates fields that different threads write, so that they never share a cache line. */
 enum { CACHE_GAP_SIZE = 64 };
 
 /* A function that the reader runs. `bytes` are borrowed for the call. */
@@ -25,7 +25,7 @@ struct call_queue {
     size_t write_offset;
     uint64_t put_count;
     size_t gathered_count;           /* calls that are not published yet */
-    void (*on_first)(void *context); /* A first call was gathered. May be NULL. */
+    void (*on_first)(void *context); /* Called for the first call of a batch. May be NULL. */
     void *context;
     uint8_t gap_after_writer[CACHE_GAP_SIZE];
 
@@ -50,7 +50,7 @@ void call_queue_put(struct call_queue *queue, call_fn function, void *subject, i
 /* For the writer: lets the reader see the gathered calls. Returns their number. */
 size_t call_queue_publish(struct call_queue *queue);
 
-/* For the reader: whether a published call waits. */
+/* For the reader: whether a published call is pending. */
 bool call_queue_has_calls(const struct call_queue *queue);
 /* For the reader: runs the calls that are published now, and no later ones. Returns their number.
  */

@@ -1,7 +1,8 @@
 /*
- * A stream of a network thread, as its owner has it. Everything here runs on the main thread.
+ * The owner's side of a stream that a network thread serves. Everything here runs on the main
+ * thread.
  *
- * An order takes a while, so bytes may be reported after the owner has paused. The proxy keeps
+ * Orders are asynchronous, so bytes may be reported after the owner has paused. The proxy keeps
  * them, and the end of the stream, for the next io_receive_start.
  *
  * For the same reason, the first bytes of a TLS handshake may be on their way to the proxy when the

@@ -1,9 +1,9 @@
 /*
- * A listener whose connections the first network thread accepts. The main thread gives each of them
- * to a thread, and to the owner of the listener.
+ * A listener whose connections the first network thread accepts. The main thread assigns each
+ * connection to a network thread, and passes it to the listener's owner.
  *
- * The thread accepts one batch for each order. So it cannot use up the descriptors that are needed
- * for files while the owner has not seen the connections, or has refused them.
+ * The thread accepts one batch for each order. So connections that the owner has not seen yet, or
+ * has refused, cannot use up the descriptors that are needed for files.
  *
  *     order_batch ─► on_batch_ordered, on_connections ─► on_accepted ... on_batch_done ─► (again)
  */

@@ -1,14 +1,14 @@
 /*
- * A stream as its network thread has it. Everything here runs on that thread, except
+ * The network thread's side of a stream. Everything here runs on that thread, except
  * on_mark_reached.
  *
  * Received bytes are copied into the reports. If the main thread does not keep up, they must not
- * pile up there: the thread puts a mark behind every MARK_SIZE bytes, which the main thread
- * returns. While MARKS_MAX are out, each stream that receives something is paused. The bytes of a
- * send are not copied, since they stay in place until the main thread has the report.
+ * pile up there: the thread queues a mark after every MARK_SIZE bytes, which the main thread sends
+ * back. While MARKS_MAX marks are outstanding, each stream that receives something is paused. The
+ * bytes of a send are not copied, since they stay in place until the main thread has the report.
  *
- * What is on its way when the owner pauses stays with the proxy. So a frugal stream (io_receive)
- * also stops after each WINDOW_SIZE bytes, until the proxy has seen them.
+ * The proxy must buffer the bytes that are in flight when the owner pauses. To limit them, a frugal
+ * stream (io_receive) also stops after each WINDOW_SIZE bytes, until the proxy has seen them.
  */
 #include "io/threads/thread_stream.h"
 

@@ -1,7 +1,7 @@
 /*
  * The two halves of a stream that a network thread serves. The main thread has the proxy (proxy.c),
  * and the network thread has the thread_stream (thread_stream.c). Each half only knows the address
- * of the other, and puts the functions below into a queue to it.
+ * of the other, and calls the functions below on it through a queue.
  */
 #ifndef IO_THREADS_THREAD_STREAM_H
 #define IO_THREADS_THREAD_STREAM_H
@@ -13,7 +13,7 @@ struct proxy;
 struct thread_stream {
     struct network_thread *thread;
     struct proxy *proxy;
-    struct io_stream *below; /* of the thread's io; NULL: it could not be made, for end_result */
+    struct io_stream *below; /* in the thread's io; NULL: creation failed with end_result */
 
     struct io_receive receive;
     bool is_wanted;      /* The proxy wants bytes. */

@@ -1,14 +1,14 @@
 /*
- * Starts, wakes and ends network threads.
+ * Starts, wakes and stops network threads.
  *
  * No wake-up gets lost: a reader sets its bell and then looks into its queues; a writer publishes
  * and then looks at the bell. These four accesses are sequentially consistent, so at least one side
- * sees what the other has written. A thread that is awake costs its writers no system call.
+ * sees what the other has written. Writers make no system call while the reader is awake.
  *
  * Connections between servers stay on the main thread. They carry one message per batch, so threads
  * would save less than 1% of the leader's main thread, and would raise a single client's write
  * latency by almost a quarter. An embedded server gets threads only on request, since the
- * application may have counted its cores.
+ * application may have its own plans for the cores.
  */
 #include "io/threads/threads.h"
 

@@ -1,5 +1,5 @@
 /*
- * Network threads, as the rest of src/io sees them. README.md in this folder explains how they
+ * Network threads, as the rest of src/io sees them. README.md in this directory explains how they
  * work. "The main thread" is the one that runs the io for which they were started.
  */
 #ifndef IO_THREADS_THREADS_H
@@ -14,7 +14,7 @@
 struct bell {
     int fd; /* an eventfd */
     struct io_watch watch;
-    _Atomic int64_t missing; /* the weight of the calls that it waits for; 0 or less: it is awake */
+    _Atomic int64_t missing; /* weight of the calls still needed to wake it; <= 0: it is awake */
     uint8_t gap[CACHE_GAP_SIZE];
 };
 
@@ -28,9 +28,9 @@ struct network_thread {
 
     /* of the network thread */
     size_t received_count; /* reports with received bytes that are not published yet */
-    size_t unmarked_size;  /* received bytes in `reports` behind its last mark */
+    size_t unmarked_size;  /* received bytes in `reports` after its last mark */
     size_t mark_count;     /* marks that the main thread has not returned yet */
-    struct list starved;   /* of thread_stream.starved: paused until it returns one */
+    struct list starved;   /* of thread_stream.starved: paused until a mark returns */
     bool has_ended;
     uint8_t gap[CACHE_GAP_SIZE];
 
@@ -43,14 +43,14 @@ struct io_threads {
     size_t count;
     /* In a simulated world, the threads are parts of `io`, and the world runs their queues. */
     bool is_simulated;
-    /* Waits until closing_count is 0, ends the threads and frees the struct. */
+    /* Waits until closing_count is 0, stops the threads and frees the struct. */
     void (*stop)(struct io_threads *all);
     struct bell bell;
     size_t open_count;    /* streams and listeners */
     size_t closing_count; /* those that their owners have closed, but their threads have not */
-    uint64_t period;      /* the number of the present period, in which busy streams are counted */
-    size_t busy_count;    /* streams that have received in it, and in the period before */
-    size_t busy_before;   /* busy_count at the end of the period before */
+    uint64_t period;      /* number of the current period for counting busy streams */
+    size_t busy_count;    /* streams that received in both this period and the previous one */
+    size_t busy_before;   /* busy_count at the end of the previous period */
 };
 
 /* ---- threads.c: on the main thread ---- */
@@ -58,9 +58,9 @@ struct io_threads {
 void network_thread_init(struct network_thread *thread, struct io_threads *all, struct io *io);
 void network_thread_done(struct network_thread *thread);
 
-/* Lets the threads see their orders, and wakes them. */
+/* Publishes the threads' orders, and wakes them. */
 void threads_submit(struct io_threads *all);
-/* Like `run` of a backend, which it calls. It also ends the wait for reports, and runs them. */
+/* Wraps the backend's `run`. Also wakes up when reports arrive, and runs them. */
 int threads_run(struct io_threads *all, uint64_t until_us);
 
 /* ---- thread_listener.c: on the main thread; follows the contract of io_listen ---- */
@@ -71,12 +71,13 @@ int thread_listen(struct io_threads *all, const struct io_address *address,
 /* ---- proxy.c: on the main thread ---- */
 
 /*
- * Gives a connection to the thread that has the fewest, and returns the stream that stands for it.
- * The connection is the socket `fd`; in a simulated world it is `below`, and `fd` is -1.
+ * Assigns a connection to the thread with the fewest connections, and returns its proxy stream. The
+ * connection is the socket `fd`; in a simulated world it is `below`, and `fd` is -1.
  */
 struct io_stream *proxy_new(struct io_threads *all, int fd, struct io_stream *below,
                             const struct io_address *peer);
-/* Lets the thread call tls_stream_start, with `received` and all that has arrived since. */
+/* Makes the network thread call tls_stream_start, with `received` and all that has arrived
+ * since. */
 void proxy_start_tls(struct io_stream *stream, struct tls_stream *tls, struct slice received);
 
 #endif

@@ -1,4 +1,4 @@
-/* Decides how many network threads suit the machine and the limits of this process. */
+/* Chooses the default number of network threads from the cores and the limits of this process. */
 #include "io/posix.h"
 
 #include "base/amounts.h"
