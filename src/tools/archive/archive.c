@@ -1,7 +1,8 @@
 /*
- * The archiver's thread only adds objects. Everything else happens here, between backups, in a
- * survey of the place: looking for damage, telling the cluster what is restorable, asking for a
- * base when the chain lacks one or has grown long, and deleting the log that no base needs.
+ * The archiver's thread only adds log objects. This file does the rest, in a survey of the place
+ * between backups: it looks for damage, reports the restorable range to the cluster, requests a
+ * base backup when the chain has none or has grown long, and deletes log objects that no base
+ * needs.
  */
 #include "tools/archive/archive.h"
 

@@ -1,4 +1,4 @@
-/* `kvapp client backup --every --log-every`: scheduled backups, and the log between them. */
+/* `kvapp client backup --every --log-every`: scheduled backups with log archiving. */
 #ifndef TOOLS_ARCHIVE_ARCHIVE_H
 #define TOOLS_ARCHIVE_ARCHIVE_H
 

@@ -1,7 +1,7 @@
 /*
- * The ranges are those of the catalog. Whatever is read on the way to a moment is checked, and
- * damage changes the ranges immediately. So a rewind reads only the files that it needs, and yet
- * continues with an older backup if one of them is damaged.
+ * The restorable ranges come from the catalog. Every file that a replay reads is verified, and
+ * damage updates the ranges immediately. A rewind therefore reads only the files that it needs, but
+ * can still fall back to an older backup if one of those files is damaged.
  */
 #include "tools/archive/archive_history.h"
 

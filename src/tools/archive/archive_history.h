@@ -6,11 +6,11 @@
 
 struct catalog;
 
-/* How much of an archive is read before its ranges are used. Damage that is found, then or later,
- * shortens the ranges and is a warning on standard error. */
+/* How much of an archive is verified before its ranges are used. Damage found during that check or
+ * later shortens the ranges and prints a warning on standard error. */
 enum archive_check {
     ARCHIVE_CHECK_LAZILY,   /* a few headers */
-    ARCHIVE_CHECK_IF_SMALL, /* as the next one, if that takes only seconds */
+    ARCHIVE_CHECK_IF_SMALL, /* like ARCHIVE_CHECK_RANGES, if that takes only seconds */
     ARCHIVE_CHECK_RANGES,   /* the whole log, and all its bases */
     /* Every file. There are no warnings, and the history may have no ranges. */
     ARCHIVE_CHECK_ALL,
@@ -21,15 +21,17 @@ bool archive_history_is_at(const char *word);
 
 enum archive_log { ARCHIVE_LOG_NONE, ARCHIVE_LOG_FOUND, ARCHIVE_LOG_UNKNOWN };
 
-/* Tells an archive from a place with only backups. ARCHIVE_LOG_UNKNOWN comes with a sentence. */
+/* Checks whether the place has an archived log or only backups. With ARCHIVE_LOG_UNKNOWN, `error`
+ * has the reason. */
 enum archive_log archive_history_find_log(const char *word, char *error, size_t error_size);
 
-/* `word` is borrowed. Returns NULL with a sentence if nothing can be restored from there. */
+/* `word` is borrowed. Returns NULL with a message in `error` if the archive has nothing to
+ * restore. */
 struct history *archive_history_open(const char *word, enum archive_check check, char *error,
                                      size_t error_size);
 
-/* Checks more of an opened history, whose ranges then move. Ignores other kinds of history.
- * Returns false with history->error if the place has failed. */
+/* Verifies more of an open history, which invalidates pointers to its ranges. Does nothing unless
+ * the history is an archive. Returns false with history->error if the place cannot be accessed. */
 bool archive_history_check(struct history *history, enum archive_check check);
 
 const struct catalog *archive_history_catalog(struct history *history);

@@ -1,6 +1,6 @@
 /*
- * Each round extends the chain and then logs a note. The note is itself an entry for the next
- * round, so the restorable range of an idle cluster keeps growing too.
+ * Each round extends the chain and then writes a note to the Raft log. The next round archives that
+ * note like any other entry, so the restorable range grows even if the cluster is idle.
  */
 #include "tools/archive/archiver.h"
 

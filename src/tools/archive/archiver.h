@@ -11,14 +11,14 @@
 struct archiver;
 
 struct archiver_progress {
-    uint64_t chain;      /* 0: there is none, or it has no object yet */
+    uint64_t chain;      /* 0: there is no chain, or it has no object yet */
     uint64_t last_index; /* of the chain's newest object */
     uint64_t bytes;      /* of all objects that were stored since the archiver started */
-    uint64_t rounds;     /* that have ended, with or without success */
+    uint64_t rounds;     /* completed rounds, successful or not */
 };
 
 /* Starts the thread, which runs until the command is interrupted. Borrows the plan. Returns NULL
- * with errno set if there can be no thread. */
+ * with errno set if the thread cannot be created. */
 struct archiver *archiver_new(const struct cli *cli, const struct backup_plan *plan);
 /* Waits for the thread to end. */
 void archiver_free(struct archiver *archiver);

@@ -1,6 +1,6 @@
 /*
- * What is known about an archive: its log objects, its backups, which of them are damaged, and the
- * ranges that the others can restore. Every command and the archiver take the ranges from here.
+ * The catalog of an archive: its log objects and backups, which of them are damaged, and the ranges
+ * that the intact files can restore. All commands and the archiver get the ranges from here.
  *
  *     catalog.c   listings and a few headers ─► chains, and the backups that are their bases
  *     checks.c    reading a file ─► whether it is intact, and how much of it is usable
@@ -8,11 +8,13 @@
  *
  * A file that has not been read is presumed to be intact, so reading can only shorten the ranges.
  *
- * A base is an ordinary backup, whoever took it. It belongs to a chain that reaches its revision,
- * has its cluster id, and whose object at that revision has its members' incarnations (see
- * tools/backup/rotation.h). No separate record could therefore be lost in a crash.
+ * A base is an ordinary backup, taken by any process. It belongs to a chain if the chain reaches
+ * the backup's revision, has the same cluster id, and has the same member incarnations at that
+ * revision (see tools/backup/rotation.h). This is derived from the files themselves, so there is no
+ * separate record that a crash could lose.
  *
- * Damage is no failure. If the place fails, calls return false, and place->error has the message.
+ * A damaged file does not make a call fail. If the place cannot be accessed, calls return false
+ * with a message in place->error.
  */
 #ifndef TOOLS_ARCHIVE_CATALOG_H
 #define TOOLS_ARCHIVE_CATALOG_H
@@ -38,7 +40,8 @@ struct catalog_backup {
     bool has_changed; /* Its size differs from that in an earlier listing. */
     bool has_facts;
     struct backup_facts facts;
-    uint64_t chain;  /* of which it is a base, or may be one if it has no facts; 0: none */
+    /* The chain that this backup is a base of (or may be, if it has no facts); 0: none. */
+    uint64_t chain;
     bool is_matched; /* It agrees with that chain's object at its revision. */
 };
 
@@ -46,13 +49,14 @@ struct archive_chain {
     struct catalog_object *objects; /* in the catalog's list */
     size_t count;
     struct archive_header tail; /* of the newest object whose header can be read */
-    uint64_t needed_index;      /* of its oldest backup that is not after the tail, or UINT64_MAX */
+    /* Revision of the chain's oldest backup that is not after the tail, or UINT64_MAX. */
+    uint64_t needed_index;
 };
 
 /* The caller zeroes it, and may set the first two fields. */
 struct catalog {
     uint64_t own_chain;     /* if not 0, the problems of other clusters are left out */
-    bool wants_all_backups; /* Backups that belong to no chain count, too. */
+    bool wants_all_backups; /* Also report damage to backups that belong to no chain. */
 
     struct catalog_object *objects; /* ordered by chain, then by index */
     size_t object_count;
@@ -61,7 +65,8 @@ struct catalog {
     struct catalog_backup *backups; /* ordered by revision */
     size_t backup_count;
 
-    /* As in struct history. Both lists have room for all backups, and only a listing moves them. */
+    /* As in struct history. Both arrays have room for all backups, and are reallocated only when
+     * the place is listed. */
     struct history_range *ranges;
     size_t range_count;
     struct history_base *bases;
@@ -77,11 +82,11 @@ bool catalog_refresh(struct catalog *catalog, struct backup_place *place);
 /* Finds only the objects and the chains. */
 bool catalog_find_chains(struct catalog *catalog, struct backup_place *place);
 
-/* Finds the ranges again after files were read. It does so after a failure, too. */
+/* Recomputes the ranges after files have been read, even if the call fails. */
 bool catalog_update(struct catalog *catalog, struct backup_place *place);
 
-/* The same, but lists the place again if there are new problems. A file that --keep has just
- * deleted looks like a lost one, and so does one that was added during a listing. */
+/* Like catalog_update, but lists the place again if there are new problems, because a file that
+ * --keep has just deleted, or that was added during the listing, looks like a lost file. */
 bool catalog_confirm(struct catalog *catalog, struct backup_place *place);
 
 void catalog_done(struct catalog *catalog);
@@ -89,7 +94,7 @@ void catalog_done(struct catalog *catalog);
 /* Returns NULL if the chain has no readable object. */
 struct archive_chain *catalog_find_chain(const struct catalog *catalog, uint64_t chain);
 
-/* Returns the position of the last object that does not begin after the entry, or else 0. */
+/* Returns the position of the last object that starts at or before `index`, or 0 if none does. */
 size_t archive_chain_find(const struct archive_chain *chain, uint64_t index);
 
 void archive_header_origin(const struct archive_header *header, struct backup_origin *ret_origin);

@@ -1,10 +1,12 @@
 /*
- * Extends a chain of log objects up to a fresh mark of the cluster.
+ * Extends a chain of log objects up to the cluster's current position, given by a newly fetched
+ * mark.
  *
- * Only the place says where a chain ends, never this process or the cluster's note. So a restarted
- * archiver continues without a gap, and one that loses a race continues after the winner's object.
- * A new chain begins only if the log is gone, belongs to another history, or was changed by a
- * VOID; never because a server or the place has failed.
+ * The end of a chain is always determined from the objects in the place, never from this process's
+ * memory or the cluster's note. A restarted archiver therefore continues without a gap, and an
+ * archiver that loses a race continues after the winner's object. A new chain starts only if the
+ * log entries are gone, belong to another history, or were changed by a VOID; never because a
+ * server or the place has failed.
  */
 #ifndef TOOLS_ARCHIVE_CHAIN_WRITER_H
 #define TOOLS_ARCHIVE_CHAIN_WRITER_H
@@ -23,20 +25,21 @@ struct chain_writer {
     uint64_t bytes;             /* of the objects that were added, by this archiver or another */
     struct log_fetch fetch;     /* has the newest mark and note */
 
-    struct log_object ended;   /* the object that could not be made; its chain is not resumed */
-    uint64_t missing_since_ns; /* since when no reachable server has the next entry; 0: one has */
+    struct log_object ended; /* the object that could not be made; its chain is not resumed */
+    /* When the next entry was first missing from all reachable servers; 0: it is available. */
+    uint64_t missing_since_ns;
     uint64_t announced_chain;
     bool has_said_no_retention;
     struct object_output output;
     bool has_output_failed;
 };
 
-/* Returns 0; KV_ERR_IO with the message in place->error; or another error, which the client
- * explains. */
+/* Returns 0; KV_ERR_IO with the message in place->error; or another error, described by
+ * kvapp_client_error. */
 int chain_writer_extend(struct chain_writer *writer);
 
 /* Tells the cluster how far the chain is stored, and where its restorable range begins. Index 0:
- * there is no base yet. Returns as above. */
+ * there is no base yet. Returns the same codes as chain_writer_extend. */
 int chain_writer_report(struct chain_writer *writer, struct history_point start);
 
 #endif

@@ -1,4 +1,4 @@
-/* Opens log objects in order. In a bucket, threads download the next ones meanwhile. */
+/* Opens log objects in order. For a bucket, background threads prefetch the next objects. */
 #ifndef TOOLS_ARCHIVE_DOWNLOADS_H
 #define TOOLS_ARCHIVE_DOWNLOADS_H
 
@@ -9,7 +9,8 @@
 typedef bool (*download_fn)(void *context, struct catalog_object *object,
                             struct object_input *input);
 
-/* Calls `each` for `count` objects. Returns false if the place has failed, with place->error. */
+/* Calls `each` for `count` objects. Returns false with place->error if the place cannot be
+ * accessed. */
 bool downloads_run(struct backup_place *place, struct catalog_object *objects, size_t count,
                    download_fn each, void *context);
 

@@ -3,8 +3,8 @@
  *
  *     log/5f0c2a9e41d7b863-00000000000000004712.log
  *
- * An object appears whole or not at all, and never replaces another. So of two archivers that
- * continue a chain, exactly one succeeds. After a failure, place->error has the message.
+ * Objects are created atomically and never overwritten, so if two archivers extend the same chain,
+ * exactly one succeeds. After a failure, place->error has the message.
  */
 #ifndef TOOLS_ARCHIVE_OBJECTS_H
 #define TOOLS_ARCHIVE_OBJECTS_H
@@ -28,7 +28,7 @@ struct log_objects {
 
 enum object_result {
     OBJECT_DONE,
-    OBJECT_FAILED, /* The place has failed; a later attempt may succeed. */
+    OBJECT_FAILED, /* I/O error; a later attempt may succeed. */
     OBJECT_MISSING,
     OBJECT_DAMAGED, /* or from a later version */
     OBJECT_EXISTS,
@@ -42,7 +42,7 @@ int log_objects_compare(const void *left, const void *right);
 
 bool log_objects_list(struct backup_place *place, struct log_objects *ret_list);
 
-/* Makes the names in a directory durable, in case their archiver was killed before it did so. */
+/* Syncs the log directory, in case an archiver was killed before it could do so. */
 bool log_objects_sync(struct backup_place *place);
 
 enum object_result log_object_read_header(struct backup_place *place, struct log_object object,
@@ -82,7 +82,7 @@ void object_output_init(struct object_output *output, struct backup_place *place
                         const struct archive_header *previous);
 void object_output_done(struct object_output *output);
 
-/* Takes what archive_writer_add takes. */
+/* Appends entries, in the format that archive_writer_add takes. */
 bool object_output_add(struct object_output *output, struct slice entries);
 
 /* Stores the object durably, once the caller has filled in the mark in writer.header. */

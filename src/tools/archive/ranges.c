@@ -1,6 +1,6 @@
 /*
  * A range begins at an intact base, and follows the log up to the first entry that cannot be read.
- * A base without the next entry is a range of one revision.
+ * If the entry after a base is missing, the range has a single revision.
  *
  *     backups   ●           ✗           ●               ●
  *     log       ──────────────────  ✗  ──────────── ✗ ✗ ✗ ✗ ────

@@ -7,10 +7,11 @@
 /* Sets the catalog's ranges, bases and problems. `place` is the name for messages. */
 void ranges_find(struct catalog *catalog, const char *place);
 
-/* Whether an object is known to continue other entries than those of the object before it. */
+/* Whether checksums show that the object at `position` does not continue the previous object,
+ * although their indexes are consecutive. */
 bool ranges_is_foreign(const struct archive_chain *chain, size_t position);
 
-/* Whether damage to the backup would be among the catalog's problems. */
+/* Whether the catalog would report damage to this backup as a problem. */
 bool ranges_cover_backup(const struct catalog *catalog, const struct catalog_backup *backup);
 
 #endif

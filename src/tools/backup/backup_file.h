@@ -1,7 +1,7 @@
 /*
- * A backup that the user names. Commands read it more than once, so bytes from a pipe, from
- * standard input ("-") or from a bucket (s3://) are first stored in a temporary file
- * (tools/common/spool.h). A folder or a bucket of regular backups stands for its newest one.
+ * Opens a backup named on the command line. Commands read it more than once, so bytes from a pipe,
+ * from standard input ("-") or from a bucket (s3://) are first stored in a temporary file
+ * (tools/common/spool.h). A directory or bucket of scheduled backups resolves to its newest backup.
  */
 #ifndef TOOLS_BACKUP_BACKUP_FILE_H
 #define TOOLS_BACKUP_BACKUP_FILE_H
@@ -13,7 +13,7 @@ struct backup_place;
 struct backup_file {
     const char *name; /* the name for messages, borrowed */
     const char *path; /* the path to open */
-    char *chosen;     /* the URL in a bucket, or the newest file of a folder; NULL: neither */
+    char *chosen;     /* the URL in a bucket, or the newest file of a directory; NULL: neither */
     bool spooled;
     struct spool spool;
 };

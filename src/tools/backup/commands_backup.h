@@ -1,4 +1,4 @@
-/* The command `backup`: finds out what its argument means, and runs one job or a schedule. */
+/* The command `backup`: resolves the destination, and takes one backup or runs a schedule. */
 #ifndef TOOLS_BACKUP_COMMANDS_BACKUP_H
 #define TOOLS_BACKUP_COMMANDS_BACKUP_H
 

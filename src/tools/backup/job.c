@@ -1,5 +1,5 @@
 /*
- * Nothing that looks like a backup exists before all of it is verified:
+ * A backup appears at its destination only after it has been fully verified:
  *
  *     cluster ──► FILE.unfinished ──verify──► renamed
  *     cluster ──► temporary file ───verify──► a pipe or a bucket

@@ -8,19 +8,19 @@
 
 struct backup_job {
     struct cli *cli;
-    /* The backup gets a name of its own in `place`. Without one it goes to `destination`, which the
-     * user calls `name`. */
+    /* The backup is stored in `place` under a generated name. If `place` is NULL, it goes to
+     * `destination`, and `name` is that destination as the user typed it. */
     struct backup_place *place;
     const struct destination *destination;
     const char *name;
     uint64_t keep;                    /* 0: all */
-    struct backup_claim_state *claim; /* is needed with `keep` */
+    struct backup_claim_state *claim; /* required if `keep` is set */
     uint64_t every_ms;                /* 0: this is a single backup */
-    bool may_make_room; /* If the place is full, fewer than `keep` backups may stay. */
+    bool may_make_room; /* If the place is full, may keep fewer than `keep` backups. */
     struct backup_companion *companion; /* may be NULL */
 
-    /* What has happened: */
-    bool is_stored; /* even if old backups could not be deleted then */
+    /* Results: */
+    bool is_stored; /* even if deleting old backups failed afterwards */
     bool has_made_room;
 };
 

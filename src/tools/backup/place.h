@@ -1,10 +1,10 @@
 /*
- * A place with several backups: a folder, or s3://BUCKET/PREFIX. Each backup there is named after
- * its time (UTC) and the last revision that it contains:
+ * A *place* holds several backups: it is a directory, or s3://BUCKET/PREFIX. Each backup is named
+ * after its time (UTC) and the last revision that it contains:
  *
  *     kvapp-20261222T130000Z-4711.backup
  *
- * If two clusters would choose the same name, the later one takes that of the next second.
+ * If two clusters choose the same name, the later one adds a second to the time in its name.
  *
  * After a failure, calls return false, and `error` has the message.
  *
@@ -22,11 +22,11 @@
 enum { BACKUP_NAME_SIZE = 64, BACKUP_ERROR_SIZE = 1024 };
 
 struct backup_place {
-    char *name;     /* as the user has written it, without a slash at its end */
-    char *identity; /* the same for all who write there, wherever they were started */
+    char *name;     /* as the user typed it, without a trailing slash */
+    char *identity; /* identifies the place to the cluster; independent of the working directory */
     bool is_bucket;
     struct s3 s3;
-    size_t archived_count;              /* objects that backup_place_read has found in an archive */
+    size_t archived_count;              /* objects that backup_place_read found in cold storage */
     size_t unrelated_count;             /* backups of other clusters with the same id: rotation.h */
     size_t base_count;                  /* old backups that were left to an archiver: rotation.h */
     char unreadable[BACKUP_ERROR_SIZE]; /* the last error in reading an object, or empty */
@@ -47,8 +47,8 @@ struct placed_backups {
     size_t capacity;
 };
 
-/* Checks that the folder exists, or reads the settings of the bucket. There is nothing to release
- * after a failure. */
+/* Checks that the directory exists, or reads the settings of the bucket. There is nothing to
+ * release after a failure. */
 bool backup_place_init(struct backup_place *place, const char *word);
 void backup_place_done(struct backup_place *place);
 
@@ -79,7 +79,8 @@ const struct placed_backup *placed_backups_newest(const struct placed_backups *l
 /* Returns the path or URL of the newest backup, which the caller frees; or NULL. */
 char *backup_place_find_newest(struct backup_place *place);
 
-/* Appends the first `size` bytes of a backup. Appends fewer, or none, if it is somebody else's. */
+/* Appends the first `size` bytes of a backup. A file that is short, missing or unreadable is not an
+ * error: fewer bytes, or none, are appended. */
 bool backup_place_read(struct backup_place *place, const char *name, size_t size, struct buf *out);
 
 bool backup_place_delete(struct backup_place *place, const char *name);
@@ -89,9 +90,9 @@ uint64_t backup_place_room(const struct backup_place *place);
 
 /* ---- directories ---- */
 
-/* Creates kvapp.unfinished, or kvapp-2.unfinished if another program or user has that file, and so
- * on. So nothing piles up if this process is killed. `directory` is as above. After a failure,
- * errno is set and there is nothing to release. */
+/* Creates kvapp.unfinished; or kvapp-2.unfinished, and so on, if another process or user has that
+ * file. The names are reused, so killed processes do not pile up files. `directory` is as in
+ * backup_place_each. After a failure, errno is set and there is nothing to release. */
 bool backup_place_create(struct backup_place *place, const char *directory,
                          struct destination *destination, struct unfinished_file *unfinished);
 
@@ -100,11 +101,11 @@ bool backup_place_create(struct backup_place *place, const char *directory,
 /* Stores the first `size` bytes of the file under this name. */
 bool backup_place_upload(struct backup_place *place, const char *name, int file, uint64_t size);
 
-/* Writes the object that the place names into the file, or else the newest backup below it.
- * Returns its URL, which the caller frees; or NULL. */
+/* Downloads the object that the place's URL names into `file`. If the URL is a prefix, downloads
+ * the newest backup under it. Returns the backup's URL, which the caller frees; or NULL. */
 char *backup_place_download(struct backup_place *place, int file);
 
-/* Shows on standard error how far a backup is; backup_progress_end clears that line. */
+/* Shows a backup's progress on standard error; backup_progress_end clears that line. */
 void backup_progress_show(uint64_t done, uint64_t size);
 void backup_progress_end(void);
 

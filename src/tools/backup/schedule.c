@@ -1,9 +1,9 @@
 /*
- * The cluster says whose turn it is, so several programs may run for the same place. A cluster that
- * cannot tell, because it is older or its disks are full, must have backups all the more: then the
- * newest file in the place decides.
+ * The cluster decides which process takes the next backup, so several processes may run for the
+ * same place. If the cluster cannot decide, because it runs an older version or its disks are full,
+ * backups must continue: the schedule then follows the newest file in the place.
  *
- * The program runs for months, so each round reads the password, the certificates and the settings
+ * The process runs for months, so each round reads the password, the certificates and the settings
  * of the bucket again.
  */
 #include "tools/backup/schedule.h"

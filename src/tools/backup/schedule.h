@@ -1,4 +1,4 @@
-/* `kvapp client backup --every`: when this program takes a backup. */
+/* `kvapp client backup --every`: the backup schedule. */
 #ifndef TOOLS_BACKUP_SCHEDULE_H
 #define TOOLS_BACKUP_SCHEDULE_H
 
@@ -15,16 +15,17 @@ struct backup_plan {
 
 /* Lets the log archive (tools/archive) take part in the schedule. */
 struct backup_companion {
-    /* Is asked several times a second whether an extra backup is needed now. */
+    /* Called several times per second. Returns whether an extra backup is needed now. */
     bool (*wants_backup)(struct backup_companion *companion);
-    /* A backup was stored. Returns whether old ones may be deleted, with the rotation's spares. */
+    /* Called after a backup was stored. Returns whether old backups may be deleted, and sets the
+     * rotation's spare_count. */
     bool (*on_stored)(struct backup_companion *companion, struct backup_place *place,
                       const struct backup_facts *stored, uint64_t *ret_spare_count);
-    /* A backup was attempted, or left to another program. */
+    /* Called after each round, whether it attempted a backup or left that to another process. */
     void (*on_round)(struct backup_companion *companion, struct backup_retention retention);
 };
 
-/* Takes backups until SIGINT or SIGTERM. No failure ends it. `companion` may be NULL. */
+/* Takes backups until SIGINT or SIGTERM. Continues after any failure. `companion` may be NULL. */
 void backup_schedule_run(struct cli *cli, const struct backup_plan *plan,
                          struct backup_companion *companion);
 

@@ -46,7 +46,7 @@ void bench_report(struct output *output, const struct bench_plan *plan,
  */
 void bench_value_fill(uint8_t *value, size_t size, uint64_t key_number, uint64_t write_number);
 
-/* Whether bench_value_fill can have made this value for this key. */
+/* Whether bench_value_fill could have produced this value for this key. */
 bool bench_value_fits(const uint8_t *value, size_t size, uint64_t key_number);
 
 /* A key is "key-" and 16 hexadecimal digits, without a zero byte. */

@@ -1,7 +1,7 @@
 /*
- * Makes X.509 certificates of three kinds: an authority, which signs itself and all others;
- * servers, which show theirs to clients and to each other; and clients. This file only computes;
- * certificate_files.h keeps the results.
+ * Creates three kinds of X.509 certificates: for a CA, which signs its own and all others; for
+ * servers, which present theirs to clients and peers; and for clients. This file does no I/O;
+ * certificate_files.h stores the results.
  */
 #ifndef TOOLS_CERT_CERTIFICATE_H
 #define TOOLS_CERT_CERTIFICATE_H
@@ -14,21 +14,21 @@ enum certificate_kind { CERTIFICATE_AUTHORITY, CERTIFICATE_SERVER, CERTIFICATE_C
 
 struct certificate_request {
     enum certificate_kind kind;
-    /* A server's host name or IP address; the user of a client; NULL: an authority, which is named
-     * after its key, so that two of them can be told apart. */
+    /* A server's host name or IP address, or a client's user name. NULL for a CA, which is named
+     * after its key so that two CAs can be distinguished. */
     const char *name;
     const GENERAL_NAMES *more_names; /* of a server; NULL: none */
-    uint32_t days;                   /* from now on; fewer if the authority ends before */
+    uint32_t days;                   /* validity from now; capped at the CA's expiry */
 };
 
-/* The authority that signs. Both are NULL for an authority, which signs itself. */
+/* The signing CA. Both fields are NULL when creating a CA, which is self-signed. */
 struct certificate_issuer {
     X509 *certificate;
     EVP_PKEY *key;
 };
 
-/* Return NULL after an error, which is in OpenSSL's queue. A server keeps the names of its
- * `previous` certificate, which may be NULL. */
+/* Both return NULL on failure, with the error in OpenSSL's error queue. A server keeps the names of
+ * its `previous` certificate, which may be NULL. */
 EVP_PKEY *certificate_key_new(void);
 X509 *certificate_new(const struct certificate_request *request, EVP_PKEY *key,
                       const struct certificate_issuer *issuer, const X509 *previous);
@@ -38,7 +38,7 @@ X509 *certificate_new(const struct certificate_request *request, EVP_PKEY *key,
 bool certificate_names_add(GENERAL_NAMES *names, const char *host);
 
 /* Returns the certificate's alternative names, the first of which is a server's own host. Returns
- * NULL if it has none, like a client's certificate, or is NULL. The caller frees them. */
+ * NULL if `certificate` is NULL or has no such names, as for a client. The caller frees them. */
 GENERAL_NAMES *certificate_names(const X509 *certificate);
 
 bool certificate_names_contain(const GENERAL_NAMES *names, GENERAL_NAME *name);
@@ -55,7 +55,7 @@ bool certificate_name_is_local(const char *host);
 /* Whether the certificate has all of these names. */
 bool certificate_has_names(const X509 *certificate, const GENERAL_NAMES *names);
 
-/* Returns how many whole days are left until the end. Negative: it has ended. */
+/* Returns the number of whole days until the certificate expires; negative if it has expired. */
 int certificate_days_left(const X509 *certificate);
 
 #endif

@@ -1,8 +1,7 @@
 /*
- * A directory with an authority and the certificates that it has signed. Each certificate is a file
- * NAME.pem, and its key NAME-key.pem, which only its owner can read. A file is replaced by
- * renaming, and a renewed certificate keeps its key. So a server that reads the pair at any time
- * gets two files that belong together.
+ * A directory with a CA and the certificates that it has signed. Each certificate is in NAME.pem,
+ * and its key in NAME-key.pem, which only the owner can read. Files are replaced by renaming, and a
+ * renewed certificate keeps its key, so a server always reads a matching pair.
  */
 #ifndef TOOLS_CERT_CERTIFICATE_FILES_H
 #define TOOLS_CERT_CERTIFICATE_FILES_H
@@ -15,7 +14,7 @@
 enum {
     CERTIFICATE_PATH_SIZE = 512,
     CERTIFICATE_DATE_SIZE = 16,
-    CERTIFICATE_RENEW_DAYS = 60, /* Certificates that end within this time are renewed. */
+    CERTIFICATE_RENEW_DAYS = 60, /* Certificates that expire within this time are renewed. */
 };
 
 enum certificate_change { CERTIFICATE_KEPT, CERTIFICATE_MADE, CERTIFICATE_RENEWED };
@@ -36,7 +35,7 @@ struct certificate_pair {
     char end[CERTIFICATE_DATE_SIZE]; /* such as 2027-12-31 */
 };
 
-/* Makes the directory and the authority in it, unless they exist. Returns 0 or a KV_ERR_*. Call
+/* Creates the directory and its CA, unless they exist. Returns 0 or a KV_ERR_*. Call
  * certificate_directory_done in both cases. */
 int certificate_directory_open(struct certificate_directory *directory, const char *path,
                                struct certificate_pair *ret_authority);
@@ -45,8 +44,8 @@ void certificate_directory_done(struct certificate_directory *directory);
 /* Whether a certificate needs renewal: it expires soon, or lacks one of the names. */
 bool certificate_is_due(const X509 *certificate, const GENERAL_NAMES *names);
 
-/* Makes the pair with this name unless it exists, and renews a certificate that ends soon or lacks
- * a name. Refuses files that do not belong together. Returns 0 or a KV_ERR_*. */
+/* Creates the pair with this name unless it exists, and renews a certificate that expires soon or
+ * lacks a name. Fails if the existing files do not match. Returns 0 or a KV_ERR_*. */
 int certificate_directory_add(struct certificate_directory *directory, const char *name,
                               const struct certificate_request *request,
                               struct certificate_pair *ret_pair);

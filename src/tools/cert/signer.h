@@ -13,7 +13,7 @@ struct signer {
     struct certificate_pair authority;
     uint32_t days;
     GENERAL_NAMES *more_names;   /* from --names, for every server */
-    GENERAL_NAMES *shared_names; /* of most existing servers, such as a load balancer's name */
+    GENERAL_NAMES *shared_names; /* names that most servers have, such as a load balancer's */
 };
 
 /* Parses --names, which may be NULL. Call signer_done also after an error. */
@@ -24,7 +24,7 @@ int signer_open(struct signer *signer, const char *path);
 
 void signer_done(struct signer *signer);
 
-/* Whether a certificate can name the host, or the user. Both become part of a file name. */
+/* Whether the host or user name is valid in a certificate. It also becomes part of a file name. */
 bool signer_accepts_host(const char *host);
 bool signer_accepts_user(struct slice user);
 
@@ -44,7 +44,7 @@ int signer_add_client(struct signer *signer, const char *user, struct certificat
 /* Whether ca.pem contains one of the certificates in this PEM text. */
 bool signer_shares_authority(const struct signer *signer, struct slice text);
 
-/* Appends the shared names as a list for people. */
+/* Appends the shared names as a comma-separated list, for messages. */
 void signer_write_shared_names(const struct signer *signer, struct buf *out);
 
 /* Receives a renewed certificate with its host or user. `pair` is NULL after an error. */

@@ -4,12 +4,12 @@
 
 #include <stdbool.h>
 
-/* Returns advice for a status of the client library with its kvapp_client_error, or NULL if these
- * are enough. */
+/* Returns advice for a status of the client library with its kvapp_client_error, or NULL if the
+ * error needs no advice. */
 const char *advice_for(int status, const char *detail, bool in_shell);
 
-/* Returns the status for "no server could be reached", whose reasons are given: KV_ERR_LOGIN if the
- * servers refused the login, else KV_ERR_CONNECTION. */
+/* Returns the status for "no server could be reached", given the reasons in `detail`: KV_ERR_LOGIN
+ * if the servers refused the login, else KV_ERR_CONNECTION. */
 int advice_unreachable_status(const char *detail);
 
 /* Whether the detail of an error says that the servers know a leader, but this client cannot

@@ -27,8 +27,8 @@ struct backup_facts {
     uint64_t time_ms; /* the cluster time there; 0: that part of the file is damaged */
 };
 
-/* What src/tools/shell needs to know about files of backups. It must not depend on src/storage, so
- * src/server/process passes these functions. */
+/* The operations on backup files that src/tools/shell needs. The shell must not depend on
+ * src/storage, so src/server/process passes in these functions. */
 struct backup_functions {
     /* Checks every byte. Returns 0, or KV_ERR_DAMAGED, KV_ERR_VERSION or KV_ERR_IO with a message
      * that names the file. */
@@ -37,8 +37,8 @@ struct backup_functions {
     bool (*read)(struct slice bytes, struct backup_facts *ret_facts);
     /* Takes scheduled backups and archives the log. Returns an exit status. */
     int (*archive)(struct cli *cli, const struct backup_plan *plan);
-    /* Finds up to which revision the cluster's log is archived in the place; 0: it is not.
-     * Returns false with place->error. */
+    /* Finds the last revision of the cluster's log that is archived in the place; 0: none. Returns
+     * false with a message in place->error. */
     bool (*find_archived)(struct cli *cli, struct backup_place *place, uint64_t *ret_index);
 };
 
@@ -55,7 +55,7 @@ bool cli_print_command_help(FILE *out, struct slice name);
 /* Prints the help that a command line with --help asks for, such as `kvapp client put --help`. */
 void cli_print_help_for(const struct options *options);
 
-/* What kvapp_client_new needs. The texts live as long as this struct and `options`. */
+/* The arguments for kvapp_client_new. The strings point into this struct and into `options`. */
 struct cli_connection {
     struct kvapp_client_options options;
     char address[ADDRESS_SIZE_MAX]; /* of the only server, if there is no list */
@@ -64,11 +64,11 @@ struct cli_connection {
     char reason[512]; /* why kvapp_client_new failed */
     const struct options *given;
     bool has_password_file; /* It can be read again. */
-    uint64_t files_stamp;   /* changes with the files of the password and of TLS */
+    uint64_t files_stamp;   /* changes when the password file or a TLS file changes */
 };
 
-/* Fills it in, and asks for a password if one is missing. Returns false with a message in `reason`.
- */
+/* Initializes `connection`, and prompts for a missing password. Returns false with a message in
+ * `reason`. */
 bool cli_connection_init(struct cli_connection *connection, const struct options *options);
 
 #endif

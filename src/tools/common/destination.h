@@ -1,5 +1,5 @@
 /*
- * The place for a file that the user names. "-" is standard output. Pipes and devices are written
+ * An output file named on the command line. "-" is standard output. Pipes and devices are written
  * to directly. A regular file is replaced by renaming, so that its name never refers to an
  * incomplete file.
  */
@@ -23,8 +23,8 @@ struct destination_options {
     bool (*interrupted)(void); /* checked while a pipe has no reader; NULL: wait without a limit */
 };
 
-/* Finds out what the user's argument stands for. If it cannot be written to, returns false with a
- * message in `error`; there is nothing to release then. */
+/* Resolves the user's argument. If the destination is not writable, returns false with a message in
+ * `error`; there is nothing to release then. */
 bool destination_find(struct destination *destination, const char *word,
                       const struct destination_options *options, char *error, size_t error_size);
 void destination_done(struct destination *destination);
@@ -47,13 +47,13 @@ bool destination_lock(int file, bool waits);
 
 /* ---- a new regular file ---- */
 
-/* Until it is complete, the file has the suffix ".unfinished", and is locked, so that no two
- * programs write it. One that an interrupted program has left is used again. */
+/* Until it is complete, the file has the suffix ".unfinished" and is locked, so that only one
+ * process writes it. A file left by an interrupted process is reused. */
 struct unfinished_file {
     const struct destination *destination;
     int file;
     char *path; /* with the suffix; NULL after unfinished_file_finish has succeeded */
-    /* Checked after the file was synced, which may take long. NULL: it is always finished. */
+    /* Checked after the fsync, which can be slow, and before the rename. May be NULL. */
     bool (*interrupted)(void);
 };
 
@@ -72,8 +72,8 @@ void unfinished_file_done(struct unfinished_file *unfinished);
 /* ---- a stream ---- */
 
 /*
- * Copies a file to the stream. Checks `interrupted` (unless NULL) while a pipe's reader does not
- * read. Returns false on an error, with errno set; it is EINTR after an interruption.
+ * Copies a file to the stream. Checks `interrupted` (unless NULL) while blocked on a full pipe.
+ * Returns false on an error, with errno set; it is EINTR after an interruption.
  */
 bool destination_send(const struct destination *destination, int file, bool (*interrupted)(void));
 

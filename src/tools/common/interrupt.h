@@ -17,7 +17,7 @@ void interrupt_hold(void);
 /* The same for SIGTERM and SIGHUP as well, which then count as Ctrl-C. */
 void interrupt_hold_all(void);
 
-/* Unblocks SIGINT. If Ctrl-C was pressed while it was blocked, the process ends at once. */
+/* Unblocks SIGINT. If Ctrl-C was pressed while it was blocked, the process dies immediately. */
 void interrupt_release(void);
 
 /* Whether Ctrl-C was pressed while SIGINT was blocked. */
@@ -26,7 +26,7 @@ bool interrupt_pending(void);
 /* Discards a pending SIGINT. */
 void interrupt_forget(void);
 
-/* Waits until this time of clock_now_ns (clock.h). Returns false after Ctrl-C. */
+/* Waits until clock_now_ns (clock.h) reaches `until_ns`. Returns false after Ctrl-C. */
 bool cli_wait_until(struct cli *cli, uint64_t until_ns);
 
 #endif

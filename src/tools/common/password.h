@@ -10,15 +10,15 @@
 
 enum { PASSWORD_SIZE = 1024 };
 
-/* Finds the password. Without one, `ret_password` is empty. Asks for it only if there is a user and
- * a terminal, and none was given. Returns false with a message in `error`. */
+/* Finds the password; `ret_password` is empty if there is none. Prompts only if a user but no
+ * password was given, and there is a terminal. Returns false with a message in `error`. */
 bool password_find(const struct options *options, char ret_password[PASSWORD_SIZE], char *error,
                    size_t error_size);
 
 /* Whether password_find takes the password from the client's configuration file. */
 bool password_is_in_config(const struct options *options);
 
-/* Reads it from that file again. Returns false with a message in `error`. */
+/* Rereads the password from that file. Returns false with a message in `error`. */
 bool password_read_config(const char *path, char password[PASSWORD_SIZE], char *error,
                           size_t error_size);
 
@@ -27,10 +27,10 @@ bool password_read_config(const char *path, char password[PASSWORD_SIZE], char *
 bool password_read_file(const char *option, const char *path, char password[PASSWORD_SIZE],
                         char *error, size_t error_size);
 
-/* Returns what may be wrong with a password that a server has refused, or NULL. */
+/* Returns a hint about a rejected password, such as stray quotes or whitespace, or NULL. */
 const char *password_suspicion(const char *password);
 
-/* Prints that suspicion, if there is one, on standard error. `source` is an option or variable. */
+/* Prints that hint, if there is one, on standard error. `source` is an option or variable. */
 void password_warn(const char *source, const char *password);
 
 #endif

@@ -1,4 +1,4 @@
-/* For commands that the tools suggest, which users must be able to paste. */
+/* Quotes the words of suggested commands, so that users can paste them into a shell. */
 #ifndef TOOLS_COMMON_SHELL_QUOTE_H
 #define TOOLS_COMMON_SHELL_QUOTE_H
 

@@ -1,7 +1,7 @@
 /*
  * A temporary file without a name, for a backup that is read from or written to a pipe or a bucket.
- * A pipe can be read only once, and bytes in a pipe cannot be taken back, so the whole backup is
- * stored and verified here. The system deletes the file when the process ends.
+ * A pipe can be read only once, and what was written to a pipe cannot be retracted, so the whole
+ * backup is stored and verified here. The system deletes the file when the process ends.
  */
 #ifndef TOOLS_COMMON_SPOOL_H
 #define TOOLS_COMMON_SPOOL_H
@@ -17,12 +17,12 @@ struct spool {
     const char *folder;
 };
 
-/* Creates the file in $TMPDIR; without that, in the first of /var/tmp, $KVAPP_DATA_DIR and /tmp
- * that allows it. Returns false with a message in `error` if it fails. */
+/* Creates the file in $TMPDIR; if that is unset, in the first writable one of /var/tmp,
+ * $KVAPP_DATA_DIR and /tmp. Returns false with a message in `error` if it fails. */
 bool spool_open(struct spool *spool, char *error, size_t error_size);
 void spool_close(struct spool *spool);
 
-/* Writes the message for an errno of the file. */
+/* Writes the message for errno `number` from an operation on the file. */
 void spool_explain(const struct spool *spool, int number, char *error, size_t error_size);
 
 /* Appends everything that can be read from a descriptor. Returns false with a message in `error`

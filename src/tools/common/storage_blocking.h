@@ -22,7 +22,7 @@ struct blocking_snapshot {
     struct progress progress; /* of blocking_storage_load; the caller may set it */
 };
 
-/* Starts to read a snapshot of the cluster `cluster_id`; 0: of any cluster. The caller ends that
+/* Starts reading a snapshot of the cluster `cluster_id`, or of any cluster if that is 0. Release it
  * with snapshot_walk_done(&reading->walk). */
 void blocking_snapshot_init(struct blocking_snapshot *reading, struct io *io, const char *path,
                             uint64_t cluster_id);
@@ -31,8 +31,8 @@ void blocking_snapshot_init(struct blocking_snapshot *reading, struct io *io, co
 void blocking_snapshot_init_in(struct blocking_snapshot *reading, struct io *io,
                                const char *directory, uint64_t index, uint64_t cluster_id);
 
-/* Reads the header of a backup. Returns 0; or KV_ERR_IO, KV_ERR_INVALID (no backup), KV_ERR_DAMAGED
- * or KV_ERR_VERSION, with a sentence that begins with the path. */
+/* Reads the header of a backup. Returns 0; or KV_ERR_IO, KV_ERR_INVALID (not a backup),
+ * KV_ERR_DAMAGED or KV_ERR_VERSION, with a message that begins with the path. */
 int backup_header(const char *path, struct snapshot_header *ret_header, char *error,
                   size_t error_size);
 
@@ -42,8 +42,8 @@ bool backup_read_facts(struct slice bytes, struct backup_facts *ret_facts);
 /* Returns the next part of the file, never SNAPSHOT_WAIT. */
 enum snapshot_step blocking_snapshot_next(struct blocking_snapshot *reading);
 
-/* Verifies a complete backup. Returns 0; or KV_ERR_IO, KV_ERR_DAMAGED (also for other files) or
- * KV_ERR_VERSION, with a sentence that begins with the path. */
+/* Verifies a complete backup. Returns 0; or KV_ERR_IO, KV_ERR_DAMAGED (also if the file is not a
+ * backup) or KV_ERR_VERSION, with a message that begins with the path. */
 int backup_verify(const char *path, char *error, size_t error_size);
 
 /* ---- a data directory ---- */
@@ -61,9 +61,9 @@ struct blocking_storage {
 };
 
 /*
- * Opens or creates a data directory, like a server, which also cuts off a torn tail. `identity` and
- * `initial_members` are those of storage_options. Returns 0, or an error of storage.h with
- * `sentence`. Call blocking_storage_close in any case.
+ * Opens or creates a data directory as a server does, which includes truncating a torn tail.
+ * `identity` and `initial_members` are as in storage_options. Returns 0, or an error of storage.h
+ * with a message in `sentence`. Call blocking_storage_close even after a failure.
  */
 int blocking_storage_open(struct blocking_storage *store, const char *path,
                           const struct identity *identity, struct slice initial_members);

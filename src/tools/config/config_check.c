@@ -1,7 +1,6 @@
 /*
- * `kvapp config check FILE`. First every line is checked alone. If all are right, the options of
- * the file are checked together, as `kvapp server --config FILE` would do it, and then the
- * files that they name.
+ * `kvapp config check FILE`. First checks each line separately. If all lines are valid, checks the
+ * options together, as `kvapp server --config FILE` would, and then the files that they name.
  */
 #include "tools/config/config_check.h"
 

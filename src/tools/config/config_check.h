@@ -1,4 +1,4 @@
-/* The subcommand `kvapp config`: checks a configuration file, or lets a server read it again. */
+/* The subcommand `kvapp config`: checks a configuration file, or makes a server reload it. */
 #ifndef TOOLS_CONFIG_CONFIG_CHECK_H
 #define TOOLS_CONFIG_CONFIG_CHECK_H
 

@@ -2,8 +2,8 @@
  * The blocking connection of all tools: connecting, TLS, timeouts and Ctrl-C. resp_channel.h,
  * grpc_channel.h and http_channel.h add the protocols.
  *
- * Waiting runs the io, so the other channels of that io continue to send and receive. After a
- * failure, `error` says why, and all calls fail until the channel is connected again. Bytes that
+ * A wait runs the event loop, so other channels on the same io continue to send and receive. After
+ * a failure, `error` says why, and all calls fail until the channel is connected again. Bytes that
  * arrived before the failure remain in `in`.
  */
 #ifndef TOOLS_CONNECTION_CHANNEL_H
@@ -11,9 +11,9 @@
 
 #include "io/tls.h"
 
-/* For owners that word their own messages. */
+/* The kind of failure, for callers that write their own messages. */
 enum channel_failure {
-    CHANNEL_OTHER,  /* none, an error of the system, or channel_fail */
+    CHANNEL_OTHER,  /* no failure, a system error, or channel_fail */
     CHANNEL_CLOSED, /* by the server */
     CHANNEL_TLS,
     CHANNEL_TIMEOUT,
@@ -26,7 +26,7 @@ struct channel {
     const struct io_tls *tls; /* NULL: plain TCP */
     const char *user;         /* for channel_open; NULL or empty: none */
     const char *password;     /* the same */
-    uint32_t timeout_ms;      /* the longest silence while a reply is due */
+    uint32_t timeout_ms;      /* inactivity timeout while a reply is expected */
     bool ignores_send_errors; /* The server may reply and close before it has read the request. */
     /* If set, gets the received bytes instead of `in`. */
     void (*on_bytes)(struct channel *channel, struct slice bytes);

@@ -21,7 +21,7 @@ enum { COMPARE_TARGET = 2, COMPARE_KEY = 3, COMPARE_MODIFIED = 6, TARGET_MODIFIE
 enum { OP_RANGE = 1, OP_PUT = 2, OP_DELETE = 3, OP_TXN = 4 };
 enum { GRANT_TTL = 1, GRANT_ID = 2, GRANTED_ID = 2, LEASE_ID = 1, LEASE_TTL = 3 };
 
-/* Adds the condition to a Txn that the key has this modify revision; 0: that it is missing. */
+/* Adds a compare to a Txn: the key must have this modify revision, or not exist if it is 0. */
 static inline void etcd_put_revision_compare(struct buf *txn, struct slice key, uint64_t revision)
 {
     const size_t compare = protobuf_begin(txn, TXN_COMPARE);

@@ -1,4 +1,4 @@
-/* The calls for keys, as messages of etcd's rpc.proto. */
+/* Implements the etcd_keys_* calls of links.h with the messages of etcd's rpc.proto. */
 #include "tools/connection/etcd_fields.h"
 #include "tools/connection/grpc_link.h"
 

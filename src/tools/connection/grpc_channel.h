@@ -34,7 +34,7 @@ enum grpc_outcome grpc_log_in(struct grpc_channel *grpc, const char *user, const
 enum grpc_outcome grpc_call(struct grpc_channel *grpc, const char *method, struct slice message);
 
 /* Takes the next response of a stream that grpc_client_start has opened, or an empty one if none
- * has arrived. If it `waits`, it does so for a fraction of a second. */
+ * has arrived. With `waits`, blocks for up to a fraction of a second. */
 enum grpc_outcome grpc_receive(struct grpc_channel *grpc, bool waits);
 
 #endif

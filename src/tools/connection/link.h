@@ -1,4 +1,4 @@
-/* What Redis and gRPC links share: a channel to the client port of one of a client's servers. */
+/* Code shared by Redis and gRPC links: a channel to the client port of one server. */
 #ifndef TOOLS_CONNECTION_LINK_H
 #define TOOLS_CONNECTION_LINK_H
 
@@ -13,16 +13,16 @@ static inline struct kvapp_client *link_client(const struct channel *channel)
     return channel->context;
 }
 
-/* Unless the channel is still up, connects to `server`. If that is empty, tries all servers, the
- * leader first, until `greet` succeeds on a new connection. Only a failure of the connection leads
- * to the next server. */
+/* Connects to `server`, unless the channel is still up. If `server` is empty, tries all servers,
+ * the leader first, until `greet` succeeds on a new connection. Moves on to the next server only
+ * after a connection error or a timeout. */
 int link_open(struct channel *channel, const char *server, int (*greet)(struct channel *channel));
 
-/* These two explain the failure to the client, close the channel, and return the status. */
+/* Both set kvapp_client_error, close the channel, and return the status. */
 int link_fail(struct channel *channel);
 int link_fail_malformed(struct channel *channel);
 
-/* Explains a refused login in the words of the native client, and returns KV_ERR_LOGIN. */
+/* Reports a rejected login with the native client's message, and returns KV_ERR_LOGIN. */
 int link_fail_login(struct channel *channel);
 
 #endif

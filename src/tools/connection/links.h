@@ -4,9 +4,9 @@
  * and gRPC, too, so links use those protocols and work with older servers.
  *
  * A link borrows the servers, TLS, login and timeout of its client, and must be freed before it. It
- * connects on first use. All calls wait, and return 0 or an error that kvapp_client_error explains.
- * A write is never sent twice, so its lost reply is KV_ERR_OUTCOME_UNKNOWN. The data of a reply are
- * valid until the link's next call.
+ * connects on first use. All calls block, and return 0 or an error that kvapp_client_error
+ * explains. A write is never sent twice, so a lost reply results in KV_ERR_OUTCOME_UNKNOWN. The
+ * data of a reply are valid until the link's next call.
  */
 #ifndef TOOLS_CONNECTION_LINKS_H
 #define TOOLS_CONNECTION_LINKS_H
@@ -31,8 +31,8 @@ struct redis_link *redis_link_new(struct kvapp_client *client, const char *membe
                                   uint32_t wait_ms);
 void redis_link_free(struct redis_link *link); /* Takes NULL. */
 
-/* Executes a command that changes nothing, on any server. The result is that of kvapp_call; text
- * such as INFO's is an array of lines. */
+/* Executes a read-only command on any server. The result has the same form as kvapp_call's; text
+ * replies such as INFO's become an array of lines. */
 int redis_link_call(struct redis_link *link, uint8_t database, const struct slice *words,
                     size_t count, struct kvapp_reply *ret_reply);
 
@@ -51,7 +51,7 @@ enum redis_target {
 int redis_link_call_at(struct redis_link *link, enum redis_target target, uint8_t database,
                        const struct slice *words, size_t count, struct kvapp_reply *ret_reply);
 
-/* ---- etcd: each call replies like its namesake in kvapp/client.h ---- */
+/* ---- etcd: each call behaves like its counterpart in kvapp/client.h ---- */
 
 struct grpc_link *grpc_link_new(struct kvapp_client *client);
 void grpc_link_free(struct grpc_link *link); /* Takes NULL. */

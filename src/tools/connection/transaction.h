@@ -4,7 +4,7 @@
  *     transaction_execute    as a native batch in a session, which is retried and applied once
  *     redis_link_transact    as MULTI ... EXEC, for all other transactions; never retried
  *
- * Watched keys travel with their revisions, so they survive a reconnect and a failover.
+ * Watched keys are sent with their revisions, so a WATCH survives reconnects and failovers.
  */
 #ifndef TOOLS_CONNECTION_TRANSACTION_H
 #define TOOLS_CONNECTION_TRANSACTION_H
@@ -69,7 +69,7 @@ int transaction_watch(struct transaction *transaction, struct kvapp_client *clie
  *     KV_ERR_OUTCOME_UNKNOWN   applied completely or not at all
  *     KV_ERR_COMMAND_UNKNOWN   from transaction_execute: use redis_link_transact instead
  *
- * After any error but the second and third, nothing was applied.
+ * After any error other than KV_ERR_RESULT_GONE and KV_ERR_OUTCOME_UNKNOWN, nothing was applied.
  */
 int transaction_execute(const struct transaction *transaction, struct kvapp_client *client,
                         struct kvapp_reply *ret_reply);

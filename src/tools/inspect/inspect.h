@@ -1,6 +1,6 @@
 /*
  * Reads a data directory for kvapp inspect and kvapp verify, with the decoders and rules of
- * src/storage. Continues behind damage, where a server would stop, and writes nothing.
+ * src/storage. Unlike a server, it continues past damage. It writes nothing.
  *
  *     inspect_directory.c   names, LOCK, IDENTITY, VOTE ──┐
  *     inspect_snapshots.c   snapshots, chunk by chunk ◄───┤
@@ -11,11 +11,11 @@
  *     suggestion.c          the undo and rewind commands that follow a search
  *     verify.c              prints the findings
  *
- * A finding is a place that is not as a server wrote it. Its verdict tells what a server that
- * starts on the directory does about it.
+ * A finding is a location whose contents differ from what a server wrote. Its verdict says how a
+ * server would handle it at startup.
  *
- * Memory: a part of a file (PIECE_SIZE, or one log batch if that is larger), and a row for each
- * segment, finding and unknown file.
+ * Memory use: one chunk of a file (PIECE_SIZE, or one log batch if that is larger), plus a row for
+ * each segment, finding and unknown file.
  */
 #ifndef TOOLS_INSPECT_INSPECT_H
 #define TOOLS_INSPECT_INSPECT_H
@@ -35,7 +35,7 @@ enum {
 };
 
 /* Both return the exit status of the program: EXIT_FAILED if there are findings, and EXIT_USAGE
- * also for a path that is no data directory, and for output errors. */
+ * also for a path that is not a data directory, and for output errors. */
 int inspect_main(const struct options *options);
 int verify_main(const struct options *options);
 
@@ -53,17 +53,16 @@ void inspect_print_ranges(const struct history *history, bool is_json);
 /* Returns `exit_status`, or EXIT_USAGE with a message if the output could not be written. */
 int inspect_flush(const char *name, int exit_status);
 
-/* Ends the subcommand `name` after it has printed the inspection: frees the inspection and returns
- * the exit status. */
+/* Frees the inspection after the subcommand `name` has printed it, and returns the exit status. */
 int inspection_finish(struct inspection *inspection, const char *name);
 
-/* What a server that starts on the directory does about a finding. */
+/* How a server would handle a finding at startup. */
 enum verdict {
     VERDICT_REFUSED,  /* the server does not start */
     VERDICT_TORN,     /* the server cuts off a torn tail there */
     VERDICT_REPAIRED, /* the server uses the other copy, and writes this one again */
     VERDICT_ASIDE,    /* the server renames the file, and uses the older snapshot and the log */
-    VERDICT_UNUSED,   /* the server does not read this place */
+    VERDICT_UNUSED,   /* the server does not read this location */
     VERDICT_OUTDATED, /* the server does not start, but `kvapp recover` accepts the directory */
 };
 
@@ -81,16 +80,15 @@ void finding_print(const struct finding *finding);
 /* A segment, as far as it could be read. */
 struct log_segment {
     uint64_t number;
-    bool readable; /* the header is right: `header` holds it */
+    bool readable; /* `header` is valid */
     struct segment header;
     uint64_t file_size;
     uint64_t batches;     /* undamaged batches */
     uint64_t entries;     /* entries in these batches */
     uint64_t first_index; /* index of the first of these entries; 0: there are none */
     uint64_t last_index;  /* highest index of these entries */
-    uint64_t end;         /* end of the last batch with right checksums */
-    uint64_t remains; /* offset of the first byte behind the log that should be zero and is not; 0:
-                         none */
+    uint64_t end;         /* end of the last batch with valid checksums */
+    uint64_t remains;     /* offset of the first stray nonzero byte after the log; 0: none */
 };
 
 /* A log batch that replaced all entries from `first_index` on in earlier batches. */
@@ -112,7 +110,7 @@ struct inspection {
     uint64_t first_index; /* index of the log's first entry; 0: no batch was read */
     uint64_t last_index;
     uint64_t last_term;
-    struct replacement *replacements; /* ordered; both fields rise from one to the next */
+    struct replacement *replacements; /* sorted; both fields are increasing */
     size_t replacement_count;
     struct log_terms terms;     /* of the entries after the last damage */
     struct decisions decisions; /* committed or not */
@@ -131,8 +129,8 @@ struct inspection {
 
 /*
  * Opens the directory and reads everything except the log. Returns 0; or KV_ERR_INVALID with a
- * sentence in `error` if the directory cannot be read or is no data directory. After an error there
- * is nothing to free. The caller may set `progress` between this call and inspection_read.
+ * message in `error` if the path cannot be read or is not a data directory. After an error there is
+ * nothing to free. The caller may set `progress` between this call and inspection_read.
  */
 int inspection_open(struct inspection *inspection, const char *path, char *error,
                     size_t error_size);
@@ -165,7 +163,7 @@ __attribute__((format(printf, 5, 6))) void inspection_find(struct inspection *in
 __attribute__((format(printf, 2, 3))) void inspection_note(struct inspection *inspection,
                                                            const char *format, ...);
 
-/* ---- reading files in parts ---- */
+/* ---- reading files in chunks ---- */
 
 struct pieces {
     int file; /* -1: no file is open */
@@ -174,7 +172,7 @@ struct pieces {
     size_t held;
     uint8_t *bytes;
     int error;      /* errno of the failed read; 0 at the end of the file */
-    int unreadable; /* errno of the first place that the disk could not read; 0: none */
+    int unreadable; /* errno of the first unreadable location; 0: none */
     uint64_t unreadable_at;
 };
 
@@ -184,7 +182,7 @@ void pieces_close(struct pieces *pieces);
 /* Closes the file and frees the memory. */
 void pieces_done(struct pieces *pieces);
 /* Returns `size` bytes of the file, at most BATCH_SIZE_MAX, valid until the next call; or NULL if
- * the file could not be read or is too short, which `error` tells. */
+ * the file could not be read or is too short; `error` tells which. */
 const uint8_t *pieces_at(struct pieces *pieces, uint64_t offset, size_t size);
 
 /* ---- entries ---- */
@@ -210,7 +208,7 @@ extern const struct write_condition write_conditions[];
 /* Appends a description of the entry's payload in one line, such as "put planet mars". */
 void entry_describe(const struct entry *entry, struct buf *out);
 
-/* Appends what follows the name of a checked command that is not a batch. */
+/* Appends the arguments of a command, which must be validated and must not be a batch. */
 void command_describe_arguments(const struct command *command, struct buf *out);
 
 /* ---- memberships ---- */

@@ -1,8 +1,8 @@
 /*
- * Reads the names in a data directory, LOCK, IDENTITY and VOTE, and files in parts.
+ * Lists a data directory, reads LOCK, IDENTITY and VOTE, and provides chunked file reads.
  *
- * Opens every file read-only. To find out whether a server runs, it takes the lock shared and
- * releases it at once, because a server that starts in between is refused.
+ * Opens every file read-only. To detect a running server, it takes a shared lock and releases it
+ * immediately, because a server cannot start while the lock is held.
  */
 #include "tools/inspect/inspect.h"
 

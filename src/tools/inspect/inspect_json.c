@@ -1,6 +1,6 @@
 /*
  * Prints the inspection as one JSON document. Writes the entries one by one, because there may be
- * any number of them. Everything else is small and is written at once.
+ * any number of them. Everything else is small and is written in one go.
  *
  *     {"directory":..., "server_running":..., "identity":{...}, "votes":[...], "snapshots":[...],
  *      "segments":[...], "findings":[...], "notes":[...], "restorable":[...], "entries":[...]}

@@ -1,13 +1,13 @@
 /*
- * Reads the log for an inspection, by the rules of src/storage/log_walk.h. So the verdicts are
- * those of a server that starts on the directory; but a server stops at the first damage, and the
- * inspection continues with the next whole batch behind it.
+ * Reads the log for an inspection, by the rules of src/storage/log_walk.h, so the verdicts match
+ * what a server would do at startup. A server stops at the first damage, whereas the inspection
+ * continues with the next intact batch.
  *
- * While a server runs, the log grows under the inspection: a batch that seemed to be missing may
- * have been written a moment later, before the batch behind it. So each gap is read once more
- * before it is reported as damaged. In the same way, VOTE is read again before reporting that a
- * batch mentions a later record of VOTE. The second reading is reliable, since a batch is only
- * written when the previous batch is synced.
+ * A running server appends to the log during the inspection: a batch that seemed to be missing may
+ * have been written a moment later, followed by the next batch. Each gap is therefore read again
+ * before it is reported as damage. Likewise, VOTE is read again before reporting that a batch
+ * refers to a later VOTE record. The second read is reliable, because a batch is written only after
+ * the previous batch has been synced.
  */
 #include "tools/inspect/inspect.h"
 

@@ -1,5 +1,5 @@
-/* Reads every snapshot completely, with the checks of a server and decompressing each chunk, and
- * finds out which one a server would use (src/storage/data_dir.h). */
+/* Reads and decompresses every snapshot with the same checks as a server, and determines which
+ * snapshot a server would use (src/storage/data_dir.h). */
 #include "tools/common/storage_blocking.h"
 #include "tools/inspect/inspect.h"
 

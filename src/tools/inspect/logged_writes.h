@@ -1,9 +1,9 @@
 /*
- * Splits log entries into the writes that clients know, with their Redis or etcd names, and matches
+ * Splits log entries into individual client writes, with their Redis or etcd names, and matches
  * them against a search. It needs no state, so it also finds a write that had no effect, and it
  * does not know which keys a lease or an expiry has removed.
  *
- * A request that was logged in parts is put together again. Only such requests take memory.
+ * A request that was logged in parts is reassembled. Only such requests use memory.
  */
 #ifndef TOOLS_INSPECT_LOGGED_WRITES_H
 #define TOOLS_INSPECT_LOGGED_WRITES_H
@@ -44,12 +44,12 @@ void logged_write_describe(const struct logged_write *write, struct buf *out);
 /* Whether it is a FLUSHALL, a FLUSHDB, or a delete of keys, functions or users. */
 bool logged_write_deletes(const struct logged_write *write);
 
-/* What a write can change. Undo cannot restore the others, such as settings. */
+/* What a write changes. Undo cannot restore WRITES_OTHER, such as settings. */
 enum write_target { WRITES_KEYS, WRITES_FUNCTIONS, WRITES_USERS, WRITES_OTHER };
 
 enum write_target logged_write_target(const struct logged_write *write);
 
-/* A write must match all that is set. */
+/* A write must match every field that is set. */
 struct write_filter {
     const char *command;  /* a name in any letter case, or a part of names; NULL: any */
     struct slice key;     /* data is NULL: any */
@@ -59,7 +59,7 @@ struct write_filter {
 
 bool logged_write_matches(const struct logged_write *write, const struct write_filter *filter);
 
-/* Whether the filter's command selects the puts, or else the deletes, of an etcd request. */
+/* Whether the filter's command matches an etcd put (`is_put`) or delete. */
 bool write_filter_takes_etcd(const struct write_filter *filter, bool is_put, bool is_in_txn);
 
 #endif

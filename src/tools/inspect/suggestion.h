@@ -18,11 +18,12 @@ struct suspect_writes {
 /* The caller zeroes it, and sets `options`. */
 struct suggestion {
     const struct options *options; /* of the search */
-    uint64_t chain;                /* the last one with a match; the fields below are about it */
+    uint64_t chain; /* the last chain with a match, which the fields below describe */
     struct suspect_writes all;
     bool has_deletions;
     bool has_others;
-    /* The last deletion, or else the last write, and its predecessors with the same name. */
+    /* The latest run of deletions with the same command name; of any writes if there is no
+     * deletion. */
     struct suspect_writes latest;
     const char *latest_name;
 };

@@ -1,6 +1,6 @@
 /*
- * The script consists of fixed code and of `case` lists from the tables. $typed are the words
- * before the cursor without options, such as "client put".
+ * The script consists of fixed code and of `case` lists generated from the tables. $typed holds the
+ * non-option words before the cursor, such as "client put".
  */
 #include "tools/manual/completion.h"
 

@@ -5,12 +5,12 @@
 #include <stddef.h>
 #include <stdio.h>
 
-/* Prints text without a newline at its end. What stands between backquotes becomes bold. */
+/* Prints text without a trailing newline. Text between backquotes becomes bold. */
 void roff_text(FILE *out, const char *text, size_t size);
 void roff_string(FILE *out, const char *text);
 
-/* Prints paragraphs, which an empty line separates, and each with a newline. Lines that begin with
- * a space are printed unchanged. */
+/* Prints paragraphs that are separated by empty lines, and ends each with a newline. Lines that
+ * begin with a space are printed unchanged. */
 void roff_paragraphs(FILE *out, const char *text, size_t size);
 
 /* Prints lines unchanged. */

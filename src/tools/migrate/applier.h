@@ -14,7 +14,8 @@
 
 #include <stdatomic.h>
 
-/* Why following has ended. If links end for several reasons, the last one in this list counts. */
+/* Why following has ended. If links end for different reasons, the last one in this list takes
+ * precedence. */
 enum link_end {
     LINK_RUNS,
     LINK_INTERRUPTED,  /* by Ctrl-C, or because another link has ended */
@@ -55,7 +56,7 @@ struct applier {
     size_t first;
     size_t flight_count;
     size_t flight_size; /* bytes of all requests */
-    size_t reply_count; /* for the first one */
+    size_t reply_count; /* replies received for the first transaction */
     uint64_t progress_us;
     uint64_t noted_us;
     const char *noted_phase; /* "": none */
@@ -70,8 +71,8 @@ static inline bool applier_is_in(const struct applier *applier, const char *phas
     return applier->phase != NULL && strcmp(applier->phase, phase) == 0;
 }
 
-/* Add a command, which the caller appends to the returned buffer. The second one is for commands
- * with Redis keys. */
+/* Both add a command, which the caller appends to the returned buffer. Use applier_add_in for
+ * commands on Redis keys. */
 struct buf *applier_add(struct applier *applier);
 struct buf *applier_add_in(struct applier *applier, uint64_t database);
 

@@ -6,8 +6,8 @@
  *       │  └─────────┼───────────┘  │
  *       └────────────┴──────────────┘ a lost connection; see retry_pause_ms
  *
- * A source only provides the steps. The guards and the notes of the phase belong to the transitions
- * in follow.c and copy.c, so that no source can lack one.
+ * A source only provides the steps. The safety checks and phase reports are part of the transitions
+ * in follow.c and copy.c, so that no source can omit them.
  */
 #ifndef TOOLS_MIGRATE_FOLLOW_H
 #define TOOLS_MIGRATE_FOLLOW_H
@@ -32,7 +32,7 @@ struct follow_steps {
     bool (*copy)(struct link_follower *follower, char ret_position[LINK_TEXT_SIZE]);
     /* Submits changes until the connection is lost or the link ends. */
     void (*stream)(struct link_follower *follower);
-    /* Returns why the last step has ended, or NULL if it has said so. */
+    /* Returns why the last step ended, or NULL if the step has already printed the reason. */
     const char *(*problem)(struct link_follower *follower);
 };
 
@@ -83,9 +83,9 @@ enum link_end follow_run(struct link_follower *follower);
 /* copy.c: the transition through "copying". */
 bool follow_copy(struct link_follower *follower);
 
-/* Returns the pause before the next attempt, given the last one, if any. A copy costs the source a
- * fork or a scan, so the pauses between copies become much longer than those between connections.
- */
+/* Returns the backoff before the next attempt; `last_ms` is the previous backoff, if any. A copy
+ * costs the source a fork or a scan, so the pauses between copies become much longer than those
+ * between connections. */
 uint32_t retry_pause_ms(uint32_t last_ms, uint64_t followed_us, bool has_copied);
 
 #endif

@@ -6,8 +6,8 @@
  *         └───────────┘ a failure, or a forced rollback
  *
  * At most one side accepts writes. The intent to fence is recorded with the link before the source
- * is touched, and withdrawn before the source is reopened. The links are only removed while the
- * intent stands, so the late request of a killed cut-over cannot undo a rollback.
+ * is touched, and withdrawn before the source is reopened. The links can be removed only while that
+ * intent is recorded, so a delayed request from a killed cut-over cannot undo a rollback.
  */
 #ifndef TOOLS_MIGRATE_HAND_OVER_H
 #define TOOLS_MIGRATE_HAND_OVER_H
@@ -17,7 +17,7 @@
 #define ETCD_LINK "etcd"
 #define FENCE_SOURCE "none" /* of a link that only makes a kvapp cluster refuse writes */
 
-/* The steps print why they fail. */
+/* Each step prints the reason if it fails. */
 struct hand_over_steps {
     bool (*fence)(void *source);
     /* Gets the source's last writes into the cluster. */
@@ -26,7 +26,7 @@ struct hand_over_steps {
     bool (*prove)(void *source);
     /* Undoes `fence`. Returns whether the source is known to accept writes. */
     bool (*lift)(void *source);
-    /* Says which of the cluster's writes the source lacks. */
+    /* Prints which of the cluster's writes the source lacks. */
     bool (*say_what_is_lost)(void *source, bool is_cluster_fenced);
     /* Lifts the fence of any cut-over. `has_diverged`: The cluster may have accepted writes. */
     bool (*reopen)(void *source, bool has_diverged);
@@ -37,19 +37,20 @@ struct hand_over {
     void *source;
     const char *name; /* of the source, for messages */
     struct migration *migration;
-    struct source_link *link; /* The other links of its keyspace go with it, */
-    bool includes_etcd;       /* and so does the etcd link of a standby site. */
+    struct source_link *link; /* The other links of its keyspace are removed with it. */
+    bool includes_etcd;       /* The etcd link of a standby site is removed, too. */
     char intent[24];          /* empty: none is recorded, as below feature level 9 */
 };
 
-/* Makes the cluster accept writes instead of the source. After a failure, says who accepts them. */
+/* Makes the cluster accept writes instead of the source. After a failure, prints which side accepts
+ * writes. */
 bool hand_over_run(struct hand_over *hand_over);
 
 /* For Redis's FAILOVER, which skips hand_over_run. Withdrawing fails if the link is gone. */
 bool hand_over_record_intent(struct hand_over *hand_over);
 bool hand_over_withdraw_intent(struct hand_over *hand_over);
 
-/* Withdraws the intent, lifts the fence, and says who accepts writes. Returns false. */
+/* Withdraws the intent, lifts the fence, and prints which side accepts writes. Returns false. */
 bool hand_over_abandon(struct hand_over *hand_over);
 
 /* Makes the source accept writes instead of the cluster, from any phase. If the cluster is down,

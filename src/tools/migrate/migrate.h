@@ -28,7 +28,7 @@ struct migration {
 int migrate_main(const struct options *options);
 
 /* Creates the io, the target and the TLS context, which belong to one thread. Another thread opens
- * its own copy of the struct. Close it after a failure, too. */
+ * its own copy of the struct. Call migration_close even after a failure. */
 bool migration_open(struct migration *migration);
 void migration_close(struct migration *migration);
 

@@ -35,9 +35,9 @@ bool target_call(struct target *target, const char *const *words, struct respons
 bool target_demand(struct target *target, const char *const *words, struct response *ret_reply);
 
 struct target_abilities {
-    bool has_level_9;     /* It knows records, and KV.ETCDIMPORT COMPACT. */
-    bool has_level_10;    /* It knows records without a link. */
-    uint64_t free_memory; /* by which the data may grow on the fullest server */
+    bool has_level_9;     /* supports link records and KV.ETCDIMPORT COMPACT */
+    bool has_level_10;    /* supports records that belong to no link */
+    uint64_t free_memory; /* how much the data may grow on the fullest server */
 };
 
 bool target_read_abilities(struct target *target, struct target_abilities *ret_abilities);
@@ -60,7 +60,7 @@ struct target_keyspace {
 
 bool target_read_etcd(struct target *target, struct target_keyspace *ret_keyspace);
 
-/* Counts the keys of one keyspace. The change stream does not count. */
+/* Counts the keys of one keyspace, excluding the change stream. */
 bool target_count_keys(struct target *target, bool is_etcd, uint64_t *ret_count);
 
 /* Puts the key of a kvapp cluster's change stream into the empty `name`, if that stream exists and

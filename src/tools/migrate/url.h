@@ -17,7 +17,8 @@ struct source_url {
     char password[PASSWORD_SIZE];
 };
 
-/* Returns NULL, or what is wrong. The message never quotes the URL, which may have a password. */
+/* Returns NULL on success, or an error message. The message never quotes the URL, which may have a
+ * password. */
 const char *source_url_parse(const char *text, struct source_url *ret_url);
 
 #endif

@@ -1,10 +1,10 @@
 /*
- * `kvapp server --probe`: asks a health page of the server that runs here, for containers, which
- * have no other program. The question needs no login, and TLS has nothing to prove: nothing secret
- * is sent, and the address is one of this machine.
+ * `kvapp server --probe`: requests a health page from the local server, for containers that have no
+ * other HTTP client. The request needs no login, and the TLS certificate need not be verified:
+ * nothing secret is sent, and the address is local.
  *
- * The options of the server say where to ask. The health check of an image cannot know those that
- * follow `docker run IMAGE server`, so a probe without options takes the command line of the
+ * The address comes from the server's options. An image's health check cannot know the options that
+ * follow `docker run IMAGE server`, so a probe without options reads the command line of the
  * container's first process.
  */
 #include "tools/probe/probe.h"

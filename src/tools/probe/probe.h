@@ -1,10 +1,11 @@
-/* The question whether the server that runs here is well. */
+/* `kvapp server --probe`: a health check of the local server. */
 #ifndef TOOLS_PROBE_PROBE_H
 #define TOOLS_PROBE_PROBE_H
 
 struct options;
 
-/* Asks for what --probe names, and prints the answer. Returns the exit status: 0 means yes. */
+/* Runs the check that --probe names, and prints the result. Returns the exit status: 0 if the check
+ * passed. */
 int probe_main(const struct options *options);
 
 #endif

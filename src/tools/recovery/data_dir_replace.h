@@ -1,7 +1,7 @@
 /*
- * Replaces all files of a data directory by renaming, inside the directory. At any time, also after
- * a crash, a server that starts on it finds all old files, or all new ones, or no IDENTITY beside
- * other files, which it refuses. The replacement can then continue.
+ * Replaces all files of a data directory, using renames within the directory. At any point, even
+ * after a crash, a starting server finds either all old files, or all new files, or files without
+ * an IDENTITY, which it refuses. An interrupted replacement can be resumed.
  *
  *     DIR/NAME.making    new files are being written ──complete──► DIR/NAME.whole
  *     DIR/NAME.whole     old files move to DIR/before-NAME, IDENTITY first ──► DIR/NAME.moving
@@ -47,12 +47,12 @@ int data_dir_replace_is_unfinished(struct data_dir_replace *replace, bool *ret_u
  */
 int data_dir_replace_begin(struct data_dir_replace *replace);
 
-/* To be called when the new files are complete and closed. If the program ends after that,
- * data_dir_replace_finish can continue. */
+/* Call this when the new files are complete and closed. If the process dies after that,
+ * data_dir_replace_finish can resume the replacement. */
 int data_dir_replace_made(struct data_dir_replace *replace);
 
-/* Moves all files. If root does that, they get the owner of DIR. Returns KV_ERR_LOCKED if a server
- * runs on DIR. */
+/* Moves all files. When run as root, gives them to the owner of DIR. Returns KV_ERR_LOCKED if a
+ * server runs on DIR. */
 int data_dir_replace_finish(struct data_dir_replace *replace);
 
 /* Moves one file and syncs it, for a test that stops after each file. */

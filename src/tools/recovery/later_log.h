@@ -5,11 +5,11 @@
 #ifndef TOOLS_RECOVERY_LATER_LOG_H
 #define TOOLS_RECOVERY_LATER_LOG_H
 
-/* If the backup with this path or URL is in an archive, prints how many writes the log has after
- * it, and the rewind command that includes them; or why that is unknown. */
+/* If the backup at this path or URL is in an archive, prints how many later writes the log has, and
+ * the rewind command that includes them. If that cannot be determined, prints why. */
 void later_log_report(const char *backup);
 
-/* If the damaged backup is in an archive, prints the rewind command that does without it. */
+/* If the damaged backup is in an archive, prints the rewind command that does not need it. */
 void later_log_suggest_fallback(const char *backup);
 
 #endif

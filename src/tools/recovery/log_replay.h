@@ -27,15 +27,16 @@ struct log_replay {
     struct pauser pauser;               /* catches failed allocations */
     uint64_t limit_ms;                  /* of one entry; 0: none */
     uint64_t memory_max;                /* resident bytes */
-    const struct entry *volatile entry; /* that is being applied, or NULL */
+    const struct entry *volatile entry; /* the entry being applied, or NULL */
     volatile uint64_t entry_ms;
 };
 
-/* Reads --skip and --watchdog. Returns false with a sentence if --skip is malformed. */
+/* Reads --skip and --watchdog. Returns false with a message in `error` if --skip is malformed. */
 bool log_replay_init(struct log_replay *replay, const char *path, const struct options *options,
                      char *error, size_t error_size);
 
-/* Checks that --skip names only entries from `first` to `last`, as above. */
+/* Checks that --skip names only entries from `first` to `last`. Returns false with a message in
+ * `error` otherwise. */
 bool log_replay_check_skipped(const struct log_replay *replay, uint64_t first, uint64_t last,
                               char *error, size_t error_size);
 

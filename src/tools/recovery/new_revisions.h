@@ -2,9 +2,10 @@
  * The revisions of a restored or recovered cluster. Clients of earlier clusters still have their
  * revisions, fencing tokens and session ids, so none of these numbers may be used again.
  *
- * A backup does not know how far its cluster got, or what else was restored since. Only the clock
- * does: the new cluster continues at the number of microseconds since 1970. No cluster sustains a
- * million revisions per second, so its revisions never catch up with the clock.
+ * A backup does not record how far its cluster advanced later, or which other clusters were
+ * restored since. The new cluster therefore continues at the current time, in microseconds since
+ * 1970. No cluster sustains a million revisions per second, so revisions never catch up with the
+ * clock.
  */
 #ifndef TOOLS_RECOVERY_NEW_REVISIONS_H
 #define TOOLS_RECOVERY_NEW_REVISIONS_H
@@ -14,7 +15,8 @@
 struct kv;
 
 /* Returns the revision at which a state with this last index continues. If the clock is obviously
- * wrong, warns in the name of the subcommand, and returns a revision far above the index. */
+ * wrong, prints a warning prefixed with `subcommand`, and returns a revision far above the
+ * index. */
 uint64_t new_revisions_choose(uint64_t index, const char *subcommand);
 
 /* Moves the state and its etcd keyspace up to the revision, which is above the state's last index.

@@ -1,7 +1,7 @@
 /*
- * When a majority of the servers is lost, the others cannot elect a leader. This is right, because
- * the lost servers may have been the only ones with some acknowledged writes. A user who accepts
- * that loss can make a new cluster of one server here.
+ * When a majority of the servers is lost, the rest cannot elect a leader. That is intended, because
+ * some acknowledged writes may have existed only on the lost servers. A user who accepts losing
+ * those writes can create a new single-server cluster with this command.
  *
  * The new data directory contains a snapshot of the state after the whole old log. This server is
  * the only member. The cluster id is new, so the other old servers cannot connect: their logs may

@@ -1,4 +1,4 @@
-/* Reads a data directory that is left of a lost cluster, for kvapp recover. Changes nothing. */
+/* Reads a data directory that survives from a lost cluster, for kvapp recover. Changes nothing. */
 #ifndef TOOLS_RECOVERY_RECOVER_CANDIDATES_H
 #define TOOLS_RECOVERY_RECOVER_CANDIDATES_H
 
@@ -7,7 +7,7 @@
 
 struct recover_candidate {
     const char *path;    /* borrowed */
-    char unusable[1024]; /* why no new cluster can be made from it; empty: it can be used */
+    char unusable[1024]; /* why it cannot be recovered; empty if it can */
     struct identity identity;
     uint64_t term;        /* the server's term */
     bool outdated;        /* see storage_mark_outdated */

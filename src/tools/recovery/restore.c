@@ -7,8 +7,8 @@
  * cluster does. Terms continue after those of the backup.
  *
  * The new revisions come from the clock (new_revisions.h), but members are restored at different
- * times. So only the first member, which has the lowest id, reads its clock. The others get an
- * earlier state of the same Raft history, in which they cannot be elected:
+ * times. So only the first member, which has the lowest id, reads its clock. The other members get
+ * an earlier state of the same Raft history, in which they cannot be elected:
  *
  *     the others          the backup's index   the first member votes, the others are learners
  *     the first member    the new revision     all members vote

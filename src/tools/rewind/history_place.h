@@ -7,7 +7,7 @@
 #include "tools/archive/archive_history.h"
 
 /* Opens a data directory, or an archive in a directory or a bucket. `word` is borrowed. Returns
- * NULL with a sentence if nothing can be restored from there. history_free frees the result. */
+ * NULL with a message in `error` if there is nothing to restore. history_free frees the result. */
 struct history *history_open(const char *word, char *error, size_t error_size);
 
 /* The same for a command that lists the ranges. history_open checks an archive lazily. */
@@ -24,9 +24,9 @@ int history_report(struct history *history, const char *subcommand);
 /* For history_source.load: loads the backup or snapshot file at `path`. */
 bool history_load_file(struct history *history, const char *path, struct history_state *ret_state);
 
-/* ---- options; after a mistake, these print it and return false ---- */
+/* ---- options: if one is invalid, these print an error and return false ---- */
 
-/* Parses an option that is a time, and prints to `out` how it was understood. */
+/* Parses a time option, and prints the interpreted time to `out`. */
 bool history_option_time(const struct options *options, enum option_id id, const char *subcommand,
                          FILE *out, uint64_t *ret_ms);
 

@@ -1,4 +1,4 @@
-/* The result is an ordinary backup of the old cluster, so restore, verify and export take it. */
+/* The result is an ordinary backup of the old cluster, so restore, verify and export accept it. */
 #include "tools/rewind/rewind.h"
 
 #include "base/fixed_text.h"

@@ -34,7 +34,7 @@ struct cluster_directory {
 /* Whether `path` has the CA's key, and the administrator's or a server's file. */
 bool cluster_directory_exists(const char *path);
 
-/* Finds the directory that contains the file `config`, which may be NULL. */
+/* Finds the cluster directory that contains the file `config`. `config` may be NULL. */
 bool cluster_directory_find(const char *config, char ret_path[CLUSTER_PATH_SIZE]);
 
 /* Finds ~/.config/kvapp. */

@@ -6,7 +6,8 @@
 #include "kvapp/client.h"
 
 /* Each word has one server, or several with commas or spaces between them. The default port is
- * 8080. Returns 0, or KV_ERR_INVALID with a message if a certificate cannot name a host. */
+ * 8080. Returns 0, or KV_ERR_INVALID with a message if a host name is not valid in a
+ * certificate. */
 int host_list_parse(const struct slice *words, size_t count, struct address_list *ret_members,
                     char *error, size_t error_size);
 

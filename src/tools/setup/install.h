@@ -1,7 +1,7 @@
 /*
- * `kvapp cert --install FILE`: puts the certificates of a renewed file, which comes from standard
- * input, into the copy that a server uses. Copying the whole file instead would revert the options
- * that were changed on the server, such as its data directory or a protection.
+ * `kvapp cert --install FILE`: reads a renewed configuration file from standard input, and copies
+ * its certificates into the file that a server uses. Copying the whole file instead would revert
+ * the options that were changed on the server, such as its data directory or a security setting.
  */
 #ifndef TOOLS_SETUP_INSTALL_H
 #define TOOLS_SETUP_INSTALL_H

@@ -1,8 +1,8 @@
 /*
  * Prints how to copy the servers' files and how to start the servers.
  *
- * On a machine of its own, a server's file is named kvapp.conf, so one start command fits all
- * machines. Servers that share a machine keep the names of their files.
+ * If each server has its own machine, its file is named kvapp.conf there, so the same start command
+ * works on all machines. Servers that share a machine keep their original file names.
  */
 #ifndef TOOLS_SETUP_INSTRUCTIONS_H
 #define TOOLS_SETUP_INSTRUCTIONS_H

@@ -21,7 +21,7 @@ struct renewed {
 /* Runs signer_renew_all, and prints each renewal and each error. */
 struct renewed renew_certificates(struct signer *signer, bool adds_names);
 
-/* Print the last lines after some certificates were renewed, and after none. */
+/* Print the closing message: the first if certificates were renewed, the second if none were. */
 void renew_print_copy_step(void);
 void renew_print_nothing(void);
 

@@ -11,10 +11,10 @@ int running_options_read(struct kvapp_client *client, const char *address,
                          struct option_set *ret_options);
 
 /*
- * Chooses the options of a new member at `address`: for each option, the value of most members that
- * reply. If members differ in a protection, the new one gets the strictest value. Appends a line to
- * `notes` for each option that the user should check. Returns the status of the client library if
- * the server that has listed the `peers` does not reply.
+ * Chooses the options of a new member at `address`: for each option, the most common value among
+ * the members that reply. If members differ in a security setting, the new member gets the
+ * strictest value. Appends a line to `notes` for each option that the user should check. Returns
+ * the status of the client library if the server that has listed the `peers` does not reply.
  */
 int running_options_inherit(struct kvapp_client *client, uint32_t client_port_offset,
                             const struct kvapp_peers *peers, const char *address,

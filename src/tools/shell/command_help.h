@@ -13,8 +13,8 @@ void command_help_print(FILE *out, const struct cli_command *command, const char
 
 enum exit_status command_help_run(struct cli *cli, const struct cli_call *call);
 
-/* Returns the command that a mistyped word or one of another tool means, with its arguments, such
- * as "put <key> <value>" for SET. Returns NULL if there is none. */
+/* Suggests a command for a typo or for another tool's command, such as "put <key> <value>" for SET.
+ * Returns NULL if there is no suggestion. */
 const char *command_help_suggest(struct slice name);
 
 /* Reports an unknown command and suggests a similar one. */

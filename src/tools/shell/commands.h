@@ -25,7 +25,7 @@ struct cli_multi {
 /* The state that all commands share. */
 struct cli {
     struct kvapp_client *client;
-    struct cli_connection *connection; /* what `client` was made of; NULL in tests */
+    struct cli_connection *connection; /* the settings of `client`; NULL in tests */
     struct output output;
     unsigned keyspace;        /* the selected one: keyspace/keyspace.h */
     struct redis_link *redis; /* NULL until first use */
@@ -43,7 +43,7 @@ struct cli {
     /* Long commands call this to check for Ctrl-C. NULL: they never stop early */
     bool (*interrupted)(void);
     const struct backup_functions *backups;
-    uint64_t give_up_ns; /* when the present request is interrupted; 0: never */
+    uint64_t give_up_ns; /* deadline of the current request; 0: none */
     bool quit;           /* set by the commands that end the shell */
 };
 
@@ -53,8 +53,8 @@ static inline bool cli_is_interrupted(const struct cli *cli)
     return cli->interrupted != NULL && cli->interrupted();
 }
 
-/* For commands that run for months: replaces the client if the file of the password, or one of TLS,
- * has changed. While the new files are not usable, it says so and keeps the old client. */
+/* For long-running commands: replaces the client if the password file or a TLS file has changed. If
+ * the new files are unusable, prints a note and keeps the old client. */
 void cli_read_login_again(struct cli *cli);
 
 /* Prepares a cli with the same servers, login and output, for another thread. That thread calls
@@ -63,7 +63,7 @@ void cli_copy_init(struct cli *copy, struct cli_connection *connection, const st
 int cli_copy_connect(struct cli *copy);
 void cli_copy_done(struct cli *copy);
 
-/* After a failure, says what the user may not know about the servers or the password. */
+/* After a failure, prints hints about the servers or the password. */
 void cli_explain_failure(const struct cli *cli);
 
 struct cli_command;
@@ -89,11 +89,11 @@ struct cli_command {
     const char *other_name; /* NULL: none */
     const char *arguments;  /* the arguments as the usage message shows them */
     const char *help;
-    const char *group;      /* the type of value that the command is for; NULL: the commands that
-                               kvapp has of its own */
-    const char *complexity; /* such as O(1); NULL: not said */
-    const char *details; /* more sentences for `help COMMAND`, also shown without the last argument;
-                            NULL: none */
+    const char *group;      /* the value type that it is for; NULL: one of kvapp's own commands */
+    const char *complexity; /* such as O(1); NULL: not documented */
+    /* More text for `help COMMAND`, or NULL. Also follows the usage message if the last argument is
+     * missing, or if the command takes none. */
+    const char *details;
     size_t arguments_min;
     size_t arguments_max;
     enum cli_keys keys;
@@ -101,7 +101,7 @@ struct cli_command {
     bool has_subcommands;      /* The first argument is a subcommand, in any letter case. */
     bool has_namesake;         /* Redis has a command of this name. */
     bool is_local;             /* It also runs in a transaction, and after a failed login. */
-    bool prints_value;         /* with its arguments and -x, the command prints exact bytes */
+    bool prints_value;         /* Given all its arguments and -x, it prints the exact bytes. */
     bool needs_no_session;     /* Its writes may be applied twice. */
     enum option_owner options; /* the command's own options, such as OWNER_RANGE; 0: none */
     enum exit_status (*run)(struct cli *cli, const struct cli_call *call);
@@ -123,7 +123,7 @@ struct cli_row_command {
  */
 const struct cli_command *cli_command_at(size_t index, struct cli_row_command *scratch);
 
-/* Finds one of kvapp's own commands, which hide Redis's of the same name. */
+/* Finds one of kvapp's own commands, which shadow Redis commands of the same name. */
 const struct cli_command *cli_command_find_own(struct slice name);
 
 /* Finds a command by either of its names, in any letter case. Returns NULL if there is none. */
@@ -161,7 +161,7 @@ enum exit_status cli_show_usage(struct cli *cli, const struct cli_command *comma
 typedef void (*show_reply_fn)(struct output *output, struct slice key,
                               const struct kvapp_reply *reply);
 
-/* Prints a reply: with `show` if the call succeeded, and as an error otherwise. */
+/* Prints a reply with `show` if the call succeeded, and as an error otherwise. */
 enum exit_status cli_show_reply(struct cli *cli, struct slice key, const struct kvapp_reply *reply,
                                 show_reply_fn show);
 
@@ -173,8 +173,8 @@ enum exit_status cli_show_failure(struct cli *cli, const char *group, struct sli
 /* Prints why a request that concerns no key failed. */
 enum exit_status cli_show_error(struct cli *cli, int status);
 
-/* Parses a number in a command's arguments, which is an OPTION_U64 or OPTION_MS. If it is not
- * valid, prints an error that names it `what`, such as "the revision", and returns false. */
+/* Parses a numeric argument; `type` is OPTION_U64 or OPTION_MS. If the number is invalid, prints an
+ * error that refers to it as `what`, such as "the revision", and returns false. */
 bool cli_parse_number(struct cli *cli, enum option_type type, const char *what, struct slice word,
                       uint64_t *ret_number);
 

@@ -1,7 +1,8 @@
 /*
- * Each server has its own options, so a command goes to every member, or to that of --node-id. A
- * list shows a value once for all servers that have it. Cluster-wide settings are in the store, and
- * one call reads or changes them. Redis's parameters, such as `save`, go over Redis connections.
+ * Each server has its own options, so a command goes to every member, or only to the one that
+ * --node-id names. A listing groups the servers that have the same value. Cluster-wide settings are
+ * in the store, and one call reads or changes them. Redis's parameters, such as `save`, go over
+ * Redis connections.
  */
 #include "tools/shell/commands_config.h"
 

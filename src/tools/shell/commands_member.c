@@ -7,11 +7,12 @@
  *     add the new member as a permanent learner ─► wait until it has caught up
  *         ─► promote it and remove the old member, in one change
  *
- * A new member at the address of the old one cannot run beside it, so the old one already leaves in
- * the first step. It does not answer, so the cluster survives as many failures as before.
+ * A new member with the old member's address cannot run alongside it, so the old member is removed
+ * in the first step. The old member is not responding, so the cluster tolerates as many failures as
+ * before.
  *
- * In a cluster of `kvapp init`, the new member's id may be omitted. The command then needs no
- * second run: a dead member leaves in the first step, and the leader promotes the new one. For a
+ * In a cluster created by `kvapp init`, the new member's id may be omitted. The command then needs
+ * no second run: a dead member leaves in the first step, and the leader promotes the new one. For a
  * running member, the command waits until the user has started the new one.
  */
 #include "tools/shell/commands_member.h"

@@ -9,11 +9,10 @@ enum { COMPLETIONS_MAX = 128, COMPLETION_SIZE = 256 /* longer keys are not offer
 struct completion {
     size_t word_size; /* size of the word before the cursor, without the dashes of an option */
     size_t count;
-    char names[COMPLETIONS_MAX][COMPLETION_SIZE]; /* the candidates, which all begin with the word
-                                                     before the cursor */
-    size_t common_size; /* size of the beginning that all candidates have in common */
-    bool whole;         /* the common part is a complete name, such as "delete" of "delete-if" */
-    bool takes_key;     /* The word is a key: the caller offers those that begin with it. */
+    char names[COMPLETIONS_MAX][COMPLETION_SIZE]; /* candidates that begin with that word */
+    size_t common_size;                           /* size of the candidates' common prefix */
+    bool whole;     /* the common part is a complete name, such as "delete" of "delete-if" */
+    bool takes_key; /* The word is a key: the caller offers those that begin with it. */
 };
 
 /* Completes the last word of `line`, which is the input up to the cursor. */

@@ -1,11 +1,11 @@
 /*
- * What libedit asks the system in the program without shared libraries. The C library would answer
- * from files of its own version: those of a locale, and a database of terminals. Another system has
- * other versions of them, and a container has none.
+ * Replaces the locale and terminal functions that libedit calls, in the statically linked program.
+ * The originals read version-specific files: locale data and the terminfo database. Other systems
+ * have other versions of those files, and a container has none.
  *
- * So here text is UTF-8, and a terminal understands the sequences of ECMA-48, as all have done for
- * decades, unless TERM says that it is dumb. The linker replaces the functions of the C library and
- * of libtinfo in this one program, see `editor_static_args` in meson.build.
+ * The replacements assume that text is UTF-8, and that the terminal understands ECMA-48 sequences,
+ * as all have for decades, unless TERM is "dumb" or unset. The linker substitutes them for the
+ * functions of libc and libtinfo in this program only; see `editor_static_args` in meson.build.
  */
 #include "base/utf8.h"
 

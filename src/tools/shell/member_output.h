@@ -12,8 +12,8 @@ void member_output_members(struct output *output, const struct kvapp_peers *peer
 /* Prints the feature level of the cluster, and the highest one that each member understands. */
 void member_output_levels(struct output *output, const struct kvapp_levels *levels);
 
-/* Prints the feature level that the cluster works at after an upgrade was finished. An older leader
- * raises the level only as far as it knows, so this also names the servers to upgrade next. */
+/* Prints the cluster's feature level after `upgrade finish`. An older leader raises the level only
+ * to the highest one that it supports, so this also names the servers to upgrade next. */
 void member_output_finished(struct output *output, const struct kvapp_levels *levels);
 
 /* Prints the plan of a dry run: the voters before, during and after the change, and how many of

@@ -15,8 +15,7 @@ struct new_member {
     uint64_t leaving;            /* the member that it replaces, or 0 */
     struct kvapp_peers peers;    /* before the change */
     bool has_chosen_id;
-    bool is_added; /* The chosen id is that of a member at this address: the command has run before.
-                    */
+    bool is_added; /* A member with this id and address exists: this is a rerun. */
     bool has_directory;
     bool is_advised;
     struct cluster_directory directory;
@@ -27,8 +26,8 @@ struct new_member {
 /* Whether the client's configuration file is in a directory of `kvapp init` with the CA's key. */
 bool new_member_has_directory(const struct cli *cli);
 
-/* Does everything that can fail before the membership changes, and prints an error if it does. Call
- * new_member_done in any case. */
+/* Runs all steps that can fail, before the membership changes. Prints an error on failure. Call
+ * new_member_done even after a failure. */
 enum exit_status new_member_prepare(struct cli *cli, struct new_member *new);
 
 /* After the change, writes the member's file and prints how to start it, unless it is connected.
@@ -38,7 +37,7 @@ enum exit_status new_member_advise(struct cli *cli, struct new_member *new);
 void new_member_done(struct new_member *new);
 
 /* Stores the members in the administrator's file, if the client uses one, so that it still finds
- * the cluster after all first servers have been replaced. */
+ * the cluster after all initial members have been replaced. */
 void new_member_update_admin_file(struct cli *cli, const struct kvapp_peers *peers);
 
 #endif

@@ -26,10 +26,10 @@ struct output {
     bool json;
     bool raw;
     bool exact; /* print a value as its bytes and nothing else: unchanged, without a newline */
-    bool quiet; /* leave out what is no result, such as greetings and progress */
+    bool quiet; /* omit everything but results, such as greetings and progress */
     bool has_escaped; /* a byte was printed as an escape */
     bool has_missed;  /* The last reply was a missing key or an unmet condition, not an error. */
-    size_t line;      /* of the file of commands, for errors; 0: the commands come from elsewhere */
+    size_t line;      /* line in the command file, for errors; 0: not reading a file */
     struct buf scratch;
 };
 
@@ -72,7 +72,7 @@ enum exit_status output_error(struct output *output, int status, const char *det
 /* Prints an error that has no status; `name` is its name in JSON. Returns EXIT_NOT. */
 enum exit_status output_refusal(struct output *output, const char *name, const char *message);
 
-/* Reports a wrong command with a sentence. Returns EXIT_USAGE. */
+/* Prints a usage error. Returns EXIT_USAGE. */
 __attribute__((format(printf, 2, 3))) enum exit_status output_usage(struct output *output,
                                                                     const char *format, ...);
 
@@ -91,10 +91,10 @@ void output_list_age(struct output_list *list, const struct kvapp_reply *page);
 /* Ends a list. `status` is 0, or the error that ended the list early; `detail` explains it. */
 void output_list_end(struct output_list *list, int status, const char *detail);
 
-/* Prints bytes as the options say: escaped or not. */
+/* Prints bytes, escaped or raw depending on the output options. */
 void output_bytes(struct output *output, struct slice bytes);
 
-/* Set a member of a JSON object, and add an element to an array. They take over the value. */
+/* These set a member of a JSON object or append to an array, and take ownership of the value. */
 void output_set(json_t *object, const char *name, json_t *value);
 void output_set_number(json_t *object, const char *name, uint64_t number);
 void output_add(json_t *array, json_t *value);
@@ -108,8 +108,8 @@ void output_set_age(json_t *object, const struct kvapp_reply *reply);
 /* Sets a member of a JSON object to bytes, as text or base64 (see above). */
 void output_set_bytes(struct output *output, json_t *object, const char *name, struct slice bytes);
 
-/* Returns a sentence as a JSON string. It may quote a user's bytes that are not UTF-8: these are
- * escaped (base/escape.h). */
+/* Returns a message as a JSON string. Bytes that are not valid UTF-8, such as quoted user input,
+ * are escaped (base/escape.h). */
 json_t *output_json_text(const char *text);
 
 /* Prints a JSON object on its own line and releases it. */

@@ -22,7 +22,7 @@ enum exit_status output_status(struct output *output, const char *word);
 /*
  * Prints the array that EXEC returns: each result as if its command had run alone, and a null as an
  * empty line. `lines` has a u64 for each command: its line in the file. Returns EXIT_NOT if a
- * command has failed. In JSON, "errors" then has its place in "result":
+ * command has failed. In JSON, "errors" then gives the index of each failed command in "result":
  *
  *     {"ok":false,"result":["OK","..."],"errors":[{"index":1,"message":"..."}],"revision":12}
  */

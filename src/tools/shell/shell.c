@@ -2,8 +2,8 @@
  *     shell_run ──► connect ──► terminal: editor_next ──────────┐
  *                      └──────► file or pipe: line_input_next ──┴─► run_line ──► line_run
  *
- * Ctrl-C ends a waiting command. On a terminal, the shell then shows its prompt again. Otherwise,
- * it prints the outcome of the command and ends.
+ * Ctrl-C interrupts a waiting command. On a terminal, the shell then shows its prompt again.
+ * Otherwise, it prints the command's outcome and exits.
  */
 #include "tools/shell/shell.h"
 

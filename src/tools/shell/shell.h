@@ -9,8 +9,8 @@
  *
  * On a terminal, it has a prompt, a history and completion, and returns EXIT_DONE. Otherwise, it
  * flushes each reply before it reads the next line, so a printed "OK" is an acknowledged write. It
- * returns the highest exit status of all commands, and reads nothing if no server replies at first.
- * If the login is refused, it continues only if the first command supplies another one.
+ * returns the highest exit status of all commands, and reads no input if no server is reachable at
+ * startup. If the login is rejected, it continues only if the first command logs in again.
  */
 enum exit_status shell_run(struct cli *cli);
 

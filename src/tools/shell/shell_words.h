@@ -7,7 +7,8 @@
  *     quoted  with the escapes \\ \" \n \r \t \xNN (two hexadecimal digits)
  *     raw     any bytes but '
  *
- * So it's is one word. A closing quote must be followed by a space or the end of the line.
+ * For example, `it's` is one word. A closing quote must be followed by a space or the end of the
+ * line.
  *
  * redis-cli's rules differ: a quote may also open inside a word; in double quotes, \a and \b are
  * escapes, and a backslash before any other byte is dropped; in single quotes, \' is a quote.

@@ -1,13 +1,13 @@
-/* --trace: what servers say they did for each request. */
+/* --trace: prints the steps that the servers report for each request. */
 #ifndef TOOLS_SHELL_STEPS_H
 #define TOOLS_SHELL_STEPS_H
 
 struct cli;
 
-/* Lets the servers tell from now on. */
+/* Enables tracing for subsequent requests. */
 void steps_begin(struct cli *cli);
 
-/* Prints what they have told since the last call. */
+/* Prints the steps reported since the last call. */
 void steps_print(struct cli *cli);
 
 #endif

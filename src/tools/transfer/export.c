@@ -1,15 +1,15 @@
 /*
  * `kvapp export FILE`: writes all keys of a cluster into an RDB file, by default for Redis 7.0.
  *
- * The keys come from a backup, which has the state of one moment. The state is loaded into memory
+ * The keys come from a backup, which is a point-in-time snapshot. The state is loaded into memory
  * and compared with its digest before the first byte is written.
  *
  *     cluster ──► backup in a temporary file ──► state ──► RDB file
  *     --backup FILE ─────────────────────────────► ▲
  *
- * Ctrl-C ends each step, and an existing file stays as it was. SIGINT is blocked only while there
- * is something to clean up. Otherwise it ends the process at once, even if that waits for a disk or
- * a pipe.
+ * Ctrl-C interrupts any step, and leaves an existing file unchanged. SIGINT is blocked only while
+ * there is something to clean up. At other times it kills the process immediately, even during a
+ * wait for a disk or a pipe.
  */
 #include "tools/transfer/transfer.h"
 

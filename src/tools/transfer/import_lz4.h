@@ -16,11 +16,11 @@ struct lz4_file {
     bool has_ended;
 };
 
-/* Returns false unless these first bytes are those of such a file. */
+/* Returns false if `begin`, the start of the file, is not this format's header. */
 bool lz4_file_init(struct lz4_file *file, struct slice begin,
                    struct slice (*more)(struct rdb_input *input));
 
-/* For the `more` of an input: returns the next bytes of the RDB file, or notes an error. */
+/* Implements rdb_input.more: returns the next bytes of the RDB file, or records an error. */
 struct slice lz4_file_read(struct lz4_file *file, struct rdb_input *input);
 
 /* Reads the rest of the frame, whose checksum may be the only one. Returns false after an error. */

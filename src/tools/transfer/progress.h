@@ -1,4 +1,4 @@
-/* The line on a terminal that shows how far an import or export is. */
+/* The progress line that an import or export shows on a terminal. */
 #ifndef TOOLS_TRANSFER_PROGRESS_H
 #define TOOLS_TRANSFER_PROGRESS_H
 
@@ -27,8 +27,8 @@ static inline void progress_end(struct progress *progress)
     }
 }
 
-/* Whether it is time for another line, a few times a second. Then the caller writes it to standard
- * error, where the old one is cleared. */
+/* Returns true a few times per second, after clearing the old line. The caller then writes the new
+ * line to standard error. */
 static inline bool progress_is_due(struct progress *progress)
 {
     enum { PAUSE_NS = 200 * 1000 * 1000 };

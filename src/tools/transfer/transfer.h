@@ -1,4 +1,4 @@
-/* The subcommands `kvapp import` and `kvapp export`: RDB files, to move from Redis and back. */
+/* The subcommands `kvapp import` and `kvapp export`: RDB files, for migrating from and to Redis. */
 #ifndef TOOLS_TRANSFER_TRANSFER_H
 #define TOOLS_TRANSFER_TRANSFER_H
 

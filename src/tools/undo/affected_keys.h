@@ -1,6 +1,7 @@
 /*
- * The keys that the mistake has changed, in order. Each has a note. An open key also has its
- * *intended value*, which it would have without the mistake; none means that it would not exist.
+ * The keys that the mistake has changed, in key order, each with a struct key_note. An open key
+ * also has an *intended value*: the value that it would have without the mistake. If there is none,
+ * the key would not exist.
  */
 #ifndef TOOLS_UNDO_AFFECTED_KEYS_H
 #define TOOLS_UNDO_AFFECTED_KEYS_H
@@ -18,7 +19,7 @@ enum key_state {
     KEY_EXPIRED,  /* The old value expired before a later write. */
 };
 
-/* What became of this process's last write to a key, as far as its reply tells. */
+/* The result of this process's last write to a key, according to the reply. */
 enum send_result { SEND_NONE, SEND_ACCEPTED, SEND_RACED, SEND_EXPIRED, SEND_REFUSED };
 
 struct key_note {
@@ -34,9 +35,9 @@ struct key_note {
     bool had_value : 1;   /* The key existed before the mistake. */
     bool has_old : 1;     /* `old` has the intended value from before the later writes. */
     bool is_used : 1;     /* A later write has changed its elements. */
-    bool is_reused : 1;  /* Its name now stands for something else, so nothing ends its conflict. */
-    bool is_revoked : 1; /* The mistake has revoked its lease. */
-    bool has_own : 1;    /* Undo has written it since it was last settled. */
+    bool is_reused : 1;   /* Its name was reused for other data; the conflict is permanent. */
+    bool is_revoked : 1;  /* The mistake has revoked its lease. */
+    bool has_own : 1;     /* Undo has written it since it was last settled. */
 };
 
 static inline bool key_note_is_open(const struct key_note *note)
@@ -64,19 +65,20 @@ void affected_keys_done(struct affected_keys *keys); /* takes a zeroed struct */
 
 bool affected_keys_get(struct affected_keys *keys, struct key_name key, struct key_note *ret_note);
 
-/* Stores the note. A settled key loses its values. */
+/* Stores the note. Drops the stored values of a settled key. */
 void affected_keys_put(struct affected_keys *keys, struct key_name key,
                        const struct key_note *note);
 
 /* Frees the values that were replaced or removed. */
 void affected_keys_collect(struct affected_keys *keys);
 
-/* A savepoint for everything. Saving again does nothing until it is released or rolled back. */
+/* A savepoint for all notes and values. While one is set, affected_keys_save does nothing. */
 void affected_keys_save(struct affected_keys *keys);
 void affected_keys_release(struct affected_keys *keys);
 void affected_keys_roll_back(struct affected_keys *keys);
 
-/* A walk through the keys, which may change between its steps. A zeroed struct is the beginning. */
+/* An iterator over the keys, which may be modified between steps. A zeroed struct starts at the
+ * first key. */
 struct key_cursor {
     struct buf position;
     bool has_begun;

@@ -1,5 +1,5 @@
-/* Lists the puts and deletes that an etcd request has executed. Its reply tells which branches of a
- * Txn were taken, so this includes the deletes of missing keys. */
+/* Lists the puts and deletes that an etcd request has executed. The reply tells which branches of a
+ * Txn were taken, so even deletes of missing keys are listed. */
 #ifndef TOOLS_UNDO_ETCD_OPERATIONS_H
 #define TOOLS_UNDO_ETCD_OPERATIONS_H
 
@@ -19,11 +19,11 @@ struct etcd_operation {
 
 typedef void etcd_operation_fn(void *context, const struct etcd_operation *operation);
 
-/* Returns false, without a call, for anything but a successful Put, DeleteRange or Txn. */
+/* Returns false, without calling `visit`, for anything but a successful Put, DeleteRange or Txn. */
 bool etcd_operations_visit(const struct command *command, const struct reply *reply,
                            etcd_operation_fn *visit, void *context);
 
-/* Whether the operation names the key. */
+/* Whether the operation's key or range includes `key`. */
 bool etcd_operation_has(const struct etcd_operation *operation, struct slice key);
 
 /* Whether the command is a Txn with OWN_TXN_MARK. */

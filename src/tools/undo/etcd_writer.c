@@ -1,7 +1,7 @@
 /*
  * Puts many keys with one Txn, in which each key has a nested Txn with its own condition. The
  * conditions make it safe to repeat a Txn whose outcome is unknown. If the server rejects a Txn,
- * for its limits or for one key's lease, its halves are sent separately.
+ * because of a limit or one key's lease, the Txn is split in half and retried.
  */
 #include "tools/undo/writers.h"
 

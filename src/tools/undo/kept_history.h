@@ -1,7 +1,8 @@
 /*
- * Undo's own writes make a server compact its log, and its data directory may have had the only
- * copy of the old values. So undo first copies the snapshots and the log into the subdirectory
- * undo-REVISION, which servers ignore. A later run uses that copy if the history has moved on.
+ * Undo's own writes can make a server compact its log, which may hold the only copy of the old
+ * values. Undo therefore first copies the snapshots and the log into the subdirectory
+ * undo-REVISION, which servers ignore. A later run uses that copy if the server's history no longer
+ * reaches back to the mistake.
  */
 #ifndef TOOLS_UNDO_KEPT_HISTORY_H
 #define TOOLS_UNDO_KEPT_HISTORY_H
@@ -14,13 +15,13 @@ struct kept_history {
     char path[PATH_MAX]; /* of the copy that was opened or made; empty: there is none */
 };
 
-/* Opens the request's place, or a copy in it that reaches back further. Returns NULL with a
- * sentence, as history_open does. `kept` must outlive the history. */
+/* Opens the request's place, or a copy in it that reaches back further. Returns NULL with a message
+ * in `error`, as history_open does. `kept` must outlive the history. */
 struct history *kept_history_open(struct kept_history *kept, const struct undo_request *request,
                                   struct undo_start *ret_start, char *error, size_t error_size);
 
-/* Makes the copy, unless there is one, or `place` is not the directory of a running server. Returns
- * false with a sentence if it cannot. */
+/* Makes the copy. Does nothing if there already is one, or if `place` is not the data directory of
+ * a running server. Returns false with a message in `error` on failure. */
 bool kept_history_make(struct kept_history *kept, const char *place, uint64_t revision, char *error,
                        size_t error_size);
 

@@ -7,7 +7,7 @@
 #include "state/values/map.h"
 
 struct key_name {
-    unsigned database; /* also that of etcd's keys, of users or of function libraries */
+    unsigned database; /* or the internal database of etcd keys, users or function libraries */
     struct slice name;
 };
 
@@ -31,11 +31,11 @@ void key_value_store_shifted(struct map *map, struct key_name key, const struct 
 
 void key_value_remove(struct map *map, struct key_name key);
 
-/* Whether a write lies between two states of a key. Both may be NULL. */
+/* Whether the key was written between the two states. Either item may be NULL. */
 bool key_value_has_changed(const struct item *before, const struct item *after);
 
-/* Compares the digests of the values, without the expiry of the key. It is fast, but may miss that
- * a value was only stored differently. */
+/* Compares the digests of the values, without the expiry of the key. Fast, but may return false for
+ * equal values that are encoded differently. */
 bool key_values_are_identical(const struct item *a, const struct item *b);
 
 /* Compares the content of the values at this time, without the expiry of the key. */

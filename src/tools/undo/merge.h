@@ -1,9 +1,10 @@
 /*
- * Carries a later write over to the intended value of a key (affected_keys.h).
+ * Applies a later write to the intended value of a key (affected_keys.h).
  *
- * A command that names its elements is executed on the intended value too, so it counts even if it
- * found nothing to do. A pop has named nothing, so only the elements that it really took are
- * removed. A change that depends on lost data, or that this file does not know, is a conflict.
+ * A command that names its elements is also executed on the intended value, so it takes effect
+ * there even if it was a no-op on the real key. A pop names no elements, so only those that it
+ * actually returned are removed. A change that depends on lost data, or that merge.c does not
+ * support, is a conflict.
  */
 #ifndef TOOLS_UNDO_MERGE_H
 #define TOOLS_UNDO_MERGE_H
@@ -22,7 +23,7 @@ struct later_write {
 
 enum merge_result {
     MERGE_DONE,     /* The write has changed no element of the real key. */
-    MERGE_USED,     /* It has, and so has the intended value. */
+    MERGE_USED,     /* It has changed elements of the real key, and was merged. */
     MERGE_REPLACED, /* It has replaced or deleted the key on purpose. */
     MERGE_EXPIRED,  /* It came after the intended value had expired. */
     MERGE_CONFLICT,
@@ -42,7 +43,8 @@ void merge_list_ends(const struct command *command, const struct collection *bef
                      const struct collection *after, struct collection *intended,
                      struct key_note *note);
 
-/* Whether a list seems to begin, or else to end, with `part`. Compares only the ends of `part`. */
+/* Whether `list` appears to begin (`is_left`) or end with `part`. Compares only the first and last
+ * elements of `part`. */
 bool list_has_at_end(const struct collection *list, const struct collection *part, bool is_left);
 
 #endif

@@ -11,7 +11,7 @@ enum { REDIS_DATABASES = (1 << DATABASES) - 1 }; /* their bits */
 
 /* All pointers are borrowed. */
 struct mistake {
-    /* The writes. All bounds are included, and `first` > `last` means none. */
+    /* The writes. All bounds are inclusive, and `first` > `last` means none. */
     uint64_t first;
     uint64_t last;
     uint64_t since_ms;

@@ -1,7 +1,8 @@
 /*
  * Repairs a hash, set, sorted set or list element by element. A busy key, such as a queue, may
- * change faster than undo can replace it with a condition, but these commands need no condition.
- * Additions never overwrite an element, and the tracker finds whatever a race has left wrong.
+ * change too often for a conditional write to succeed, whereas a patch needs no condition.
+ * Additions never overwrite an element, and the tracker detects anything that a race has left
+ * incorrect.
  *
  * Each batch begins with a mark: two guards that never hold, the first of which skips the second.
  * Their revisions name the mistake, so that a second run does not push the same elements again.

@@ -11,7 +11,7 @@ enum outcome {
     OUTCOME_MISSING,
     OUTCOME_OVERWRITTEN,
     OUTCOME_MERGED,
-    OUTCOME_REVIVED, /* Undo has restored it just after it was deleted, and deletes it again. */
+    OUTCOME_REVIVED, /* Undo's restore raced with a delete, so undo deletes it again. */
     /* It leaves these alone: */
     OUTCOME_SAME,
     OUTCOME_WRITTEN, /* after the mistake */
@@ -38,11 +38,11 @@ static inline bool outcome_is_lost(enum outcome outcome)
 
 struct plan {
     struct tracker *tracker;
-    const struct map *present; /* the cluster's state, as far as the replay has come */
+    const struct map *present; /* the cluster's state at the replay's position */
     uint64_t now_ms;
     bool merges;
     bool replaces;   /* Writes have no condition. */
-    bool is_current; /* The replay follows the cluster, so it shows what became of a write. */
+    bool is_current; /* The replay is up to date, so it shows the result of each write. */
 };
 
 /* Valid until the next step of the cursor or the replay. */
@@ -50,10 +50,10 @@ struct planned_key {
     struct key_name key;
     struct key_note note;
     enum outcome outcome;
-    bool needs_merge;            /* The outcome would be another one with --merge. */
-    const struct item *intended; /* or NULL; of a conflict, its old value */
+    bool needs_merge;            /* The outcome would be different with --merge. */
+    const struct item *intended; /* or NULL; for a conflict, the old value */
     const struct item *present;  /* or NULL */
-    int64_t lease_ttl;           /* if not 0, its lease must be granted again for so many seconds */
+    int64_t lease_ttl;           /* if not 0, regrant its lease with this TTL in seconds */
     struct item rooms[2];
 };
 
@@ -63,8 +63,8 @@ bool plan_next(const struct plan *plan, struct key_cursor *cursor, struct planne
 /* Estimates the memory that the key's write adds to a server. */
 uint64_t planned_key_growth(const struct planned_key *key);
 
-/* Records what became of a write. SEND_ACCEPTED begins another attempt, and the others correct it.
- */
+/* Records the result of a write. SEND_ACCEPTED counts as a new attempt; the other values correct
+ * the result of that attempt. */
 void plan_note_send(const struct plan *plan, struct key_name key, enum send_result result);
 
 #endif

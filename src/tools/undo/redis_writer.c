@@ -1,6 +1,7 @@
 /*
- * A key is dumped as export does it, and handed to import, with the condition that its revision is
- * still the planned one. If the application was faster, the next attempt is a patch (patch.h).
+ * Each key is dumped with the export code and written with the import code, on condition that it
+ * still has the planned revision. If the application changed the key first, the next attempt is a
+ * patch (patch.h).
  */
 #include "tools/undo/writers.h"
 

@@ -3,8 +3,9 @@
  *
  *     plan ─► write ─► read the cluster's log ─► plan ─► ...
  *
- * The servers keep no tombstones, so no condition can detect that the application has just removed
- * something that was missing. The log shows it, and the next round corrects it.
+ * The servers keep no tombstones, so a conditional write cannot detect that the application has
+ * just deleted something that was already missing. The log shows such a delete, and the next round
+ * corrects the key.
  */
 #ifndef TOOLS_UNDO_REPAIR_H
 #define TOOLS_UNDO_REPAIR_H
@@ -12,12 +13,12 @@
 #include "tools/undo/undo_replay.h"
 #include "tools/undo/writers.h"
 
-/* Returns how many bytes undo may add to the data, which leaves room for the application.
- * UINT64_MAX: the cluster does not tell. */
+/* Returns how many bytes undo may add to the data while leaving room for the application.
+ * UINT64_MAX: the cluster does not report its free memory. */
 uint64_t repair_room(struct kvapp_client *client);
 
-/* Returns false if it had to stop early, with the reason in writer->error. Of `ret_writer`, only
- * the two texts remain valid. */
+/* Returns false if it had to stop early, with the reason in ret_writer->error. In `ret_writer`,
+ * only `error` and `refusal` remain valid. */
 bool repair_run(struct plan *plan, struct undo_replay *replay,
                 const struct kvapp_client_options *options, struct key_writer *ret_writer);
 

@@ -19,13 +19,14 @@ struct undo_request {
     bool is_foreign; /* The history is not this cluster's, so its revisions mean nothing. */
 };
 
-/* Whether all selected keys get their values of the restore point, whatever has changed them. */
+/* Whether all selected keys are reset to their values at the restore point, regardless of what
+ * changed them. */
 static inline bool undo_request_copies(const struct undo_request *request)
 {
     return request->replaces || request->is_foreign;
 }
 
-/* Prints what is wrong and returns false, or else prints how it has understood the times. */
+/* Prints the interpreted times. If the options are invalid, prints an error and returns false. */
 bool undo_request_init(struct undo_request *request, const struct options *options);
 void undo_request_done(struct undo_request *request);
 

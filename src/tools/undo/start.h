@@ -10,8 +10,8 @@ struct undo_start {
     bool is_covered; /* The history reaches back to the beginning of the mistake. */
 };
 
-/* For a search, that is the moment before its first match. Without a match it is the end, since the
- * cluster may have newer writes. */
+/* For a search, the replay starts just before the first match. Without a match, it starts at the
+ * end of the history, since the cluster may have newer writes. */
 struct undo_start undo_start_find(struct history *history, const struct undo_request *request);
 
 #endif

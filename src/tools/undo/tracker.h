@@ -2,13 +2,13 @@
  * Follows a replay write by write, and maintains the intended value of each key that the mistake
  * has changed (affected_keys.h). It does no I/O.
  *
- *     a write of the mistake   opens the key with its value before, unless it is open already
- *     a later write            is carried over to the intended value (merge.h)
- *     a write of undo          counts like one of the mistake
+ *     a write of the mistake   opens the key with its previous value, unless it is already open
+ *     a later write            is applied to the intended value (merge.h)
+ *     a write of undo          is treated like a write of the mistake
  *
- * The last rule makes undo correct itself. If its write was right, the key now has its intended
- * value, and is settled. If the application was faster, the key stays open, and the next plan has
- * the difference.
+ * The last rule makes undo self-correcting. If undo's write was correct, the key now has its
+ * intended value and is settled. If the application changed the key first, the key stays open, and
+ * the next plan covers the difference.
  */
 #ifndef TOOLS_UNDO_TRACKER_H
 #define TOOLS_UNDO_TRACKER_H
@@ -17,13 +17,13 @@
 #include "tools/undo/affected_keys.h"
 #include "tools/undo/mistake.h"
 
-/* The writes of the mistake that the replay has met. */
+/* The writes of the mistake that the replay has seen so far. */
 struct found_writes {
     uint64_t count;
     uint64_t first; /* entries */
     uint64_t last;
     uint64_t time_ms; /* of the first write */
-    char text[160];   /* the same */
+    char text[160];   /* describes the first write */
 };
 
 enum write_role { ROLE_NONE, ROLE_MISTAKE, ROLE_OWN, ROLE_OTHER_UNDO, ROLE_LATER };
@@ -31,8 +31,8 @@ enum write_role { ROLE_NONE, ROLE_MISTAKE, ROLE_OWN, ROLE_OTHER_UNDO, ROLE_LATER
 struct tracker {
     const struct mistake *mistake;
     /* The caller may set these: */
-    uint64_t shift_to_ms; /* If not 0, TTLs continue at this time as they were at the mistake. */
-    const struct map *moment; /* If set, its keys have their old values from there. */
+    uint64_t shift_to_ms;     /* If not 0, TTLs remaining at the mistake resume at this time. */
+    const struct map *moment; /* If set, supplies the old values of the keys that it has. */
     bool is_writing;          /* Marked etcd transactions are this process's. */
     void (*on_progress)(struct tracker *tracker); /* during a write that changes many keys */
 
@@ -41,13 +41,13 @@ struct tracker {
 
     struct write_observer observer;
     struct buf own_sessions; /* u64 each */
-    /* the present entry */
+    /* the current entry */
     const struct entry *entry;
     uint64_t first_index;       /* of its series */
     enum write_role entry_role; /* ROLE_NONE: it depends on the write */
     bool is_in_transaction;
     struct buf reissued; /* the last number that a lost counter has handed out again */
-    /* the present write */
+    /* the current write */
     enum write_role role;
     struct map before; /* a fork, unless the role is ROLE_NONE */
     const struct map *after;
@@ -58,7 +58,8 @@ struct tracker {
 void tracker_init(struct tracker *tracker, const struct mistake *mistake);
 void tracker_done(struct tracker *tracker); /* takes a zeroed struct */
 
-/* Observes the entries that are applied to `kv` from now on. Call the next two around each. */
+/* Observes the entries that are applied to `kv` from now on. Call tracker_begin_entry and
+ * tracker_end_entry around each entry. */
 void tracker_attach(struct tracker *tracker, struct kv *kv);
 void tracker_begin_entry(struct tracker *tracker, const struct kv *kv, const struct entry *entry);
 void tracker_end_entry(struct tracker *tracker);

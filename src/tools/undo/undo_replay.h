@@ -3,9 +3,9 @@
  *
  *     the history ─► the cluster's own log ─► the same again, while undo writes
  *
- * A history ends some seconds ago, so the last entries come from the cluster. Its digest then also
- * proves that the history is this cluster's. If neither has the next entry, the replay skips to the
- * newest state of the history.
+ * A history ends a few seconds before the present, so the last entries come from the cluster. The
+ * cluster's digest then also proves that the history belongs to this cluster. If neither has the
+ * next entry, the replay skips to the newest state in the history.
  */
 #ifndef TOOLS_UNDO_UNDO_REPLAY_H
 #define TOOLS_UNDO_UNDO_REPLAY_H
@@ -20,12 +20,12 @@ struct undo_replay {
     const struct undo_request *request;
     struct tracker *tracker;
 
-    struct kv *moment; /* stays at the beginning; NULL for a search */
+    struct kv *moment; /* the state at the start of the replay; NULL for a search */
     struct history_point moment_point;
     uint64_t cluster_id;
-    uint64_t chain;         /* that a revision needs to be unambiguous; 0: none */
+    uint64_t chain;         /* for --chain, if a revision alone is ambiguous; 0: none */
     bool is_current;        /* The last fetch has reached the cluster's present state. */
-    uint64_t skipped_first; /* around the entries that were skipped; 0: none were */
+    uint64_t skipped_first; /* the first and last skipped entries; 0: none were skipped */
     uint64_t skipped_last;
     char obstacle[2 * HISTORY_ERROR_SIZE]; /* why it is not current, or has failed */
 

@@ -1,6 +1,6 @@
 /*
- * Write planned keys into the cluster, and record each result with plan_note_send. Both writers
- * survive a failover, and may send a key later, at the latest when they are flushed.
+ * The writers store planned keys in the cluster, and record each result with plan_note_send. Both
+ * survive a failover, and may buffer keys until they are flushed.
  */
 #ifndef TOOLS_UNDO_WRITERS_H
 #define TOOLS_UNDO_WRITERS_H
@@ -19,7 +19,7 @@ struct key_writer {
     char refusal[256]; /* the reason for the last SEND_REFUSED */
 };
 
-/* Notes an error of the client, and returns false. */
+/* Records an error of the client library, and returns false. */
 static inline bool key_writer_fail(struct key_writer *writer, int status)
 {
     const char *detail = kvapp_client_error(writer->client);

@@ -9,8 +9,8 @@
  *     block =
  *       name = value
  *
- * The lenient reading is for files that only kvapp has ever read. There, "profile" is optional in a
- * header of either file, and only a credential_process continues on the next line.
+ * Lenient mode is for files that were written for kvapp alone. In that mode, "profile" is optional
+ * in the section headers of both files, and only credential_process may continue on the next line.
  */
 #ifndef TOOLS_BACKUP_S3_CONFIG_FILE_H
 #define TOOLS_BACKUP_S3_CONFIG_FILE_H
@@ -47,11 +47,12 @@ struct s3_config_file {
 /* Reads the next entry into file->entry. Returns false at the end. */
 bool s3_config_file_next(struct s3_config_file *file);
 
-/* Appends the lines of a value, separated by spaces, without those that are comments. With
- * `uncomments`, also removes the comment at the end of each. Returns their number. */
+/* Appends the lines of a value, separated by spaces, and skips comment lines. With `uncomments`,
+ * also removes trailing comments. Returns the number of lines appended. */
 size_t s3_config_join_lines(struct slice value, bool uncomments, struct buf *out);
 
-/* These remove whitespace at both ends, and also: nothing; enclosing quotes; a trailing comment. */
+/* All three strip leading and trailing whitespace. The second also removes enclosing quotes, and
+ * the third a trailing comment. */
 struct slice s3_config_trimmed(struct slice text);
 struct slice s3_config_unquoted(struct slice text);
 struct slice s3_config_uncommented(struct slice text);

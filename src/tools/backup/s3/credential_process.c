@@ -1,6 +1,6 @@
 /*
- * The program shares our standard error, where it can prompt and explain its failures. It does not
- * get our standard input, which may carry commands or a backup.
+ * The child process shares our standard error, where it can prompt and explain its failures. It
+ * does not get our standard input, which may carry commands or a backup.
  */
 #include "tools/backup/s3/credential_process.h"
 

@@ -1,6 +1,6 @@
 /*
- * Writes an object into a file over several attempts. A later attempt asks only for the missing
- * bytes (Range), and only of the same version (If-Match), so two versions are never mixed.
+ * Resumable download of an object into a file. A retry requests only the missing bytes (Range) of
+ * the same version (If-Match), so two versions are never mixed.
  */
 #ifndef TOOLS_BACKUP_S3_DOWNLOAD_H
 #define TOOLS_BACKUP_S3_DOWNLOAD_H
@@ -13,7 +13,7 @@ struct s3_download {
     int file;
     uint64_t received;         /* bytes in the file */
     uint64_t size;             /* of the object; UINT64_MAX: unknown */
-    char etag[HTTP_ETAG_SIZE]; /* opaque: with KMS or parts it is no MD5. Empty: cannot resume */
+    char etag[HTTP_ETAG_SIZE]; /* not an MD5 with KMS or multipart. Empty: cannot resume */
     bool is_resuming;          /* This attempt has asked for a range. */
     bool has_body;             /* This attempt has accepted the response's headers. */
 };
@@ -26,8 +26,8 @@ bool s3_download_wants(const struct http_response *response);
 bool s3_download_write(struct s3 *s3, struct s3_download *download,
                        const struct http_response *response, struct slice chunk);
 
-/* Ends an attempt with a complete response. Returns false if the file is incomplete, unless the
- * response is an error that does not concern resuming. */
+/* Ends an attempt after a complete response. Returns false if the file is still incomplete. For an
+ * error response that is unrelated to resuming, returns true and leaves the error to the caller. */
 bool s3_download_finish(struct s3 *s3, struct s3_download *download,
                         const struct http_response *response);
 

@@ -1,4 +1,4 @@
-/* One attempt of a request to S3: the connection, the proxy, TLS and the bytes. */
+/* One attempt of a request to S3: connects (with proxy and TLS), sends and receives. */
 #ifndef TOOLS_BACKUP_S3_EXCHANGE_H
 #define TOOLS_BACKUP_S3_EXCHANGE_H
 

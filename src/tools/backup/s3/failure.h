@@ -1,5 +1,4 @@
-/* Why a request to S3 has failed: sets s3->failure, and writes the cause and remedy to s3->error.
- */
+/* Reports a failed S3 request: sets s3->failure, and writes the cause and remedy to s3->error. */
 #ifndef TOOLS_BACKUP_S3_FAILURE_H
 #define TOOLS_BACKUP_S3_FAILURE_H
 

@@ -15,18 +15,18 @@ struct s3_files {
         struct buf text;
         struct s3_config_entry *entries;
         size_t count;
-        bool is_named;                  /* by its variable */
+        bool is_named;                  /* An environment variable names it. */
         bool is_missing;                /* The AWS CLI ignores a missing file. */
         char error[S3_FILE_ERROR_SIZE]; /* why it was not read, or empty */
     } at[S3_BOTH_FILES];
-    const char *multiline; /* a setting that was found with several lines by mistake, or NULL */
+    const char *multiline; /* a setting whose value wrongly spans several lines, or NULL */
 };
 
 /* Reads the files. A pipe is read only once in a process. */
 void s3_files_init(struct s3_files *files);
 void s3_files_done(struct s3_files *files);
 
-/* Parses them, in place of an earlier call. config_file.h explains `is_lenient`. */
+/* Parses the files, replacing any earlier result. config_file.h explains `is_lenient`. */
 void s3_files_parse(struct s3_files *files, bool is_lenient);
 
 /* Where to look for a setting. */
@@ -43,8 +43,8 @@ bool s3_files_have(const struct s3_files *files, struct s3_scope scope);
  * or without the prefix aws_. */
 char *s3_files_get(struct s3_files *files, struct s3_scope scope, const char *name);
 
-/* Returns the value of a variable without spaces and quotes around it, which the caller frees; or
- * NULL if it is empty. */
+/* Returns the value of an environment variable, without surrounding spaces and quotes, or NULL if
+ * it is empty. The caller frees it. */
 char *s3_variable(const char *name);
 
 /* Appends a small text file as UTF-8. Returns NULL, or the cause of the failure. */

@@ -4,8 +4,8 @@
  *     3  a web identity token                  7  credential_process
  *     4  single sign-on: refused               8  keys in the config file
  *
- * A source profile has only the sources from 2 on, and no variables. If it has keys, its own role
- * is ignored, so a profile can be its own source.
+ * For a source profile, only sources 2 to 8 apply, and environment variables are ignored. If a
+ * source profile has keys, its own role is ignored, so a profile can be its own source.
  */
 #include "tools/backup/s3/identity.h"
 

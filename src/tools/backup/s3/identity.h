@@ -1,6 +1,7 @@
 /*
- * Whose keys sign the requests. The sources and their order are those of the AWS CLI. A source that
- * kvapp lacks is an error, because the next one would be somebody else.
+ * Selects the source of the credentials. The sources and their precedence are those of the AWS CLI.
+ * A source that kvapp does not support is an error, because falling back to the next source would
+ * sign requests as a different identity.
  */
 #ifndef TOOLS_BACKUP_S3_IDENTITY_H
 #define TOOLS_BACKUP_S3_IDENTITY_H
@@ -32,14 +33,14 @@ struct s3_identity {
     size_t count;
 };
 
-/* Fills a zeroed identity, which the caller releases after a failure, too. */
+/* Fills a zeroed identity. Call s3_identity_done even after a failure. */
 bool s3_identity_find(struct s3_identity *identity, struct s3_files *files, const char *profile,
                       char *error, size_t error_size);
 
 /* Leaves it zeroed. */
 void s3_identity_done(struct s3_identity *identity);
 
-/* Makes `to` a copy of `from`. Returns whether that has changed it. */
+/* Makes `to` a copy of `from`. Returns whether `to` has changed. */
 bool s3_identity_assign(struct s3_identity *to, const struct s3_identity *from);
 
 #endif

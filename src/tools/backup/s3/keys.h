@@ -13,8 +13,8 @@ struct s3_keys {
     time_t expires; /* 0: never */
 };
 
-/* These parse the output of a credential_process and a response of STS. They return NULL, or what
- * is wrong with the text, without quoting it. */
+/* These parse the output of a credential_process and a response of STS. They return NULL on
+ * success, or an error message that does not quote the text. */
 const char *s3_keys_from_json(struct slice text, struct s3_keys *ret_keys);
 const char *s3_keys_from_xml(const char *text, struct s3_keys *ret_keys);
 

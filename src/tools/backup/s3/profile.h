@@ -1,7 +1,7 @@
 /*
- * Collects the S3 settings as the AWS CLI does: a variable overrides the profile, wherever the
- * credentials come from. If the files are not valid for the AWS CLI, they are read again leniently
- * (config_file.h).
+ * Collects the S3 settings as the AWS CLI does: an environment variable overrides the profile,
+ * wherever the credentials come from. If the files are not valid for the AWS CLI, they are read
+ * again leniently (config_file.h).
  */
 #ifndef TOOLS_BACKUP_S3_PROFILE_H
 #define TOOLS_BACKUP_S3_PROFILE_H
@@ -26,9 +26,9 @@ enum s3_setting {
 };
 
 /*
- * Fills `values` with strings, or NULL for what is not set. A reload also fails if a file that a
- * variable names is missing, since it may be in the middle of an update. After a failure there is
- * nothing to release.
+ * Fills `values` with strings, or NULL for what is not set. With `is_reload`, also fails if a file
+ * named by an environment variable is missing, since the file may be in the middle of an update.
+ * After a failure there is nothing to release.
  */
 bool s3_profile_read(char *values[S3_SETTING_COUNT], struct s3_identity *identity, bool is_reload,
                      char *error, size_t error_size);

@@ -15,21 +15,21 @@ struct s3_request {
     uint64_t offset;
     uint64_t size;
     struct s3_download *download; /* takes the object; NULL: the response goes into `answer` */
-    size_t first_bytes;           /* asks only for so many bytes of the object; 0: for all */
-    bool is_brief;      /* It only tidies up, so it gets one attempt with a short timeout. */
+    size_t first_bytes;           /* request only this many bytes of the object; 0: all */
+    bool is_brief;                /* A cleanup request: one attempt, with a short timeout. */
     bool only_creates;  /* fails with S3_EXISTS if the object exists, on servers that support it */
     const char *result; /* the XML element that a successful response has; NULL: none */
 
-    /* What signs the request, and what messages must hide. The caller sets it only for STS, where
-     * keys without an id sign nothing. */
+    /* The keys that sign the request; messages must not show them. The caller sets this only for
+     * STS, where keys without an id leave the request unsigned. */
     const struct s3_keys *keys;
     bool has_bad_keys; /* The server has rejected them. */
     unsigned retries;  /* after transient failures, since a download last advanced */
     struct http_response response;
-    struct buf answer; /* ends with a zero byte, which does not count */
+    struct buf answer; /* followed by a zero byte that its size does not include */
 };
 
-/* Returns whether the server has done it; otherwise see s3->failure and s3->error. Call
+/* Returns whether the request succeeded; otherwise see s3->failure and s3->error. Call
  * s3_request_done in both cases. */
 bool s3_request_run(struct s3 *s3, struct s3_request *request);
 void s3_request_done(struct s3_request *request);

@@ -1,14 +1,14 @@
 /*
- * A folder in a bucket of S3, or of any server with its protocol: the objects whose keys are the
- * prefix, a slash and a name. All calls wait. After a failure they return false, and the struct
- * says why.
+ * A client for one directory in a bucket of S3 or an S3-compatible server: the objects whose keys
+ * are PREFIX/NAME. All calls block. After a failure they return false, and set `failure` and
+ * `error`.
  *
  * This client exists because Debian's libcurl cannot be linked statically, and would load some
  * thirty libraries into every server. The cost is that proxies work only by CONNECT, and that
  * instance role credentials are not supported.
  *
- * A `struct s3` may live for any time, since it renews its credentials. It belongs to one thread
- * at a time, and shares only its keys with other ones.
+ * A `struct s3` renews its credentials, so it can be used indefinitely. Only one thread may use it
+ * at a time. Instances share nothing but the cached keys.
  */
 #ifndef TOOLS_BACKUP_S3_S3_H
 #define TOOLS_BACKUP_S3_S3_H
@@ -16,15 +16,15 @@
 #include "base/bytes.h"
 #include "tools/backup/s3/settings.h"
 
-/* Larger objects go in parts, of which only one is sent again after a failure. A part is read from
- * its file, and is never in memory. */
+/* Larger objects use a multipart upload, so a failure resends only one part. Parts are streamed
+ * from the file, and never held in memory. */
 enum { S3_PART_SIZE = 16 * 1024 * 1024 };
 
 enum s3_failure {
     S3_REFUSED,
-    S3_PASSING,    /* The server was not reached, or is in trouble. */
+    S3_PASSING,    /* Transient: the server is unreachable or failing. */
     S3_MISSING,    /* There is no such object. */
-    S3_DENIED,     /* The key lacks the right. */
+    S3_DENIED,     /* The access key lacks permission. */
     S3_FULL,       /* The bucket has reached its quota, or the server has no space. */
     S3_EXISTS,     /* Another object has that name. */
     S3_ARCHIVED,   /* The object is in an archive such as Glacier, and cannot be read. */
@@ -36,8 +36,8 @@ struct s3 {
     void (*progress)(uint64_t done, uint64_t size); /* bytes of an object that is sent or fetched */
     enum s3_failure failure;
     char error[640];        /* the cause and the remedy */
-    uint64_t retry_after_s; /* how long the server has asked to be left alone; 0: it has not */
-    bool keeps_versions;    /* A deleted object still takes space, as s3_delete has learned. */
+    uint64_t retry_after_s; /* the delay that the server requested (Retry-After); 0: none */
+    bool keeps_versions;    /* Set by s3_delete: deleted objects still take up space. */
 
     struct s3_settings settings;
     struct s3_credentials *credentials;
@@ -47,16 +47,16 @@ struct s3 {
     uint64_t upload_size;
 };
 
-/* Whether the user's word begins with s3://. */
+/* Whether the argument begins with s3://. */
 bool s3_is_url(const char *word);
 
-/* Reads s3://BUCKET/PREFIX and the settings, but asks no server yet. There is nothing to release
- * after a failure. */
+/* Reads s3://BUCKET/PREFIX and the settings, but does not contact the server. There is nothing to
+ * release after a failure. */
 bool s3_init(struct s3 *s3, const char *url);
 void s3_done(struct s3 *s3);
 
-/* Stores the first `size` bytes of the file. The object appears whole or not at all. A server
- * with conditional writes does not replace another object: the failure is S3_EXISTS. */
+/* Stores the first `size` bytes of the file. The object is created atomically. If it exists and the
+ * server supports conditional writes, fails with S3_EXISTS. */
 bool s3_put(struct s3 *s3, const char *name, int file, uint64_t size);
 
 /* Writes an object into the file, and resumes after a broken connection. The name "" stands for the
@@ -72,8 +72,9 @@ bool s3_delete(struct s3 *s3, const char *name);
 bool s3_list(struct s3 *s3, const char *start,
              void (*each)(void *context, const char *name, uint64_t size), void *context);
 
-/* A program that is killed in s3_put leaves parts, which no list shows and yet cost money. Deletes
- * those of the objects whose names begin with `start`, and for which `is_stale` is true. */
+/* Aborts the incomplete multipart uploads whose names begin with `start` and satisfy `is_stale`. A
+ * process that is killed in s3_put leaves such parts, which are billed but do not appear in
+ * listings. */
 void s3_delete_parts(struct s3 *s3, const char *start, bool (*is_stale)(const char *name));
 
 #endif

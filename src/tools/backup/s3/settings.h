@@ -1,4 +1,4 @@
-/* The checked settings for a bucket, and the address of its server. No message has a key. */
+/* The validated settings for a bucket, and its server's address. Messages never contain keys. */
 #ifndef TOOLS_BACKUP_S3_SETTINGS_H
 #define TOOLS_BACKUP_S3_SETTINGS_H
 
@@ -12,10 +12,9 @@ struct s3_settings {
     bool uses_tls;
     char host[ADDRESS_SIZE_MAX];      /* without port and brackets */
     char address[ADDRESS_SIZE_MAX];   /* "host:port" */
-    char authority[ADDRESS_SIZE_MAX]; /* as the header Host has it */
+    char authority[ADDRESS_SIZE_MAX]; /* the value of the Host header */
     char *root;                       /* the path of the bucket, without a slash at its end */
-    bool
-        may_change_style; /* The bucket's name is in `root`, and the user has not asked for that. */
+    bool may_change_style;            /* Path style is in use, and the user has not requested it. */
     struct proxy proxy;
 };
 
@@ -24,17 +23,17 @@ struct s3_settings {
 bool s3_settings_init(struct s3_settings *settings, const char *bucket, char *error,
                       size_t error_size);
 
-/* Makes the settings for the STS server that belongs to a bucket. The caller releases them after a
- * failure, too. */
+/* Makes the settings for the STS server that belongs to a bucket. Call s3_settings_done even after
+ * a failure. */
 bool s3_settings_init_sts(struct s3_settings *sts, const struct s3_settings *bucket, char *error,
                           size_t error_size);
 void s3_settings_done(struct s3_settings *settings);
 
-/* The variable that names the server, for messages. */
+/* Returns the name of the environment variable that sets the endpoint, for messages. */
 const char *s3_settings_endpoint_variable(const struct s3_settings *settings);
 
-/* Moves the bucket's name from the path into the host name, for a server that demands it. Returns
- * false if it is there already, or if the user has chosen the path. */
+/* Switches from path style to virtual-hosted style, for a server that requires it. Returns false if
+ * that style is already in use, or if the user has chosen path style. */
 bool s3_settings_try_virtual_host(struct s3_settings *settings);
 
 #endif

@@ -1,5 +1,5 @@
-/* The head of a request to S3 or STS, signed by AWS Signature Version 4. Pure: the caller has the
- * time. */
+/* The head of a request to S3 or STS, signed by AWS Signature Version 4. Pure: the caller passes
+ * the time. */
 #ifndef TOOLS_BACKUP_S3_SIGNATURE_H
 #define TOOLS_BACKUP_S3_SIGNATURE_H
 
@@ -20,11 +20,11 @@ struct s3_target {
     const char *method;
     const char *key;                              /* of an object; NULL: the bucket itself */
     struct s3_parameter query[S3_PARAMETERS_MAX]; /* sorted by name; not encoded */
-    /* The request begins an object. S3 refuses the encryption headers in all other requests. */
+    /* The request creates an object. S3 rejects the encryption headers in all other requests. */
     bool sets_encryption;
 };
 
-/* Of a request's body. The server compares them with what it has received. */
+/* Checksums of a request's body, which the server verifies. */
 struct s3_checksums {
     uint8_t sha256[S3_SHA256_SIZE];
     char md5[2 * S3_MD5_SIZE]; /* in Base64, for buckets with Object Lock; empty: none */

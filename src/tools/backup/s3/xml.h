@@ -4,11 +4,11 @@
 
 #include <stdbool.h>
 
-/* Whether the text has an element with this name, including its end. */
+/* Whether the text has an element with this name, including its closing tag. */
 bool xml_has_whole(const char *text, const char *name);
 
-/* Finds the next element with this name from *at on, moves *at past it, and returns its unescaped
- * text, which the caller frees; NULL: there is none. */
+/* Finds the next element with this name, starting at *at, and advances *at past it. Returns its
+ * unescaped text, which the caller frees, or NULL if there is none. */
 char *xml_next(const char **at, const char *name);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "tools/migrate/etcd/follower.h"
 
-/* Lists what will not fit. */
+/* Reports the size of etcd's data, and any problems that would prevent a migration. */
 bool etcd_check(struct etcd_follower *follower);
 
 /* Compares all keys at the newest revision that both sides have. */

@@ -16,7 +16,7 @@
 
 #include "tools/migrate/etcd/follower.h"
 
-/* For --check, and before the cut-over changes anything. */
+/* Warns that the cut-over is one-way. Called by --check, and before a cut-over changes anything. */
 void etcd_say_one_way(void);
 
 /* The source must be connected. */

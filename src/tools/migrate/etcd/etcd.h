@@ -12,7 +12,7 @@ bool migrate_etcd(struct migration *migration);
 bool etcd_run(struct migration *migration, bool (*step)(struct etcd_follower *follower),
               const atomic_bool *stops);
 
-/* Follows until a cut-over, and retries what may be temporary. */
+/* Follows until a cut-over, and retries after transient errors. */
 bool etcd_follow(struct etcd_follower *follower);
 
 #endif

@@ -1,6 +1,7 @@
 /*
- * Keeps the cluster's etcd keyspace equal to an etcd: a copy at one revision, and then the events
- * of a watch. Each transaction has whole revisions, and moves the link's position:
+ * Replicates an etcd into the cluster's etcd keyspace: first a copy at one revision, then the
+ * events of a watch. Each transaction contains only whole revisions, and advances the link's
+ * position:
  *
  *     "CLUSTER REVISION"         the cluster has all of etcd up to this revision
  *     "CLUSTER REVISION COUNT"   an incomplete copy, after COUNT transactions
@@ -19,9 +20,9 @@
 /* Why a function has returned false, unless the applier's link has ended. */
 enum setback {
     SETBACK_AT_SOURCE, /* see source.failure */
-    SETBACK_TEMPORARY, /* the others: see `problem` */
+    SETBACK_TEMPORARY, /* This and the following values: see `problem`. */
     SETBACK_FINAL,
-    SETBACK_PRINTED, /* It is final, too. */
+    SETBACK_PRINTED, /* final, and already printed */
 };
 
 struct etcd_follower {
@@ -33,13 +34,13 @@ struct etcd_follower {
     enum setback setback;
     char problem[768];
 
-    int64_t revision;    /* the newest one that the applier has got */
+    int64_t revision;    /* the newest revision passed to the applier */
     int64_t compacted;   /* etcd has no history before this revision. */
     uint64_t copy_count; /* transactions of all copies, for their positions */
-    struct buf events;   /* of the revision after it, so far */
+    struct buf events;   /* the events of revision + 1 that have arrived so far */
     struct buf leases;   /* the last LEASES message; etcd_cut_over frees it */
     uint64_t probed_us;  /* when etcd's revision was last read for the lag */
-    uint64_t moved_us;   /* when the watch last had an event, or had no reason to have one */
+    uint64_t moved_us;   /* when the watch last delivered an event or was up to date */
     uint64_t shown_us;
 };
 
@@ -54,7 +55,7 @@ bool etcd_follower_fail(struct etcd_follower *follower, enum setback setback, co
 /* The same with the error of the connection to the cluster. */
 bool etcd_follower_lose_target(struct etcd_follower *follower);
 
-/* Prints the last setback, unless that has happened. Returns false. */
+/* Prints the last setback, unless it was already printed. Returns false. */
 bool etcd_follower_report(struct etcd_follower *follower);
 
 bool etcd_follower_read_keyspace(struct etcd_follower *follower,
@@ -72,7 +73,7 @@ bool etcd_follower_resume(struct etcd_follower *follower);
 /* Follows until the cluster has etcd's current revision. */
 bool etcd_follower_catch_up(struct etcd_follower *follower);
 
-/* Waits until another program that follows has copied etcd's current revision. */
+/* Waits until another kvapp migrate process has copied etcd's current revision. */
 bool etcd_follower_await(struct etcd_follower *follower);
 
 /* Adds KV.ETCDIMPORT at the current revision to the next transaction. */
@@ -81,13 +82,13 @@ void etcd_follower_queue(struct etcd_follower *follower, const char *action, str
 /* Checks that a USERS message would not lock everyone out of the cluster. */
 bool etcd_follower_check_users(struct etcd_follower *follower, struct slice message);
 
-/* Adds etcd's roles and users to the next transaction, and lists who needs a password. */
+/* Adds etcd's roles and users to the next transaction, and lists the users that need a password. */
 bool etcd_follower_queue_users(struct etcd_follower *follower);
 
-/* For a rollback, which cannot copy them: warns of each user and role that may differ. */
+/* Warns about each user and role that may differ, since a rollback cannot copy them. */
 void etcd_follower_report_users(struct etcd_follower *follower, bool is_cluster_up);
 
-/* Submits that transaction, and waits for it. */
+/* Submits the queued transaction, and waits until it is committed. */
 bool etcd_follower_commit(struct etcd_follower *follower);
 
 /* Lists the users of a USERS message whose passwords cannot be copied. */

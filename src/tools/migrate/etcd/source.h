@@ -1,6 +1,7 @@
 /*
  * The calls that a migration makes to etcd. A function that returns false has left the cause in
- * source->failure. Slices are valid until the next call; those of a watch until its next event.
+ * source->failure. Slices are valid until the next call; slices from a watch are valid until its
+ * next event.
  */
 #ifndef TOOLS_MIGRATE_ETCD_SOURCE_H
 #define TOOLS_MIGRATE_ETCD_SOURCE_H
@@ -34,7 +35,7 @@ struct etcd_source {
 bool etcd_source_connect(struct etcd_source *source);
 void etcd_source_disconnect(struct etcd_source *source);
 
-/* Whether the last failure is that etcd has compacted a revision. */
+/* Whether the last call failed because etcd has compacted the revision. */
 bool etcd_source_has_compacted(const struct etcd_source *source);
 
 /* Reads source->revision, linearizably. With a revision, also checks that it is not compacted. */
@@ -80,7 +81,8 @@ static inline bool etcd_source_is_between_revisions(const struct etcd_source *so
 
 /* ---- leases and users ---- */
 
-/* Returns the granted TTL of a lease; 0 if it has ended. The result may come from a cache. */
+/* Returns the granted TTL of a lease; 0 if it has expired or was revoked. The result may come from
+ * a cache. */
 bool etcd_source_lease_ttl(struct etcd_source *source, int64_t id, uint64_t *ret_ttl);
 
 /* These two append the fields of a message of state/etcd/import.h. */

@@ -56,7 +56,7 @@ struct acl_request {
 void acl_request_init(struct acl_request *request, const char *name, struct slice rules);
 void acl_request_done(struct acl_request *request);
 
-/* Returns the rule that an error of ACL SETUSER quotes, or an empty slice. */
+/* Returns the rule that is quoted in an ACL SETUSER error, or an empty slice. */
 struct slice acl_refused_rule(struct slice rules, struct slice error);
 
 bool text_contains(struct slice text, struct slice part);

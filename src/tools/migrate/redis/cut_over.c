@@ -1,7 +1,7 @@
 /*
- * --cut-over. A stand-in announces a kvapp server as its address, so Redis's FAILOVER pauses
- * writes, waits for the stand-in's ACK, and becomes a replica of that server, which removes the
- * link.
+ * --cut-over. A stand-in replica (stand_in.h) announces the address of a kvapp server as its own.
+ * Redis's FAILOVER then pauses writes, waits for the stand-in's ACK, and makes Redis a replica of
+ * that server, which removes the link.
  *
  * Without FAILOVER, the cut-over is one-way: block the source's writes, drain, remove the links.
  * If only the stand-in is refused, REPLICAOF follows, so that a rollback remains possible.

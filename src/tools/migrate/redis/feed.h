@@ -30,7 +30,7 @@ struct feed {
     int spool_error; /* an errno */
     uint64_t written;
     uint64_t read;
-    uint64_t freed; /* The disk space before this was released. */
+    uint64_t freed; /* The disk space before this offset has been released. */
 
     bool awaits_rdb;   /* Its last byte has not arrived. */
     uint64_t rdb_size; /* UINT64_MAX: unknown until `mark` arrives */
@@ -55,7 +55,7 @@ enum feed_start {
  * The last four results come with `channel.error`. */
 enum feed_start feed_connect(struct feed *feed, const char *address);
 
-/* Append up to 1 MiB that have arrived, without waiting. They return false if there was nothing. */
+/* Both append up to 1 MiB of received data, without blocking, and return false if there is none. */
 bool feed_read_rdb(struct feed *feed, struct buf *out);
 bool feed_read_stream(struct feed *feed, struct buf *out);
 

@@ -2,8 +2,8 @@
  * Fencing: makes a source refuse writes, so that only the cluster accepts them. The functions print
  * why they fail.
  *
- * The fence contains the value that it replaces, because a forced rollback must work while the
- * cluster is down.
+ * The fence encodes the original value of the setting that it overwrites, because a forced rollback
+ * must work while the cluster is down.
  */
 #ifndef TOOLS_MIGRATE_REDIS_FENCE_H
 #define TOOLS_MIGRATE_REDIS_FENCE_H
@@ -13,20 +13,22 @@
 /* Sets shard->fence. Also fences the replicas, in case one is promoted. */
 bool fence_raise(struct source *source, struct shard *shard);
 
-/* For FAILOVER, which pauses writes by itself. Only fences the replicas, and the primary's
- * configuration file, in case it restarts before it has saved its new role. */
+/* For FAILOVER, which pauses writes itself. Fences only the replicas and the primary's
+ * configuration file, in case the primary restarts before it has saved its new role. */
 bool fence_raise_for_restart(struct source *source, struct shard *shard);
 
-/* Checks that the fence has stood since it was raised. */
+/* Checks that the fence is still in place, and that the primary has not restarted or failed
+ * over. */
 bool fence_prove(struct shard *shard);
 
-/* Whether an earlier command has left a fence that can be seen, which a pause cannot. */
+/* Whether an earlier command has left a fence in place. Cannot detect a CLIENT PAUSE. */
 bool fence_is_raised(const struct source *source, struct shard *shard);
 
-/* Lifts shard->fence, and whatever lasting fence a cut-over has left. */
+/* Lifts shard->fence, and any persistent fence that a cut-over has left. */
 bool fence_lift(struct source *source, struct shard *shard);
 
-/* Leaves the replicas fenced. For a primary that has become a read-only replica. Prints nothing. */
+/* Lifts the fence of a former primary that is now a read-only replica. Its replicas stay fenced.
+ * Prints nothing. */
 void fence_lift_at_replica(struct shard *shard);
 
 /* As fence_lift, but also ends a pause or a FAILOVER, and promotes a replica. */

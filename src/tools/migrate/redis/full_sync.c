@@ -1,7 +1,7 @@
 /*
  * Loads the source's RDB file with KV.LOAD. Expired keys and fields are loaded, too, because the
- * stream may renew them. Until the last transaction, the position is "copy N REPLID", from which no
- * program resumes.
+ * stream may extend their TTLs. Until the last transaction, the position is "copy N REPLID", from
+ * which a migration cannot resume.
  */
 #include "tools/migrate/redis/follower.h"
 

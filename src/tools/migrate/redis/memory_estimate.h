@@ -9,11 +9,11 @@
 
 struct memory_estimate {
     struct kv *kv;
-    uint64_t stride; /* One of so many keys is sampled. */
+    uint64_t stride; /* One in `stride` keys is sampled. */
     /* bytes at the source */
     uint64_t small_size;
     uint64_t sample_size;
-    uint64_t large_size; /* of keys whose DUMP would block it; they count with this size */
+    uint64_t large_size; /* of keys too large to DUMP without blocking the source; counted as is */
 };
 
 /* The arguments are the totals of the source. */
@@ -24,7 +24,7 @@ void memory_estimate_done(struct memory_estimate *estimate);
  * sample. */
 bool memory_estimate_wants(struct memory_estimate *estimate, struct slice key, uint64_t size);
 
-/* Adds such a key with the result of DUMP. */
+/* Adds a sampled key, given its DUMP payload. */
 void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uint64_t size,
                          struct slice dump);
 

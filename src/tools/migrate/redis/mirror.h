@@ -4,8 +4,8 @@
  * silent_changes.h has the changes that cause no event.
  *
  * The position is "copy N REPLID" during the scan, and then "scan N REPLID TOKEN". To learn whether
- * the cluster has caught up, another program publishes a token. The token arrives after the events
- * of all earlier writes, and is committed after their keys.
+ * the cluster has caught up, another kvapp migrate process publishes a token. The token arrives
+ * after the events of all earlier writes, and is committed after their keys.
  */
 #ifndef TOOLS_MIGRATE_REDIS_MIRROR_H
 #define TOOLS_MIGRATE_REDIS_MIRROR_H
@@ -14,13 +14,13 @@
 #include "tools/migrate/redis/source.h"
 
 #define MIRROR_CHANNEL "__kvapp_migrate__"
-#define MIRROR_REFRESH "refresh" /* Published before a token, it adds the silent changes. */
+#define MIRROR_REFRESH "refresh" /* Publish it before a token to sync the silent changes. */
 #define MIRROR_CLIENT_NAME "kvapp-migrate"
 
 /* Returns the token of a position, which may be empty, or NULL if no scan is complete. */
 const char *mirror_token(const char *position);
 
-/* Whether the program that has stored such a position knows MIRROR_REFRESH. */
+/* Whether the process that stored this position supports MIRROR_REFRESH. */
 bool mirror_can_refresh(const char *position);
 
 /* Whether the source can be followed in this way. If not, prints why. */

@@ -15,7 +15,7 @@ enum way_back {
     WAY_BACK_NONE,        /* The source must not become a replica of the cluster. */
 };
 
-/* Prints why it fails. */
+/* Prints the reason on failure. */
 bool source_find_way_back(struct source *source, bool uses_scan, enum way_back *ret_way);
 
 #endif

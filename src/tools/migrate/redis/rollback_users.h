@@ -14,7 +14,7 @@ enum rollback_users_mode {
     USERS_REPORT_ONLY, /* The source accepts writes already, so its users may be the newer ones. */
 };
 
-/* Prints why it fails. */
+/* Prints the reason on failure. */
 bool rollback_users(struct source *source, enum rollback_users_mode mode);
 
 #endif

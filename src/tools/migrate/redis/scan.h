@@ -7,7 +7,8 @@
 /* The caller embeds this struct. */
 struct scan {
     struct channel *channel;
-    /* Gets an array of keys. The channel has their database selected, and is free for requests. */
+    /* Gets an array of keys. Their database is selected on the channel, and the callback may send
+     * requests on it. */
     bool (*on_page)(struct scan *scan, struct response keys);
     char database[24];
 };

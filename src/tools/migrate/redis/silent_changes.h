@@ -31,7 +31,7 @@ struct stream_keys {
 /* `dump` is the key's reply to DUMP; empty: it does not exist. */
 void stream_keys_note(struct stream_keys *keys, const struct changed_key *key, struct slice dump);
 
-/* Appends a struct changed_key for each. Their names are valid until stream_keys_done. */
+/* Appends a struct changed_key for each key. The names are valid until stream_keys_done. */
 void stream_keys_list(const struct stream_keys *keys, struct buf *out);
 void stream_keys_done(struct stream_keys *keys);
 

@@ -1,8 +1,8 @@
 /*
- * What a standby site needs beside the replication stream, if the source is another kvapp cluster:
- * its users and settings, its revision, and its etcd keyspace. The etcd follower copies that over
- * gRPC, with a link of its own. For other sources, these functions do nothing. They print why they
- * fail.
+ * Copies what a standby site needs besides the replication stream when the source is another kvapp
+ * cluster: the users and settings, the revision, and the etcd keyspace. The etcd follower copies
+ * that keyspace over gRPC, with its own link. For other sources, these functions do nothing. They
+ * print the reason on failure.
  */
 #ifndef TOOLS_MIGRATE_REDIS_SITE_H
 #define TOOLS_MIGRATE_REDIS_SITE_H
@@ -11,10 +11,10 @@
 
 struct site_follower;
 
-/* Takes the text of INFO etcd. */
+/* Whether the source uses its etcd keyspace, given the text of INFO etcd. */
 bool site_uses_etcd(struct slice info);
 
-/* Follows in threads. The etcd keyspace is followed from when the source begins to use it. */
+/* Starts following in background threads. The etcd keyspace is followed once the source uses it. */
 bool site_follow(struct source *source, struct site_follower **ret_follower);
 
 /* Ends those threads, and returns false if one had failed. Takes NULL. */

@@ -16,11 +16,11 @@ struct shard {
     char address[ADDRESS_SIZE_MAX];
     struct channel channel;      /* for ordinary commands; opened on demand */
     struct source_link link;     /* Its epoch is 0 if the cluster does not follow the shard. */
-    char last_token[TOKEN_SIZE]; /* --scan: was published when writes were paused; may be empty */
-    struct buf replicas;         /* addresses, from the first time that any were listed */
+    char last_token[TOKEN_SIZE]; /* --scan: published when writes were paused; may be empty */
+    struct buf replicas;         /* their addresses, cached from the first non-empty listing */
     enum fence fence;
     bool is_fenced_in_file;   /* by fence_raise_for_restart */
-    char run_id[RUN_ID_SIZE]; /* when that fence was raised */
+    char run_id[RUN_ID_SIZE]; /* the primary's run_id when it was fenced */
 };
 
 struct source {
@@ -49,7 +49,7 @@ struct channel source_channel(const struct migration *migration, uint32_t timeou
 /* Returns a primary without a connection, whose link has this name. */
 struct shard shard_of(const struct migration *migration, const char *address, const char *name);
 
-/* Asks the primaries of a Redis Cluster who the primaries are now. Prints nothing. */
+/* Refreshes the list of primaries of a Redis Cluster. Prints nothing. */
 bool source_rediscover(struct source *source);
 
 /* Returns why kvapp cannot store a key with this name and database, or NULL. */
@@ -80,12 +80,12 @@ bool shard_fail(const struct shard *shard);
 /* Fills shard->replicas with the replicas, or with the other servers of a kvapp source. */
 bool shard_list_replicas(struct source *source, struct shard *shard);
 
-/* Calls `visit` with a channel to each of those. If that fails, warns that the server
- * `consequence`, and continues. */
+/* Calls `visit` with a channel to each server in shard->replicas. If a visit fails, prints a
+ * warning with the server's address and `consequence`, and continues. */
 bool shard_visit_replicas(struct source *source, struct shard *shard,
                           bool (*visit)(struct channel *server), const char *consequence);
 
-/* With --scan, a published token marks a place among the source's events (mirror.h). */
+/* With --scan, a published token marks a position in the source's events (mirror.h). */
 void shard_make_token(const struct shard *shard, char ret_token[TOKEN_SIZE]);
 
 /* Waits until the cluster has committed everything that the primary has executed so far. */
@@ -94,7 +94,7 @@ bool shard_await_cluster(struct source *source, struct shard *shard);
 /* The same, and with --scan, includes the changes that cause no events. */
 bool shard_await_all(struct source *source, struct shard *shard);
 
-/* Whether the primary's stream is that of the cluster, as after a cut-over. */
+/* Whether the primary replicates from the cluster, as it does after a cut-over. */
 bool shard_replicates_cluster(struct source *source, struct shard *shard, bool *ret_replicates);
 
 /* Detects whether Sentinel monitors the primary. Reports none if the primary refuses PUBSUB. */
@@ -112,8 +112,9 @@ struct hand_over source_hand_over(struct source *source);
 bool source_say_what_is_lost(void *source, bool is_cluster_fenced);
 bool source_reopen(void *source, bool has_diverged);
 
-/* users.c: creates and updates users as the source has them. The links must exist. A source that
- * has restarted may have lost its users, so set `deletes` only if its data is intact. */
+/* users.c: creates and updates the cluster's users to match the source. The links must exist. A
+ * source that has restarted may have lost its users, so set `deletes` only if its data is
+ * intact. */
 bool source_copy_users(struct source *source, bool deletes);
 
 /* users.c: prints the users that differ, and counts those that a cut-over would not correct. */
@@ -125,8 +126,8 @@ bool source_cut_over_users(struct source *source);
 /* users.c: only warns of logins that would stop working, or that would open the cluster. */
 bool source_check_users(struct source *source);
 
-/* settings.c: both warn of the source's settings that the cluster lacks. The second one copies
- * those for which the cluster has no value of its own. */
+/* settings.c: both warn about source settings that the cluster lacks. source_copy_settings also
+ * copies those that still have their default value in the cluster. */
 bool source_compare_settings(struct source *source);
 bool source_copy_settings(struct source *source);
 

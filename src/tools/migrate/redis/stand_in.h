@@ -1,8 +1,8 @@
 /*
  * FAILOVER TO needs a replica with the address of a kvapp server. The follower must not be that
  * replica, because Sentinel would find the server and could promote it. So --cut-over connects a
- * second replica, the stand-in, which ends with the command. It discards the stream, and
- * acknowledges the offset that the follower has committed.
+ * second replica, the stand-in, which lasts only as long as the command. It discards the stream,
+ * and acknowledges the offset that the follower has committed.
  */
 #ifndef TOOLS_MIGRATE_REDIS_STAND_IN_H
 #define TOOLS_MIGRATE_REDIS_STAND_IN_H

@@ -1,6 +1,6 @@
 /*
- * Turns the replication stream into followed transactions. Many commands share a transaction, and a
- * MULTI of the source is never split. Most commands are passed on byte for byte.
+ * Turns the replication stream into transactions for the applier. Many commands share a
+ * transaction, and a MULTI of the source is never split. Most commands are passed on byte for byte.
  */
 #include "tools/migrate/redis/follower.h"
 

@@ -1,7 +1,7 @@
 /*
- * After a cut-over, the source's subscribers would wait in vain: messages are published in the
- * cluster, and no error tells a subscriber to move. So their connections are closed, which makes
- * them look up their server's address again, and the operator learns who they are.
+ * After a cut-over, subscribers at the source would wait forever: messages are now published in the
+ * cluster, and no error tells them to move. Closing their connections makes them resolve the
+ * server's address again. The subscribers are also listed for the operator.
  */
 #include "tools/migrate/redis/source.h"
 

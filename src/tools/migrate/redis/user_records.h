@@ -4,12 +4,12 @@
  *
  *     "user:" NAME    digest in the cluster │ " " │ digest at the source │ [" own" or " separate"]
  *
- * While the cluster follows, the link has records of the users that the migration has copied. The
- * link ends with the cut-over, which therefore stores a *baseline*: records of all users, which
- * belong to no link. A rollback compares with the baseline and updates it. The next link takes over
- * its copied users, and removes it.
+ * While the cluster follows, the link holds a record for each user that the migration has copied.
+ * The cut-over removes the link, so it stores a *baseline*: records of all users, which belong to
+ * no link. A rollback compares the users with the baseline and updates it. The next link takes over
+ * the records of the copied users, and removes the baseline.
  *
- * A baseline needs feature level 10. The functions leave errors in the target.
+ * A baseline needs feature level 10. Errors are in target->channel.error.
  */
 #ifndef TOOLS_MIGRATE_REDIS_USER_RECORDS_H
 #define TOOLS_MIGRATE_REDIS_USER_RECORDS_H
@@ -41,7 +41,7 @@ struct user_records {
     bool are_supported; /* If not, there are none, and writing one does nothing. */
     struct user_table table;
     bool is_complete;                   /* A cut-over has stored this baseline. */
-    char rolled_back[ADDRESS_SIZE_MAX]; /* to this source; empty: there was no rollback since */
+    char rolled_back[ADDRESS_SIZE_MAX]; /* the source of a later rollback; empty: none */
 };
 
 /* Call user_records_done after a failure, too. */

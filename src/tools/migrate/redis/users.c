@@ -2,8 +2,8 @@
  * Copies users to the cluster, since neither the RDB file nor the stream contains them.
  *
  * The migration only changes users that it has created, and only until an operator changes them.
- * The source's rules for `default` or for an administrator could open the cluster to everyone, or
- * lock out the migration. user_records.h explains how these users are told apart.
+ * Otherwise, the source's rules for `default` or for an administrator could open the cluster to
+ * everyone, or lock out the migration. user_records.h explains how these users are told apart.
  */
 #include "tools/migrate/redis/source.h"
 

@@ -1,6 +1,6 @@
 /*
  * The selected keyspace: one of Redis's databases, or etcd's keyspace. The commands for keys call
- * the functions below, which reply like their namesakes in kvapp/client.h.
+ * the functions below, which behave like their counterparts in kvapp/client.h.
  */
 #ifndef TOOLS_SHELL_KEYSPACE_KEYSPACE_H
 #define TOOLS_SHELL_KEYSPACE_KEYSPACE_H

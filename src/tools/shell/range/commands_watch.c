@@ -1,6 +1,6 @@
 /*
  * Asks for the stream's entries page by page, and pauses when there are none. Each page begins with
- * the last entry of the page before it. If that one is missing, the stream has been trimmed past
+ * the last entry of the previous page. If that entry is missing, the stream has been trimmed past
  * it.
  *
  * In a burst, such as when many keys expire together, the server makes changes faster than they can

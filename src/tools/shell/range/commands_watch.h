@@ -1,4 +1,4 @@
-/* The command watch: follows the stream of changes (state/values/changes.h). */
+/* The command `watch`: follows the change stream (state/values/changes.h). */
 #ifndef TOOLS_SHELL_RANGE_COMMANDS_WATCH_H
 #define TOOLS_SHELL_RANGE_COMMANDS_WATCH_H
 

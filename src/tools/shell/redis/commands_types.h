@@ -1,6 +1,7 @@
 /*
- * Redis's commands. Each row of state/commands/call.h is one, so a new row is a command of `kvapp
- * client` with help and completion. commands_redis.h has the others.
+ * The Redis commands in the store's table (state/commands/call.h). A new row there automatically
+ * becomes a command of `kvapp client`, with help and completion. commands_redis.h has the other
+ * Redis commands.
  */
 #ifndef TOOLS_SHELL_REDIS_COMMANDS_TYPES_H
 #define TOOLS_SHELL_REDIS_COMMANDS_TYPES_H
@@ -14,8 +15,8 @@ const struct cli_command *commands_types_at(size_t index, struct cli_row_command
 const struct cli_command *commands_types_find(struct slice name, struct cli_row_command *scratch);
 
 /* Writes a clause that says which command reads the key, after a command for values of `group` has
- * failed with KV_ERR_WRONG_TYPE. Leaves `clause` as it is if it was not this key that had another
- * type, or if that is not known. */
+ * failed with KV_ERR_WRONG_TYPE. Leaves `clause` unchanged unless this key is known to have the
+ * wrong type. */
 void commands_types_explain(struct cli *cli, const char *group, struct slice key, char *clause,
                             size_t clause_size);
 

@@ -1,4 +1,5 @@
-/* Notes on standard error, above all where a command differs from its namesake in Redis. */
+/* Notes on standard error, mainly where a command differs from the Redis command of the same
+ * name. */
 #ifndef TOOLS_SHELL_REDIS_NOTES_H
 #define TOOLS_SHELL_REDIS_NOTES_H
 
@@ -11,8 +12,8 @@ __attribute__((format(printf, 2, 3))) void notes_print(struct cli *cli, const ch
  * notes do not count toward its limit. */
 __attribute__((format(printf, 2, 3))) void notes_warn(struct cli *cli, const char *format, ...);
 
-/* Whether a note, or the requests for one, are wanted: never with --quiet, and only a limited
- * number of times unless notes are watched. */
+/* Whether to print a note, and to send the requests that it needs. Always false with --quiet.
+ * Unless notes go to a terminal, returns true only a limited number of times. */
 bool notes_reserve(struct cli *cli);
 
 /* Whether notes go to a terminal. */

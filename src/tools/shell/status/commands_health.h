@@ -9,7 +9,7 @@ enum exit_status commands_health_quarantine(struct cli *cli, const struct cli_ca
 
 enum { CLUSTER_FINDINGS_MAX = 64 };
 
-/* What the servers of a cluster say of their problems. */
+/* The problems that the servers of a cluster report. */
 struct cluster_health {
     bool serves_reads;
     bool serves_writes;
@@ -19,12 +19,13 @@ struct cluster_health {
     struct kvapp_finding findings[CLUSTER_FINDINGS_MAX];
 };
 
-/* If the user has named no list of servers, replaces the status of the one server that the client
- * knows by that of all members. */
+/* If the user gave a single server instead of a list, replaces that server's status with the status
+ * of all members. */
 void commands_health_ask_members(struct cli *cli, uint32_t wait_ms, struct kvapp_member *members,
                                  size_t *count);
 
-/* Asks all reachable servers. Servers of the first release cannot tell, and do not count. */
+/* Queries all reachable servers. Ignores servers of the first release, which cannot report
+ * health. */
 void commands_health_collect(struct cli *cli, const struct kvapp_member *members, size_t count,
                              struct cluster_health *ret_health);
 

@@ -57,14 +57,14 @@ struct overview {
 /* Adds the INFO of a member, unless it refuses or is slow. Returns its number of etcd keys. */
 uint64_t overview_add(struct overview *overview, struct cli *cli, const char *member);
 
-/* Prints a line for each feature in use, and lines for memory and clients if there is such a line
- * or if `always` is set. Returns the number of lines. */
+/* Prints a line for each feature in use. If there is any, or if `always` is set, also prints lines
+ * for memory and clients. Returns the number of lines. */
 size_t overview_print(FILE *out, const struct overview *overview, bool always);
 
 /* Returns `text`, such as "7.4 KiB". */
 const char *overview_describe_size(uint64_t bytes, char text[SIZE_TEXT]);
 
-/* For `health`: only the line about the log archive, if there is one, and its object or null. */
+/* For `health`: the log archive's line, if there is an archive, and its JSON object or null. */
 void overview_print_archive(FILE *out, const struct overview *overview);
 json_t *overview_archive_json(const struct overview *overview);
 

@@ -9,7 +9,7 @@
 
 #include "tools/shell/commands.h"
 
-/* Returns the leader's id according to the members that replied; the highest term counts. Returns 0
+/* Returns the leader's id according to the members that replied; the highest term wins. Returns 0
  * if they know no leader. */
 uint64_t status_leader(const struct kvapp_member *members, size_t count);
 

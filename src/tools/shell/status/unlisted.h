@@ -18,7 +18,7 @@ struct known_servers {
     const struct kvapp_member *unanswered; /* NULL, or the server that failed to list the members */
 };
 
-/* Takes the status of the listed servers, and adds that of all other members. */
+/* Given the status of the listed servers, adds the status of all other members. */
 void unlisted_add(struct cli *cli, struct known_servers *servers);
 
 /* Returns the server that has replied as this member, or NULL. */

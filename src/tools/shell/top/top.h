@@ -1,4 +1,4 @@
-/* The command `top`: shows the client activity of all servers, and what fills their memory. */
+/* The command `top`: shows the client activity of all servers, and their memory use. */
 #ifndef TOOLS_SHELL_TOP_TOP_H
 #define TOOLS_SHELL_TOP_TOP_H
 

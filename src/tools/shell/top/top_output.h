@@ -1,4 +1,4 @@
-/* Prints what the clients of all servers do. */
+/* Prints the client activity of all servers. */
 #ifndef TOOLS_SHELL_TOP_TOP_OUTPUT_H
 #define TOOLS_SHELL_TOP_TOP_OUTPUT_H
 
@@ -9,7 +9,7 @@
  * escaped. */
 void top_output_text(FILE *out, const struct top_report *report, size_t lines);
 
-/* Returns the same for programs, with all rows. */
+/* Returns the report as JSON, with all rows. */
 json_t *top_output_json(struct output *output, const struct top_report *report);
 
 #endif

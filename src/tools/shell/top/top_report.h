@@ -1,6 +1,6 @@
 /*
- * What the clients of all servers did in the last second or so: the answers of the servers, merged
- * into one table for each kind of entry.
+ * The client activity of all servers in about the last second: the servers' replies, merged into
+ * one table for each kind of entry.
  */
 #ifndef TOOLS_SHELL_TOP_TOP_REPORT_H
 #define TOOLS_SHELL_TOP_TOP_REPORT_H
@@ -30,9 +30,8 @@ struct top_row {
     struct buf name;
     unsigned database; /* or KVAPP_ACTIVITY_ETCD_DATABASE */
     bool is_native;    /* a command of the native protocol */
-    /* Keys, prefixes and clients: reads and writes each second. Commands: requests each second, and
-     * how many seconds these took together. Large keys: bytes and type. Memory: bytes and
-     * keys. */
+    /* Keys, prefixes and clients: reads and writes per second. Commands: requests per second, and
+     * their total duration in seconds. Large keys: bytes and type. Memory: bytes and keys. */
     double numbers[2];
 };
 
@@ -44,11 +43,11 @@ struct top_table {
 
 struct top_server {
     char address[ADDRESS_SIZE_MAX];
-    int status; /* 0: it has answered */
+    int status; /* 0: the server has replied */
     char error[512];
 };
 
-/* The requests of a command so far, as a server has told them. */
+/* A command's cumulative counters, as reported by one server. */
 struct top_total {
     uint64_t server;
     enum kvapp_activity_kind kind;
@@ -69,15 +68,15 @@ struct top_report {
     struct top_server servers[MEMBERS_MAX];
     size_t server_count;
     size_t counted; /* servers that have counted requests */
-    double reads;   /* each second */
+    double reads;   /* per second */
     double writes;
     uint64_t keys;
-    uint64_t visited;     /* keys that the server which has seen most has looked at */
-    struct top_scan scan; /* of the server that is furthest, which fills the tables of memory */
+    uint64_t visited;     /* the most keys that any server has scanned */
+    struct top_scan scan; /* of the most advanced server, which supplies the memory tables */
     bool omits_databases; /* Some have keys, but the user may not select them. */
     bool omits_etcd;
 
-    /* These stay from one report to the next. */
+    /* These fields persist across reports. */
     struct overview overview;
     struct top_total *totals;
     size_t total_count;
@@ -87,11 +86,11 @@ struct top_report {
 void top_report_done(struct top_report *report);
 /* Begins the next report. */
 void top_report_clear(struct top_report *report);
-/* Adds the answer of one server. */
+/* Adds the reply of one server. */
 void top_report_add(struct top_report *report, const struct kvapp_activity *activity);
 /* Whether the tables of memory and large keys cover only some of the keys. */
 bool top_report_is_scanning(const struct top_report *report);
-/* Sorts the tables when all answers are there. */
+/* Sorts the tables, after all replies have been added. */
 void top_report_sort(struct top_report *report);
 
 #endif
