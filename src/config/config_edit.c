@@ -1,4 +1,4 @@
-/* Changes values in the text of a configuration file, and nothing else. */
+/* Changes values in a configuration file, and preserves the rest of its text. */
 #include "config/config_file.h"
 #include "config/config_text.h"
 #include "config/lookalike.h"

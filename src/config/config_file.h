@@ -36,30 +36,32 @@ struct config_file {
     size_t key_line;                /* of the first embedded private key; 0: there is none */
 };
 
-/* Receives a mistake, with its cure. `line` is 0 if the whole file is meant. */
+/* Receives an error message, which includes the fix. `line` is 0 if it concerns the whole file. */
 typedef void (*config_mistake_fn)(void *context, size_t line, const char *sentence);
 
 /*
- * Reads a file and reports every mistake in it. Returns the number of mistakes. *ret_file is set in
- * any case, to NULL if the file is not text, and config_file_free releases it. A file with mistakes
- * is only good for finding more of them.
+ * Reads a file and reports every mistake in it. Returns the number of mistakes. Always sets
+ * *ret_file, to NULL if the file is not text; release it with config_file_free. A file with
+ * mistakes may only be used for further checks.
  */
 size_t config_file_read(const char *path, config_mistake_fn mistake, void *context,
                         struct config_file **ret_file);
 
-/* Does the same, but only keeps the first mistake, with its place: "kvapp.conf:3: ...". */
+/* Like config_file_read, but keeps only the first mistake, with its location: "kvapp.conf:3:
+ * ...". */
 size_t config_file_read_first(const char *path, char *error, size_t error_size,
                               struct config_file **ret_file);
 
-/* Does the same as config_file_read with the contents of a file. */
+/* Like config_file_read, but takes the contents of the file. */
 size_t config_file_parse(const char *path, struct slice bytes, config_mistake_fn mistake,
                          void *context, struct config_file **ret_file);
 
 void config_file_free(struct config_file *file);
 
-enum { CONFIG_PLACE_SIZE = 320 }; /* room for a place and the name of an option */
+enum { CONFIG_PLACE_SIZE = 320 }; /* fits a location and an option name */
 
-/* Writes where the file sets the option: "kvapp.conf:3: ". Only names the file if it does not. */
+/* Writes where the file sets the option: "kvapp.conf:3: ". Writes only the file name if the option
+ * is not set there. */
 void config_file_place(const struct config_file *file, enum option_id id, char *place, size_t size);
 
 /* Whether a server's configuration file may set the option. */
@@ -85,19 +87,18 @@ struct config_change {
     struct slice value;
 };
 
-/* Appends the text of a configuration file without mistakes, but with other values. Comments, order
- * and spelling stay as they are. Options that the file does not have follow at its end. */
+/* Appends `text`, a valid configuration file, with the changes applied. Preserves comments, order
+ * and spelling. Options that the file does not set yet are added at the end. */
 void config_edit(struct slice text, const struct config_change *changes, size_t count,
                  struct buf *out);
 
-/* Appends the text of a configuration file without mistakes, with `blocks` in place of its embedded
- * PEM blocks. */
+/* Appends `text`, a valid configuration file, with its embedded PEM blocks replaced by `blocks`. */
 void config_edit_blocks(struct slice text, struct slice blocks, struct buf *out);
 
 /* Appends the PEM blocks of a configuration file, without indentation or empty lines. */
 void config_copy_blocks(struct slice text, struct buf *out);
 
-/* Whether a file can store the value. It has no escape sequences for line breaks and quotes. */
+/* Whether a file can store the value. The format cannot escape line breaks or quotes. */
 bool config_edit_can_write(struct slice value);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * Characters that look like others, or like nothing. Web pages, chats and word processors put them
- * into lines that people copy: no-break spaces, characters of no width, typographic quotes and
- * dashes. No option needs them, so the readers of options skip them or name them in a message.
+ * Characters that are invisible or look like other characters. Web pages, chats and word processors
+ * put them into lines that people copy: no-break spaces, zero-width characters, typographic quotes
+ * and dashes. No option needs them, so the option parsers skip them or name them in a message.
  */
 #ifndef CONFIG_LOOKALIKE_H
 #define CONFIG_LOOKALIKE_H
@@ -10,23 +10,23 @@
 
 struct lookalike {
     const char *name; /* with its article; NULL: an ordinary character */
-    char plain;       /* what it looks like: a blank, quote, dash or sign; 0: nothing */
+    char plain;       /* the space, quote, dash or sign that it resembles; 0: it is invisible */
 };
 
-/* Returns the size of the first character, and what it is. The text may not be empty. */
+/* Classifies the first character, and returns its size. The text must not be empty. */
 size_t lookalike_next(struct slice text, struct lookalike *ret_lookalike);
 
-/* Whether the character looks like a blank, or like nothing. */
+/* Whether the character looks like a space, or is invisible. */
 static inline bool lookalike_is_blank(const struct lookalike *lookalike)
 {
     return lookalike->name != NULL && (lookalike->plain == ' ' || lookalike->plain == '\0');
 }
 
-/* Removes blanks of every kind, and characters of no width, from both ends. */
+/* Trims all kinds of spaces and zero-width characters from both ends. */
 struct slice lookalike_trim(struct slice text);
 
-/* Appends the text with ordinary blanks, dashes and letters, and without characters of no width.
- * Typographic quotes stay, since they may be a part of the text. */
+/* Appends the text with lookalike spaces, dashes and letters replaced by ordinary ones, and without
+ * zero-width characters. Keeps typographic quotes, which may be intended. */
 void lookalike_simplify(struct slice text, struct buf *out);
 
 enum { LOOKALIKE_SENTENCE_SIZE = 160 };

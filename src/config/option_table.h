@@ -111,9 +111,9 @@ struct option {
     bool at_run_time;     /* the option may change while a server runs */
     bool is_cluster_wide; /* a setting of state/commands/admin/settings.h, which checks the value,
                              too */
-    bool tells_default;   /* The help texts name the default, since commands differ in it. */
+    bool tells_default;   /* The help text states the default, which varies by command. */
     const char *alone;    /* the value if none follows the option; NULL: it needs one */
-    const char *off;      /* valid besides the range: "0", or a text for UINT64_MAX; NULL: none */
+    const char *off;      /* an extra valid value: "0", or a word for UINT64_MAX; NULL: none */
     /* Released clients accept only as many options as their server had, so CONFIG_LIST omits this
      * one. Newer clients ask with CONFIG_LIST_ALL. */
     bool is_new;
@@ -129,7 +129,7 @@ extern const struct option option_table[OPTION_COUNT];
 /* Returns the option with this name, or NULL. */
 const struct option *option_find(struct slice name);
 
-/* Returns the position of `text`, in any letter case, in "a|b|c", or -1. */
+/* Returns the position of `text` in "a|b|c", ignoring case, or -1. */
 int option_choice_index(const char *choices, struct slice text);
 
 /* Parses a number, a choice or a flag. Returns false if the option does not accept the text. */
@@ -140,11 +140,11 @@ bool option_parse(const struct option *option, struct slice text, uint64_t *ret_
 /* Whether the option has a field, and that field is a number, a choice or a flag. */
 bool option_has_number_field(const struct option *option);
 
-/* Returns the value of such a field. */
+/* Returns the value of a field that option_has_number_field accepts. */
 uint64_t option_field_get(const struct option *option, const struct kvapp_node_options *fields);
 
-/* Stores `number` in such a field, and the pointer `text` in any other. Does nothing if the option
- * has no field. */
+/* Stores `number` in a number, choice or flag field, and the pointer `text` in any other field.
+ * Does nothing if the option has no field. */
 void option_field_set(const struct option *option, struct kvapp_node_options *fields,
                       uint64_t number, const char *text);
 

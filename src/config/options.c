@@ -1,11 +1,12 @@
 /*
- * The parser of options. It goes over the words twice. First it finds the subcommand, which may
- * come after some options. Then it reads the options, which must belong to that subcommand.
+ * The option parser. It makes two passes over the command line. First it finds the subcommand,
+ * which may come after some options. Then it reads the options, which must belong to that
+ * subcommand.
  *
  *     subcommand ─► defaults ─► environment ─► command line ─► configuration file ─► ports
  *
- * The environment or the command line names the configuration file, so it is read last. It sets
- * only what they do not.
+ * The configuration file is read last, because the environment or the command line names it. It
+ * sets only the options that neither of them has set.
  */
 #include "config/config_file.h"
 #include "config/lookalike.h"

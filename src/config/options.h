@@ -1,5 +1,5 @@
 /*
- * The parser of options. Like the help and the error messages, it works from the table of options
+ * The option parser. Like the help and the error messages, it is driven by the option table
  * (option_table.h).
  *
  * The command line overrides the environment, the environment overrides the configuration file
@@ -58,7 +58,7 @@ struct option_text {
     char text[];
 };
 
-/* Texts that were made while options were read, and live as long as these. */
+/* Strings that were allocated during parsing. They live as long as the options. */
 struct option_texts {
     struct option_text *kept;     /* copies of values, which the options own */
     struct option_text *warnings; /* whole sentences */
@@ -109,8 +109,8 @@ bool options_looks_like_option(struct slice word);
 
 void options_done(struct options *options);
 
-/* Sets the options that neither the environment nor the command line has from `file`, and the rest
- * of them to their defaults. The file must stay in place. */
+/* Resets each option that neither the environment nor the command line has set to its value in
+ * `file`, or else to its default. The file must outlive the options. */
 void options_use_file(struct options *options, const struct config_file *file);
 
 /* ---- default files (options_find.c) ---- */
@@ -131,15 +131,15 @@ int options_find_admin_file(struct options *options, const char *directory, char
                             size_t error_size);
 
 /*
- * Lets a client that was not told where the cluster is take it from the configuration file of this
- * machine's service, if there is one. Both functions set options->found, for messages about servers
- * that cannot be reached.
+ * If a client was given no cluster address, takes it from the configuration file of this machine's
+ * service, if there is one. Both functions set options->found, for messages about servers that
+ * cannot be reached.
  */
 void options_find_servers(struct options *options, const char *path);
 
 /* ---- checks and values ---- */
 
-/* Checks what options say together, as options_parse does. */
+/* Checks the ports in --bind, --listen and --cluster, as options_parse does. */
 int options_check_ports(const struct options *options, char *error, size_t error_size);
 
 /* Whether the variable begins with KVAPP_, but no subcommand reads it. */
@@ -149,8 +149,8 @@ bool options_is_unknown_variable(struct slice name);
 const struct option *options_mistyped_variable(struct slice name, unsigned owners);
 
 /*
- * Whether Kubernetes has set the variable for one of its services, and not a user for kvapp. For a
- * service named kvapp-http it sets KVAPP_HTTP_PORT=tcp://10.0.0.1:80, KVAPP_HTTP_SERVICE_HOST and
+ * Whether the variable is a Kubernetes service variable rather than a kvapp option. For a service
+ * named kvapp-http, Kubernetes sets KVAPP_HTTP_PORT=tcp://10.0.0.1:80, KVAPP_HTTP_SERVICE_HOST and
  * others in each container. None of them is an option.
  */
 bool options_is_of_kubernetes(struct slice name, struct slice value);
@@ -191,27 +191,27 @@ int option_check(const struct option *option, const char *name, struct slice tex
                  uint64_t *ret_number, char *error, size_t error_size);
 
 /*
- * Reads a value as people write it (options_read.c), and checks it. Sets the text and the number of
- * *ret_value. The text is the given one, or belongs to `texts`, which also gets the warnings. Both
- * texts are followed by a zero byte. Returns the same as option_check.
+ * Normalizes a value (options_read.c) and checks it. Sets the text and the number of *ret_value.
+ * That text is either `text` or a copy owned by `texts`, which also collects the warnings. Both the
+ * input and the output text are NUL-terminated. Returns the same as option_check.
  */
 int option_read(const struct option *option, const char *name, struct slice text,
                 struct option_texts *texts, struct option_value *ret_value, char *error,
                 size_t error_size);
 
-/* Whether a value of --http-host is a switch or has a port. The server then has no HTTP port, as in
- * version 0.2, instead of waiting for a host of this name. */
+/* Whether a value of --http-host is a boolean or includes a port. The server then opens no HTTP
+ * port, as in version 0.2, instead of waiting for the name to resolve. */
 bool options_is_no_host(const char *text);
 
 /* Adds a sentence to the warnings. */
 __attribute__((format(printf, 2, 3))) void option_texts_warn(struct option_texts *texts,
                                                              const char *format, ...);
-/* Returns a copy of the text, with a zero byte behind it. */
+/* Returns a NUL-terminated copy of the text, which `texts` owns. */
 struct slice option_texts_keep(struct option_texts *texts, struct slice text);
 void option_texts_done(struct option_texts *texts);
 
-/* Returns the path with the user's home directory in place of a ~, $HOME or ${HOME} at its
- * beginning, or a copy. The caller frees it. */
+/* Returns a copy of the path in which a leading ~, $HOME or ${HOME} is expanded. The caller frees
+ * it. */
 char *option_path(const char *path);
 
 /* ---- help (options_help.c) ---- */

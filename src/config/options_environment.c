@@ -1,9 +1,9 @@
 /*
- * Options in the environment. Their values may have quotes or a CR around them: `docker --env-file`
- * and systemd hand over what stands in a file, and people write such files as they write others.
+ * Options in the environment. A value may have quotes or a CR around it, because
+ * `docker --env-file` and systemd pass on the lines of hand-written files.
  *
- * Earlier versions used such a text literally as the path of the data directory. If that directory
- * exists, it has data, and the server continues to use it.
+ * Earlier versions used such a value literally as the path of the data directory. If that directory
+ * exists, it holds data, so the server continues to use it.
  */
 #include "config/options_internal.h"
 

@@ -1,7 +1,7 @@
 /*
  * Values that are valid, but probably do not mean what their author thinks. Released versions have
- * accepted them, so they keep their meaning and only get a warning: a refusal would turn an upgrade
- * into an outage.
+ * accepted them, so they keep their meaning and only get a warning: rejecting them would turn an
+ * upgrade into an outage.
  */
 #include "config/options_internal.h"
 

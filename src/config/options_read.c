@@ -1,12 +1,12 @@
 /*
- * Reads the values of options as people write them:
+ * Normalizes option values, so that these forms are accepted:
  *
- *     INFO, Yes             choices and switches in any letter case
- *     <no-break space>1G    blanks that were copied from a web page
+ *     INFO, Yes             choices and booleans, case-insensitive
+ *     <no-break space>1G    spaces that were copied from a web page
  *     ~/kv, $HOME/kv        which a shell replaces only at the beginning of a word
  *
- * Earlier versions used such a text literally as a path. If a file or directory has that name, it
- * has data, and stays in use.
+ * Earlier versions used such a value literally as a path. If a file or directory with that name
+ * exists, it holds data, so it remains in use.
  */
 #include "config/lookalike.h"
 #include "config/options_internal.h"

@@ -1,4 +1,4 @@
-/* Checks the values of options, and words the message for each kind of mistake. */
+/* Checks the values of options, and writes the error message for each kind of mistake. */
 #include "config/options_internal.h"
 
 #include "base/address_list.h"

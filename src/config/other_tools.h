@@ -1,6 +1,6 @@
 /*
- * What to type in kvapp in place of the commands and options of redis-cli, etcdctl and consul that
- * kvapp does not have.
+ * Suggests replacements for the commands and options of redis-cli, etcdctl and consul that kvapp
+ * does not have.
  */
 #ifndef CONFIG_OTHER_TOOLS_H
 #define CONFIG_OTHER_TOOLS_H
@@ -14,7 +14,7 @@ struct other_word {
     const char *sentence;
 };
 
-/* Finds a command without regard to case, such as SET. Its row has a command of kvapp, or else a
+/* Looks up a command such as SET, ignoring case. Its row has the kvapp equivalent, or else a
  * sentence that says why there is none. Returns NULL if the word is not known. */
 const struct other_word *other_tools_command(struct slice name);
 

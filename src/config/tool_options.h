@@ -3,8 +3,9 @@
  *
  *     OPTION(ID, name, type, placeholder, subcommands, other members of struct option...)
  *
- * Code reads a value with options_number or options_string, and the id OPTION_ID. Options that the
- * server has too are in server_options.h, except for the three with which each help ends.
+ * Code reads a value with options_number or options_string, and the id OPTION_ID. Options shared
+ * with the server are in server_options.h, except for the last three, which are listed at the end
+ * of the help.
  *
  * There is no include guard: option_table.h expands the rows to ids, option_table.c to the table.
  */

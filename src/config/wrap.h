@@ -7,7 +7,7 @@
 
 enum { TERMINAL_WIDTH = 80 };
 
-/* Prints text from `column` on, without a newline at the end. Further lines begin at `indent`.
+/* Prints text starting at `column`, without a final newline. Continuation lines begin at `indent`.
  * Returns the new column. */
 size_t wrap_text(FILE *out, const char *text, size_t column, size_t indent);
 

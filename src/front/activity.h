@@ -1,10 +1,10 @@
 /*
- * The activity report of this server: the busiest keys, prefixes and clients, and what fills the
- * memory (size_report.h).
+ * The activity report of this server: the busiest keys, prefixes and clients, and a breakdown of
+ * memory usage (size_report.h).
  *
- * A server counts only while somebody looks: each look keeps it counting for some seconds. It
- * counts a sample of the requests, and multiplies. A look tells what was counted since the last
- * one, in this window:
+ * A server counts only while the report is being polled: each poll (a "look") keeps it counting for
+ * a few seconds. It samples the requests and scales up the counts. A look returns the counts of the
+ * window since the previous look:
  *
  *     look ──window──► look ──window──► look ──► ... ──► nobody looks: all memory is freed
  *      │                │ of the first window
@@ -16,10 +16,10 @@
 #include "front/connections.h"
 #include "protocol/native/activity.h"
 
-struct activity; /* front->activity; NULL: nobody looks */
+struct activity; /* front->activity; NULL while the report is not being polled */
 
-/* Counts the keys of a command, or of those in a batch. Call it only while somebody looks. `name`
- * is what the client calls itself, or empty. */
+/* Counts the keys of a command, or of all commands in a batch. Call it only while front->activity
+ * is set. `name` is the client's name, or empty. */
 void activity_note(const struct client_connection *connection, struct slice name,
                    struct slice command);
 
@@ -40,8 +40,7 @@ struct activity_response activity_look(const struct client_connection *connectio
  * connected, so that the client's later reports do not show keys that it deleted before. */
 void activity_refresh_sizes(const struct client_connection *connection);
 
-/* Scans some more keys, and ends the counting if nobody looks. Call it
- * in each turn. */
+/* Continues the memory scan, and stops counting once polling has stopped. Call it once per turn. */
 void activity_step(struct kvapp_node *node);
 /* Returns when the counting ends, or UINT64_MAX. */
 uint64_t activity_next_us(struct kvapp_node *node);

@@ -1,12 +1,13 @@
 /*
- * The record of who did what: a line of JSON for each event, which the embedding program keeps.
+ * The audit log: one line of JSON for each event. The embedding program stores the lines.
  *
  *     {"time": "2026-03-01T08:30:00.125Z", "node": 1, "event": "write",
  *      "address": "10.0.0.5:49152", "user": "alice", "command": "put", "database": 0,
  *      "key": "user:7", "revision": 1234}
  *
- * Requests are recorded when they end, with their outcome: audit_expect... before, audit_ended
- * after. Writes are recorded only for keys with the prefixes of the option audit_keys.
+ * A request is recorded when it ends, so that the record has its outcome: call an audit_expect_
+ * function first, and audit_ended at the end. Writes are recorded only for keys that have a prefix
+ * in the option audit_keys.
  */
 #ifndef FRONT_AUDIT_H
 #define FRONT_AUDIT_H
@@ -15,12 +16,12 @@
 #include "front/connections.h"
 #include "protocol/native/admin.h"
 
-/* Begins a record about a client. Returns NULL if nobody keeps records; the functions that follow
- * accept that. */
+/* Begins a record about a client. Returns NULL if the audit log is off; the following functions
+ * accept a NULL record. */
 struct buf *audit_begin(const struct client_connection *connection, const char *event);
 void audit_text(struct buf *record, const char *name, struct slice text);
 void audit_number(struct buf *record, const char *name, uint64_t number);
-/* Hands the record over, and frees it. */
+/* Emits the record, and frees it. */
 void audit_end(const struct client_connection *connection, struct buf *record);
 
 /* The same for an event of the server itself, which has no client. */
@@ -43,7 +44,7 @@ void audit_done(struct audit *audit);
 
 void audit_expect_write(struct client_connection *connection, const struct request *request,
                         struct slice command);
-/* The same for a key of a script, which the client has named. */
+/* Like audit_expect_write, for a key that the client has passed to a script. */
 void audit_expect_key(struct client_connection *connection, const struct request *request,
                       const char *command, uint8_t database, struct slice key);
 /* The same for a key of etcd's keyspace, or for a range if it has an end. */

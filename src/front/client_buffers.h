@@ -1,11 +1,11 @@
 /*
- * The front's side of the memory account (node/memory/account.h): measures what each
- * connection holds, and takes memory back under pressure, in this order:
+ * The front's side of the memory account (node/memory/account.h): measures what each connection
+ * holds, and reclaims memory under pressure, in this order:
  *
  *     1. Idle buffers are freed.
  *     2. While memory is short or reads wait for it, stalled clients are disconnected: those that
- *        hold much, and have for three seconds neither read their replies nor sent anything.
- *        After ten seconds of shortage, so are stalled clients that hold little.
+ *        have large buffers, and have neither read replies nor sent anything for three seconds.
+ *        After ten seconds of shortage, stalled clients with small buffers are disconnected too.
  *     3. Only if memory is critical are active clients disconnected, too. Those that hold the most
  *        and have been inactive longest go first.
  *
@@ -21,7 +21,7 @@ struct front;
 struct kvapp_node;
 
 enum {
-    /* Bytes of buffers up to which memory pressure does not delay a client. */
+    /* Memory pressure does not delay a client whose buffers have at most this many bytes. */
     SMALL_CLIENT_SIZE = 64 * 1024,
     CONNECTION_COST = 4 * 1024,      /* its structs and its socket */
     TLS_CONNECTION_COST = 32 * 1024, /* with the session */
@@ -39,7 +39,8 @@ size_t client_buffers_of(const struct client_connection *connection);
 
 struct client_totals client_buffers_measure(const struct front *front);
 
-/* Whether the connection must let others go first, because it holds much and memory is short. */
+/* Whether the connection must yield to others, because its buffers are large and memory is
+ * short. */
 bool client_buffers_are_too_large(const struct client_connection *connection);
 
 /* Disconnects a client for lack of memory, and logs why. */

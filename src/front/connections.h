@@ -3,11 +3,12 @@
  *
  *     accept ─► receiving ⇄ paused (backpressure) ─► ended ─► closing ─► freed
  *
- * A connection has ended when the client sends no more or broke its protocol. Requests that were
- * accepted before still get their replies. The struct is freed when no request refers to it.
+ * A connection has ended when the client has finished sending or has violated the protocol.
+ * Requests that were already accepted still get their replies. The struct is freed when no request
+ * refers to it.
  *
- * The first bytes of a connection choose its protocol. If they are those of TLS, the first bytes
- * inside TLS do.
+ * The first bytes of a connection choose its protocol. If they start a TLS handshake, the first
+ * decrypted bytes choose it.
  */
 #ifndef FRONT_CONNECTIONS_H
 #define FRONT_CONNECTIONS_H
@@ -35,7 +36,7 @@ struct command_counts {
 /* How a protocol turns bytes into requests, and results into bytes. */
 struct protocol {
     const char *name; /* for CLIENT LIST and /cluster */
-    /* A protocol is known by its first byte, or by a longer preface. Prefaces differ in their
+    /* A protocol is recognized by its first byte, or by a longer preface. Prefaces differ in their
      * first byte. */
     bool (*begins_with)(uint8_t byte);
     const char *preface;
@@ -47,9 +48,9 @@ struct protocol {
     /* Creates and frees connection->state. */
     void (*open)(struct client_connection *connection);
     void (*close)(struct client_connection *connection);
-    /* Handles received bytes. Without bytes it continues with those that it kept earlier. If the
-     * bytes break the protocol, it sends the last reply and calls connection_end. Returns 0, or
-     * FRAME_READER_PAUSE when it cannot handle more now. */
+    /* Handles received bytes. If `bytes` is empty, resumes with the bytes that it buffered earlier.
+     * If the bytes violate the protocol, it sends the last reply and calls connection_end. Returns
+     * 0, or FRAME_READER_PAUSE when it cannot handle more now. */
     int (*take)(struct client_connection *connection, struct slice bytes);
     /* Tells a client why it is not served here, and ends the connection. */
     void (*refuse)(struct client_connection *connection, const char *sentence);
@@ -60,32 +61,31 @@ struct protocol {
     void (*flush)(struct client_connection *connection);
     /* A send has completed while connection->awaits_send was set. May be NULL. */
     void (*sent)(struct client_connection *connection);
-    /* The rules of the connection's user may have changed, or certainly have. If the user is gone,
-     * the connection has ended. May be NULL. */
+    /* Called when the ACL rules of the connection's user may have changed; `has_new_rules` means
+     * that they did. If the user was deleted, the connection has already ended. May be NULL. */
     void (*user_changed)(struct client_connection *connection, bool has_new_rules, bool is_gone);
     /* The connection is being closed, though requests may still be open. May be NULL. */
     void (*lost)(struct client_connection *connection);
     /* Whether the protocol can handle more bytes now. NULL: always */
     bool (*takes_more)(const struct client_connection *connection);
-    /* Whether every request that was received has its reply. NULL: connection->waiting == 0 says
-     * enough */
+    /* Whether every received request has been replied to. If NULL, connection->waiting == 0
+     * decides. */
     bool (*is_done)(const struct client_connection *connection);
-    /* Returns the number of bytes that the protocol keeps of a request which has not arrived
-     * completely. */
+    /* Returns the number of bytes that are buffered for an incomplete request. */
     size_t (*partial_size)(const struct client_connection *connection);
-    /* Returns the bytes that the protocol has allocated for the connection's requests and replies,
-     * and frees those of them that are not in use (client_buffers.h). Both may be NULL. */
+    /* `memory` returns the bytes allocated for the connection's requests and replies, and `shrink`
+     * frees the unused ones (client_buffers.h). Both may be NULL. */
     size_t (*memory)(const struct client_connection *connection);
     void (*shrink)(struct client_connection *connection);
     /* Appends the durations of all requests to the page /metrics: statistics_write_requests. The
      * HTTP port has none. */
     void (*write_metrics)(struct front *front, const char *metric, struct buf *out);
-    /* Appends the protocol's own panels (http/panels.h), once the keys are loaded. May be NULL. */
+    /* Appends the protocol's own panels (web/panels.h), once the keys are loaded. May be NULL. */
     void (*put_panels)(struct front *front, struct buf *out);
     /* Appends the number of requests of each command, and how long they took, as entries of
      * protocol/native/activity.h. Returns how many entries there are. */
     uint32_t (*put_commands)(const struct front *front, struct buf *out);
-    /* Adds how many commands have read and written keys since the start. */
+    /* Adds the numbers of read and write commands since startup to `counts`. */
     void (*count_commands)(const struct front *front, struct command_counts *counts);
 };
 
@@ -109,7 +109,7 @@ struct client_connection {
     uint32_t waiting; /* requests without a reply; they keep the struct alive */
     bool paused;      /* The protocol gets no more bytes now. */
     bool awaits_send; /* Turns skip the connection until its send completes. */
-    bool ended; /* The client sends no more, or broke the protocol: close after the last reply. */
+    bool ended;       /* End of input, or a protocol error: close after the last reply. */
     bool closing;
     bool has_begun; /* The first bytes have arrived, and were decrypted if the client uses TLS. */
     bool is_at_etcd_port;
@@ -118,7 +118,7 @@ struct client_connection {
     uint8_t preface_size; /* how many bytes of a preface have arrived, while there is no protocol */
     uint8_t first_byte;   /* which tells the prefaces apart */
     size_t unfinished;    /* bytes of a request that has not arrived completely (unfinished.h) */
-    size_t call_memory;   /* bytes that its calls of etcd's API keep: etcd_call_count_memory */
+    size_t call_memory;   /* bytes held by its etcd calls: etcd_call_count_memory */
     size_t socket_memory; /* what the container is charged for its socket: client_buffers.h */
     uint64_t active_us;   /* when it last received bytes, or was resumed */
 
@@ -128,8 +128,8 @@ struct client_connection {
     struct list account_link; /* in account->connections, or in accounts.outdated */
     const char *user;         /* its name; NULL: not known yet */
     bool has_logged_in;       /* with a password or certificate that was checked */
-    bool must_log_in;      /* The client can do nothing else, and the server keeps little for it. */
-    uint64_t login_due_ms; /* all but Redis: when a login may be answered; 0: none waits */
+    bool must_log_in;         /* The client may only log in, and its buffers are kept small. */
+    uint64_t login_due_ms;    /* except for Redis: earliest time of the login reply; 0: none */
     struct unconfirmed_login *unconfirmed; /* a login that is checked again; or NULL */
     uint64_t user_changed_us; /* when this server last applied a change of the user; 0: never */
 };
@@ -145,8 +145,8 @@ enum {
 
 /* ---- for protocols ---- */
 
-/* Returns the buffer to which to append a reply, before connection_reply_end. NULL: the client is
- * gone. */
+/* Returns the buffer for a reply, or NULL if the client is gone. Call connection_reply_end after
+ * appending the reply. */
 struct buf *connection_reply_begin(struct client_connection *connection);
 void connection_reply_end(struct client_connection *connection);
 /* Counts a request of this connection until it is finished. */
@@ -157,11 +157,12 @@ void connection_finish(struct client_connection *connection, const struct reques
 bool connection_is_clogged(const struct client_connection *connection);
 /* Whether the client has to wait before the server handles more of its requests. */
 bool connection_is_full(const struct client_connection *connection);
-/* Lets the end of the turn send the connection's replies, and close it if it has ended. */
+/* Schedules the connection for the end of the turn, which sends its replies and closes it if it has
+ * ended. */
 void connection_mark_dirty(struct client_connection *connection);
 /* Stops reading from the connection, and closes it after the last reply. */
 void connection_end(struct client_connection *connection);
-/* Closes the connection at once, whatever it still has to send. */
+/* Closes the connection immediately, and discards unsent replies. */
 void connection_abort(struct client_connection *connection);
 
 static inline bool connection_is_open(const struct client_connection *connection)

@@ -1,4 +1,4 @@
-/* The client side as a whole: its ports, and how it stops. */
+/* The client side of a server: its ports and its shutdown. */
 #include "front/front.h"
 
 #include "base/memory.h"

@@ -25,7 +25,7 @@ struct io_process;
 /* What the clients of this server have done since the process started. */
 struct front_counts {
     uint64_t accepted; /* connections */
-    uint64_t rejected; /* connections that were closed at once, because there were too many */
+    uint64_t rejected; /* connections that were closed immediately, because there were too many */
     uint64_t received_bytes;
     uint64_t sent_bytes;
 };
@@ -39,7 +39,7 @@ struct port {
     struct list connections;
     size_t count;
     size_t count_max;     /* --clients-max, or fewer: */
-    size_t count_limit;   /* CLIENTS_MAX, or fewer where the process may not open as many files */
+    size_t count_limit;   /* CLIENTS_MAX, or less if the open file limit is lower */
     struct spares spares; /* among the connections, and in `count` */
     struct list dirty;
     struct list stuck;
@@ -55,8 +55,8 @@ struct port {
                                                         last one is followed by NULL */
     const struct protocol *grpc;   /* the last of `protocols`, but its preface is tried first */
     const struct protocol *ticket; /* has a preface too: web/browse/ticket.h. May be NULL. */
-    /* The etcd port is a second entrance to the clients' port. A connection that does not begin
-     * with the preface of gRPC speaks `gateway` there. */
+    /* The etcd port is a second listener for the client port. On it, a connection that does not
+     * begin with the gRPC preface uses the `gateway` protocol. */
     struct io_listeners etcd_listeners;
     struct io_accept etcd_accept;
     const struct protocol *gateway;
@@ -95,10 +95,10 @@ struct front {
     struct client_index client_index;
     struct client_buffers buffers;
     struct audit audit;
-    struct activity *activity;      /* NULL: nobody looks at what clients do */
+    struct activity *activity;      /* NULL while the activity report is not being polled */
     struct sample_history *history; /* NULL before the first turn */
     const struct statistics_table *statistics;
-    struct buf counters_at_reset; /* what CONFIG RESETSTAT has noted: statistics/statistics.c */
+    struct buf counters_at_reset; /* saved by CONFIG RESETSTAT: statistics/statistics.c */
     struct users *users;
     struct native_stats native_stats;
     struct backup backups[BACKUPS_MAX];
@@ -112,7 +112,8 @@ static inline uint64_t front_now_ms(const struct front *front)
     return io_now_us(front->io) / 1000;
 }
 
-/* Returns how clients read that cannot choose: never stale, and by a lease if --reads says so. */
+/* Returns the read mode for clients that cannot choose one: lease reads with --reads lease, and
+ * otherwise linearizable reads. */
 static inline enum kvapp_reads front_reads(const struct front *front)
 {
     return front->options->reads == KVAPP_READS_LEASE ? KVAPP_READS_LEASE
@@ -128,20 +129,21 @@ static inline size_t port_client_count(const struct port *port)
 /* Returns zeros in the simulator, where the process is not this server. */
 struct io_process front_process(const struct front *front);
 
-/* Returns how many commands of all protocols have read and written keys since the start. */
+/* Returns the numbers of read and write commands since startup, over all protocols. */
 struct command_counts front_count_commands(const struct front *front);
 
 struct port *port_new(struct front *front);
 /* A connection that begins with no preface gets the first protocol that accepts its first byte. */
 void port_add_protocol(struct port *port, const struct protocol *protocol);
 
-/* `process` has the node and the process. Call front_free when every connection is closed. */
+/* Copies `process`, in which the caller has set the node and the fields that src/server lends. Call
+ * front_free when every connection is closed. */
 struct front *front_new(const struct front *process);
 void front_free(struct front *front);
 
 int front_listen(struct kvapp_node *node, const struct io_addresses *addresses);
 int front_listen_for_etcd(struct kvapp_node *node, const struct io_addresses *addresses);
-/* Connections that were accepted while the server started are read from now on. */
+/* Starts reading from the connections that were accepted during startup. */
 void front_start(struct front *front);
 /* Sends what the turn has produced. */
 void front_flush(struct front *front);
@@ -153,7 +155,7 @@ bool front_is_closed(const struct front *front);
 
 /* ---- for the table of the turn ---- */
 
-/* Reads again from connections that waited for room. */
+/* Resumes the connections that backpressure has paused. */
 void front_resume(struct kvapp_node *node);
 /* Whether every reply has been sent. */
 bool front_is_drained(const struct kvapp_node *node);

@@ -4,8 +4,8 @@
 
 #include "front/connections.h"
 
-/* Chooses the protocol, unless the bytes so far are only the start of a preface. Returns the bytes
- * that have arrived before these. */
+/* Chooses the protocol, unless the bytes so far are only the start of a preface. Returns the
+ * partial preface that arrived before `bytes`, which may be empty. */
 struct slice protocol_choose(struct client_connection *connection, struct slice bytes);
 
 /* Sets the protocol, and creates its state. */

@@ -1,10 +1,11 @@
 /*
- * The part of the activity report that says what fills the memory: the largest keys, prefixes and
+ * The part of the activity report that breaks down memory usage: the largest keys, prefixes and
  * types. A request starts a pass over all keyspaces, and gets the results of the last pass, or what
  * the first pass has found so far.
  *
  * All users share the passes. Results are kept for each keyspace, so that a response reveals
- * nothing about the keyspaces that its user may not enter, except which are in use. So does INFO.
+ * nothing about the keyspaces that its user may not access, except which are in use. INFO reveals
+ * that too.
  */
 #ifndef FRONT_SIZE_REPORT_H
 #define FRONT_SIZE_REPORT_H

@@ -1,10 +1,10 @@
 /*
- * Spare connections let a server answer health probes when it has no room for more clients.
+ * Spare connections let a server respond to health probes when it has no room for more clients.
  * Otherwise Kubernetes or a load balancer would take a busy server for a dead one.
  *
- * A probe is only recognized by its request. So a connection beyond the limit is accepted as a
- * spare one, and rejected as soon as it turns out to be no probe. Each lives for seconds. When
- * there is no room for more of them, a new one replaces the oldest.
+ * A probe can only be recognized by its request. So a connection beyond the limit is accepted as a
+ * spare, and rejected as soon as it turns out not to be a probe. A spare connection lives for a few
+ * seconds. When there is no room for more spares, a new one replaces the oldest.
  */
 #ifndef FRONT_SPARE_H
 #define FRONT_SPARE_H

@@ -1,8 +1,8 @@
 /*
- * Limits the memory for requests that have arrived only in part. Each may be as large as the
- * largest value. When all of them together reach the limit, the server reads from one of these
- * clients at a time, until its request is complete. A client that sends nothing for 100 ms has to
- * let the next one go first.
+ * Limits the memory for requests that are partially received. Each may be as large as the largest
+ * value. When all of them together reach the limit, the server reads from one of these clients at a
+ * time, until its request is complete. A client that sends nothing for 100 ms has to let the next
+ * one go first.
  *
  * Under memory pressure, all clients with large buffers take turns in the same way, such as those
  * that queue a transaction (client_buffers.h).
@@ -17,7 +17,7 @@ struct client_connection;
 
 struct unfinished {
     uint64_t bytes; /* bytes that have arrived of all incomplete requests */
-    /* the client that may send in spite of the limit, NULL: none */
+    /* the client that is exempt from the limit; NULL: none */
     struct client_connection *first;
     uint64_t first_us; /* when `first` was chosen, or last sent bytes */
 };

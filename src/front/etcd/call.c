@@ -1,9 +1,9 @@
 /*
- * Calls, between their transports and their services.
+ * The life cycle of a call, which connects a transport to a service.
  *
  *     call_open ─► open ⇄ cramped ─► over ──last reference──► ended ──calls_step──► freed
  *
- * Services are called only with a client's message, and from calls_step.
+ * A service is called only when a client's message arrives, and from calls_step.
  */
 #include "front/etcd/call.h"
 

@@ -1,13 +1,13 @@
 /*
  * One call of etcd's API, whether it came by gRPC or through the JSON gateway. Transports turn
- * bytes into calls, and services answer them. Messages are Protocol Buffers on both sides.
+ * bytes into calls, and services handle them. Messages are Protocol Buffers on both sides.
  *
  *     transport ──on_message, for each──► service ──etcd_call_send, for each──► transport
  *                                            └──etcd_call_finish──► over ──► on_free
  *
  * A call is also over when its client cancels it, its deadline passes or its connection closes.
  * From then on, sending and finishing do nothing. No function of this header calls a method, so a
- * service may use all of them while it walks through its lists.
+ * service may use all of them while it iterates over its lists.
  */
 #ifndef FRONT_ETCD_CALL_H
 #define FRONT_ETCD_CALL_H
@@ -22,19 +22,20 @@ struct etcd_method {
     const char *path;    /* as gRPC has it: "/etcdserverpb.KV/Range" */
     bool takes_stream;   /* The client may send any number of messages; else exactly one. */
     bool returns_stream; /* The same for the server. */
-    /* It checks permissions and reads the state only after a linearizable read, or never. Other
-     * methods get no message before the replay is done (node/replay.h). */
+    /* The method checks permissions and reads the state only after a linearizable read, if at all.
+     * Other methods receive no message until the replay is done (node/replay.h). */
     bool works_before_replay;
-    size_t state_size;  /* bytes of call->state, which begin as zeros */
+    size_t state_size;  /* size of call->state, which is zero-initialized */
     unsigned operation; /* tells methods apart that share their functions */
-    /* It waits for changes without a time limit, such as a stream of watches. It outlasts any
-     * outage, unless its client requires a leader. The server ends it when it stops, and when its
-     * full disk keeps it from getting the changes. */
+    /* The call waits for changes indefinitely, as a watch stream does. It survives any outage,
+     * unless its client requires a leader. The server ends the call on shutdown, and when a full
+     * disk prevents it from receiving the changes. */
     bool is_lasting;
     bool is_login; /* Its transient errors get texts that clients retry: see call.c. */
     /* Takes a message that has passed protobuf_is_message. Its bytes are borrowed. */
     void (*on_message)(struct etcd_call *call, struct slice message);
-    /* takes_stream: the client sends no more messages. NULL: the call goes on. */
+    /* With takes_stream: called when the client has finished sending. If NULL, the call
+     * continues. */
     void (*on_last_message)(struct etcd_call *call);
     /* The call has room again, after etcd_call_has_room has returned false. May be NULL. */
     void (*on_room)(struct etcd_call *call);
@@ -66,25 +67,27 @@ void etcd_call_ref(struct etcd_call *call);
 void etcd_call_unref(struct etcd_call *call);
 
 /*
- * Sends a message. etcd_call_send_begin announces its size, and etcd_call_send_more takes its bytes
- * in any number of pieces, which may be turns apart. If a call ends in the middle of a message, the
- * client gets the error as far as its transport can tell it.
+ * Sends a message, either whole or in chunks: etcd_call_send_begin announces the size, and
+ * etcd_call_send_more takes any number of chunks, possibly in different turns. If the call ends in
+ * the middle of a message, the client gets the error if its transport can still report it.
  */
 void etcd_call_send(struct etcd_call *call, struct slice message);
 void etcd_call_send_begin(struct etcd_call *call, size_t size);
 void etcd_call_send_more(struct etcd_call *call, struct slice piece);
 
 /*
- * Whether the client has read enough to get more. Sending works in any case, but a service with
- * much to send waits for on_room. A call without room gets no further messages from its client.
+ * Whether the call's send buffer has room. Sending always works, but a service with a lot to send
+ * should wait for on_room. A call without room receives no further messages from its client.
  */
 bool etcd_call_has_room(struct etcd_call *call);
 
-/* Sets the bytes that the call's service keeps, which count as its client's. If they have grown
- * while memory is short, ends the call with "too many requests". Returns false if it is over. */
+/* Sets the amount of memory that the service holds for the call, which is charged to the client. If
+ * it has grown while memory is short, ends the call with "too many requests". Returns false if the
+ * call is over. */
 bool etcd_call_count_memory(struct etcd_call *call, size_t size);
 
-/* Ends the call behind what was sent, with a status code of gRPC. `text` is copied; NULL: none. */
+/* Ends the call with a gRPC status, after the messages sent so far. `text` is copied, and may be
+ * NULL. */
 void etcd_call_finish(struct etcd_call *call, unsigned code, const char *text);
 
 #endif

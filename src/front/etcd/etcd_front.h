@@ -1,4 +1,4 @@
-/* What a server stores for all clients of etcd, and their stages in its turn. */
+/* The state that all etcd clients of a server share, and the etcd front's steps in a turn. */
 #ifndef FRONT_ETCD_ETCD_FRONT_H
 #define FRONT_ETCD_ETCD_FRONT_H
 
@@ -36,7 +36,7 @@ void etcd_front_done(struct front *front);
 void etcd_front_step(struct kvapp_node *node);
 /* Returns when the next step is due, or UINT64_MAX. */
 uint64_t etcd_front_next_us(struct kvapp_node *node);
-/* Whether a server that stops has told its clients so, and sent what it has for them. */
+/* Whether a stopping server has notified its clients and sent all pending output. */
 bool etcd_front_is_drained(const struct kvapp_node *node);
 /* The server stops: ends the calls that are still open. */
 void etcd_front_stop(struct kvapp_node *node);

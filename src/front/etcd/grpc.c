@@ -2,8 +2,8 @@
  * Turns the bytes of a stream into the messages of a call, and back.
  *
  * A client that compresses its requests also gets compressed responses. The prefix of a message
- * needs the compressed size, so such a response is collected first. gRPC lets each message choose,
- * and those that are too large to collect are sent as they are.
+ * needs the compressed size, so such a response is buffered first. Compression is optional for each
+ * message, so messages that are too large to buffer are sent uncompressed.
  */
 #include "front/etcd/grpc.h"
 

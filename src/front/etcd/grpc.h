@@ -1,4 +1,4 @@
-/* Calls of gRPC, each on a stream of HTTP/2. */
+/* gRPC calls, each on its own HTTP/2 stream. */
 #ifndef FRONT_ETCD_GRPC_H
 #define FRONT_ETCD_GRPC_H
 

@@ -1,10 +1,10 @@
 /*
- * The method LeaseKeepAlive. A keepalive is logged like any write. While it waits for the log, its
+ * The LeaseKeepAlive method. A keepalive is logged like any write. While it waits for the log, its
  * server also asks the leader for a renewal (leader/renewals.h), and the client gets whichever
- * answer comes first.
+ * reply comes first.
  *
- * A client counts the TTL from the response, so an answer that may have been held up by a pause or
- * a failover is discarded, and the server asks again.
+ * A client counts the TTL from the response, so a reply that may have been held up by a pause or a
+ * failover is discarded, and the server asks again.
  */
 #ifndef FRONT_ETCD_KEEP_ALIVE_H
 #define FRONT_ETCD_KEEP_ALIVE_H

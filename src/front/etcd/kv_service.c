@@ -1,6 +1,6 @@
 /*
- * The service KV. Writes and transactions are commands of the state machine. A Range reads the
- * state directly, piece by piece while its client takes the answer (state/etcd/range.h).
+ * The KV service. Writes and transactions are commands of the state machine. A Range reads the
+ * state directly, in chunks, as fast as its client reads the response (state/etcd/range.h).
  */
 #include "front/etcd/services.h"
 

@@ -1,6 +1,6 @@
 /*
- * The service Lease. The end of each lease is replicated state, so every server knows it.
- * keep_alive.c has the method LeaseKeepAlive.
+ * The Lease service. The expiry time of each lease is replicated, so every server knows it.
+ * LeaseKeepAlive is in keep_alive.c.
  */
 #include "front/etcd/services.h"
 

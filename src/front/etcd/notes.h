@@ -1,4 +1,4 @@
-/* Shows the keys that etcd's clients use to those who look: `top`, the web page, and the audit. */
+/* Reports the keys that etcd clients use to `top`, the web page and the audit log. */
 #ifndef FRONT_ETCD_NOTES_H
 #define FRONT_ETCD_NOTES_H
 
@@ -9,17 +9,18 @@ struct etcd_audited;
 struct etcd_client;
 struct result;
 
-/* Counts the keys of a request that has passed its check, if somebody looks. */
+/* Counts the keys of a validated request, if the activity report is being polled. */
 void etcd_note_keys(const struct etcd_call *call, enum etcd_kind kind, struct slice request);
 
-/* Prepares the records of a write; of a Txn, those of both branches. NULL: nobody keeps records. */
+/* Prepares the audit records of a write. For a Txn, it covers both branches. Returns NULL if the
+ * audit log is off. */
 struct etcd_audited *etcd_audit_begin(const struct etcd_call *call,
                                       const struct etcd_client *client, enum etcd_kind kind,
                                       struct slice request);
 /* The same for the request of an ETCD_CALL_AUTH. */
 struct etcd_audited *etcd_audit_begin_auth(const struct etcd_call *call,
                                            const struct etcd_client *client, struct slice change);
-/* Writes them with the outcome, and frees them. Takes NULL. */
+/* Writes the prepared records with the outcome, and frees them. `audited` may be NULL. */
 void etcd_audit_end(struct etcd_audited *audited, const struct result *result);
 
 #endif

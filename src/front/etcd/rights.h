@@ -1,12 +1,12 @@
 /*
- * Who the client of a call is, and what it may do. A client is known by its token, or else by the
- * common name of its certificate.
+ * Authentication and authorization of etcd calls. A client is identified by its token, or else by
+ * the common name of its certificate.
  *
  *     auth is enabled   It is one of etcd's users, and has the permissions of its roles.
  *     otherwise         It is an ACL user, by default `default`. With +kv.etcd it may use all keys.
  *
  * Most functions return ETCD_OK or the reason for a refusal. They look at this server's state,
- * which may be old. So calls of the state machine are checked again when they are executed
+ * which may be stale. So calls of the state machine are checked again when they are executed
  * (state/etcd/auth.h), and other requests when the server has caught up (etcd_rights_since).
  */
 #ifndef FRONT_ETCD_RIGHTS_H
@@ -15,14 +15,14 @@
 #include "front/etcd/call.h"
 #include "state/etcd/auth.h"
 
-/* It points into itself and into the state, so it must be neither copied nor kept. */
+/* Contains pointers into itself and into the state, so do not copy it or keep it. */
 struct etcd_client {
-    struct slice name; /* with a zero byte behind it */
-    bool is_of_etcd;   /* It is no ACL user. */
+    struct slice name; /* NUL-terminated */
+    bool is_of_etcd;   /* It is an etcd user, not an ACL user. */
     bool is_root;      /* It may use all keys, and change etcd's users. */
     bool administers;  /* It may change the members, and read the whole state. */
-    struct slice user; /* of etcd: its value from auth_find */
-    uint64_t stamp;    /* of etcd: that of its password; 0: it has a certificate */
+    struct slice user; /* etcd users only: the result of auth_find */
+    uint64_t stamp;    /* etcd users only: the password's stamp; 0: identified by a certificate */
     char room[AUTH_NAME_SIZE_MAX + 1];
 };
 
@@ -40,10 +40,11 @@ enum etcd_error etcd_rights_for_request(struct etcd_call *call, enum etcd_kind k
 /* For a watch, and for each key of a lease that is listed. */
 enum etcd_error etcd_rights_to_read(struct etcd_call *call, struct slice key,
                                     struct slice range_end);
-/* For what every user may do. */
+/* For methods that every user may call. */
 enum etcd_error etcd_rights_of_user(struct etcd_call *call);
 /* For MemberList, which Patroni calls before it logs in. Without `auth enable`, only the etcd port
- * allows that: a cluster that only has Redis clients does not show its members to strangers. */
+ * allows that: a cluster that only has Redis clients does not show its members to unauthenticated
+ * clients. */
 enum etcd_error etcd_rights_to_list_members(struct etcd_call *call);
 /* For administration of the cluster. */
 enum etcd_error etcd_rights_of_root(struct etcd_call *call);
@@ -54,14 +55,15 @@ bool etcd_rights_are_open(struct front *front);
 /* Whether everybody may see /metrics, as at the HTTP port. */
 bool etcd_rights_allow_metrics(struct front *front);
 
-/* Returns a number that changes with the users of both kinds. */
+/* Returns a number that changes whenever an ACL user or an etcd user changes. */
 uint64_t etcd_rights_version(struct front *front);
 
-/* Whether a check at this version still holds. Clients repeat their request after the error. */
+/* Returns ETCD_OK if a permission check made at `version` is still valid. Otherwise returns
+ * ETCD_ERR_AUTH_OLD_REVISION, after which clients retry. */
 enum etcd_error etcd_rights_since(struct front *front, uint64_t version);
 
-/* Whether a serializable read may use this server's state. One that has just started must first
- * learn the users, if there is a leader to learn them from. */
+/* Whether a serializable read may use this server's state. A server that has just started must
+ * first learn the current users, unless there is no leader. */
 bool etcd_rights_allow_stale(struct front *front);
 
 #endif

@@ -11,13 +11,13 @@ struct etcd_services {
     struct etcd_submitter submitter;
     struct keep_alives keep_alives;
     struct etcd_watches watches;
-    struct buf piece;    /* a piece of a response, while it is made */
-    uint64_t range_work; /* that Ranges have taken in this turn for their first steps */
+    struct buf piece;    /* scratch space: a chunk of a response */
+    uint64_t range_work; /* work that the first steps of Range calls have done in this turn */
 };
 
 struct etcd_services *etcd_services_of(const struct front *front);
 
-/* Returns the method with this path of gRPC, or NULL. */
+/* Returns the method with this gRPC path, or NULL. */
 const struct etcd_method *etcd_method_named(struct slice path);
 
 extern const struct etcd_service etcd_auth_service;

@@ -1,7 +1,7 @@
 /*
- * Hands the requests of etcd's calls to the node, at any member: a follower forwards writes, and a
- * request that was certainly not logged waits for a leader and is sent again. Calls that wait for
- * something else, or work in steps, also continue from here.
+ * Submits the requests of etcd calls to the node. This works on any member: a follower forwards
+ * writes, and a request that was certainly not logged waits for a leader and is sent again. Calls
+ * that wait for something else, or work in steps, are also resumed from here.
  */
 #ifndef FRONT_ETCD_SUBMIT_H
 #define FRONT_ETCD_SUBMIT_H
@@ -14,11 +14,11 @@
 struct etcd_client;
 
 struct etcd_submitter {
-    /* Reads have a caller of their own, or they would wait for the writes of other clients. */
+    /* Reads have a separate caller, so that they do not wait for the writes of other clients. */
     struct caller writes;
     struct caller reads;
-    struct list due;   /* what continues in the next step */
-    struct list later; /* what waits for a time */
+    struct list due;   /* calls to resume in the next step */
+    struct list later; /* calls to resume at a later time */
     uint64_t later_ms; /* the earliest of these times; UINT64_MAX: none */
     struct buf scratch;
 };
@@ -34,16 +34,16 @@ void etcd_submitter_stop(struct etcd_submitter *submitter);
 typedef void etcd_step(struct etcd_call *call);
 typedef void etcd_on_reply(struct etcd_call *call, const struct etcd_reply *reply);
 
-/* Checks a request of the keyspace and the caller's rights for it, and submits a copy. A call may
- * have several at a time. An error in the reply ends the call, unless it is `expected`. */
+/* Validates a keyspace request, checks the client's permissions, and submits a copy. A call may
+ * have several requests in flight. An error in the reply ends the call, unless it is `expected`. */
 void etcd_submit_request(struct etcd_call *call, enum etcd_kind kind, struct slice request,
                          enum etcd_error expected, etcd_on_reply *on_reply);
 /* The on_message of a method that only submits its request. `operation` is the etcd_kind. */
 void etcd_pass_request(struct etcd_call *call, struct slice request);
-/* An attempt to log a request that its call may also answer in another way. */
+/* An attempt to log a request. The call may get its response from another source first. */
 struct etcd_attempt {
-    /* Is called once. `reply` is NULL if the attempt is unwanted, or an error has ended the call.
-     */
+    /* Called exactly once. `reply` is NULL if the attempt is unwanted, or an error has ended the
+     * call. */
     void (*on_end)(struct etcd_attempt *attempt, const struct etcd_reply *reply);
     bool is_unwanted; /* Its owner may set this. Errors then leave the call open. */
 };
@@ -53,20 +53,22 @@ struct etcd_attempt {
 void etcd_submit_attempt(struct etcd_call *call, const struct etcd_client *client,
                          enum etcd_call_number number, struct slice request,
                          struct etcd_attempt *attempt);
-/* Submits an ETCD_CALL_AUTH for a client who is root, or with NULL for the server. */
+/* Submits an ETCD_CALL_AUTH on behalf of a root client, or of the server if `client` is NULL. */
 void etcd_submit_auth(struct etcd_call *call, const struct etcd_client *client, struct slice change,
                       etcd_on_reply *on_reply);
-/* Submits a Txn that writes, on behalf of no call. Nobody learns whether it takes effect. */
+/* Submits a Txn that writes, independently of any call. Its result is ignored. */
 void etcd_submit_cleanup(struct front *front, struct slice txn);
 /* An etcd_on_reply that ends the call with the response. */
 void etcd_pass_reply(struct etcd_call *call, const struct etcd_reply *reply);
 
-/* These call `step`, and view_map works in it. The first one waits until this
- * server has applied all that is committed now. The second one waits for a later turn. */
+/* Both functions call `step` at a time when view_map is available. etcd_await_present waits until
+ * this server has applied everything that is committed now. etcd_await_turn waits for a later
+ * turn. */
 void etcd_await_present(struct etcd_call *call, etcd_step *step);
 void etcd_await_turn(struct etcd_call *call, uint64_t delay_ms, etcd_step *step);
 
-/* As etcd_await_present, for a call whose rights were just checked: see etcd_rights_since. */
+/* Like etcd_await_present, for a call whose permissions were just checked: see
+ * etcd_rights_since. */
 void etcd_await_present_users(struct etcd_call *call, etcd_step *step);
 
 /* Whether this server has known no leader for three election timeouts. */
@@ -81,7 +83,7 @@ void etcd_respond(struct etcd_call *call, int64_t revision, struct slice fields)
 /* Sends the header of a response whose fields have `size` bytes: etcd_call_send_more takes them. */
 void etcd_send_header(struct etcd_call *call, int64_t revision, size_t size);
 
-/* Ends the call if `error` is one, and returns whether it is. Clients take "no leader" as final, so
+/* Unless `error` is ETCD_OK, ends the call and returns true. Clients treat "no leader" as final, so
  * those that do not require a leader get "request timed out" instead. */
 bool etcd_fail(struct etcd_call *call, enum etcd_error error);
 

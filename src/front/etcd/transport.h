@@ -1,7 +1,7 @@
 /*
- * The side of a call (call.h) that transports see. A transport has a stream for each call: one of
- * gRPC, or an exchange of the gateway. The two part when the call is over. Then the stream still
- * sends what it has, and the call waits for its last reference.
+ * The transport's view of a call (call.h). A transport has one stream for each call: a gRPC stream,
+ * or an exchange of the gateway. When the call is over, it is detached from its stream. The stream
+ * still sends its buffered output, and the call lives until its last reference is released.
  */
 #ifndef FRONT_ETCD_TRANSPORT_H
 #define FRONT_ETCD_TRANSPORT_H
@@ -11,7 +11,7 @@
 #include "front/etcd/status.h"
 #include "state/etcd/errors.h"
 
-/* What a call does with its stream. */
+/* The operations that a call performs on its stream. */
 struct transport {
     void (*send_begin)(void *stream, size_t size);
     void (*send_more)(void *stream, struct slice piece);
@@ -22,12 +22,12 @@ struct transport {
     void (*resume)(void *stream);
 };
 
-/* What a client has said before its first message. */
+/* The metadata that a client sends before its first message. */
 struct call_head {
     const struct etcd_method *method;
     struct slice token; /* is copied */
     bool needs_leader;
-    bool is_compressed;  /* Its messages may be. */
+    bool is_compressed;  /* The client's messages may be compressed. */
     bool is_json;        /* It has come through the gateway. */
     uint64_t timeout_us; /* 0: none */
 };
@@ -42,11 +42,11 @@ struct calls {
     bool has_more_room;   /* Clients have read something since `cramped` was looked at. */
 };
 
-/* Returns the most bytes that a transport accepts for a client's message. As in etcd, that is a
- * little more than a request may have. */
+/* Returns the maximum size of a client's message. As in etcd, it is slightly larger than the
+ * maximum size of a request. */
 size_t call_message_size_max(const struct front *front);
 
-/* Opens a call. Returns NULL if the server takes no more; then it has called transport->finish. */
+/* Opens a call. If the server accepts no more calls, calls transport->finish and returns NULL. */
 struct etcd_call *call_open(struct client_connection *connection, const struct call_head *head,
                             const struct transport *transport, void *stream);
 

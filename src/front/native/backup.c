@@ -1,5 +1,5 @@
 /*
- * Backups. A client fetches a snapshot file, one piece for each request.
+ * Backups. A client fetches a snapshot file, one chunk per request.
  *
  *     begin ──► CONFIRMING ──a linearizable read has ended──► TAKING a snapshot
  *         ──► OPENING its file ──► READY: read, read, ... ──► end, or idle for too long

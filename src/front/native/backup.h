@@ -26,10 +26,10 @@ enum backup_state {
 
 struct backup {
     struct front *front;
-    struct client_connection *connection; /* NULL: the place is free */
+    struct client_connection *connection; /* NULL: the slot is free */
     enum backup_state state;
     struct caller caller; /* of the read that confirms it */
-    uint64_t number;      /* of the backups in this place; the id of that read */
+    uint64_t number;      /* counts the backups in this slot; also the id of the confirming read */
     struct snapshot_reader source;
     bool reading; /* The storage is reading the bytes for the oldest request. */
     struct backup_request requests[BACKUP_WAITING_MAX]; /* the oldest first */

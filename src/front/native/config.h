@@ -1,4 +1,4 @@
-/* Answers the native protocol's requests for options: protocol/native/config.h. */
+/* Handles the native protocol's requests for options: protocol/native/config.h. */
 #ifndef FRONT_NATIVE_CONFIG_H
 #define FRONT_NATIVE_CONFIG_H
 

@@ -1,6 +1,6 @@
 /*
- * The native protocol (docs/PROTOCOL.md): frames of clients become requests, and results become
- * frames. A client numbers its requests, and replies may come in any order.
+ * The native protocol (docs/reference/native-protocol.md): a client's frames become requests, and
+ * results become frames. A client numbers its requests, and replies may come in any order.
  */
 #include "front/native/native.h"
 

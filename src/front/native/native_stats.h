@@ -1,8 +1,8 @@
 /*
  * Counts the requests of native clients and their durations, for each operation of the store.
  *
- * All replies of a turn are sent at its end. So the clock is read once there, and that is the end
- * of every request that was answered in the turn.
+ * All replies of a turn are sent at its end. So the clock is read only once, and that time counts
+ * as the end of every request that completed in the turn.
  */
 #ifndef FRONT_NATIVE_NATIVE_STATS_H
 #define FRONT_NATIVE_NATIVE_STATS_H
@@ -14,11 +14,11 @@ struct command_counts;
 struct front;
 
 enum {
-    NATIVE_OPERATIONS = 64, /* more than there are; the last one stands for unknown ones */
+    NATIVE_OPERATIONS = 64, /* more than exist; the last slot counts unknown operations */
     ANSWERED_MAX = 128,
 };
 
-/* Equal requests that were answered one after the other. */
+/* A run of consecutive completed requests with the same start time, operation and result. */
 struct native_answered {
     uint64_t request; /* when they started, the operation and the result: native_stats.c */
     uint64_t count;

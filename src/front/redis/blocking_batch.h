@@ -3,11 +3,11 @@
  *
  * A blocking command normally goes to the store alone, since it may wait for long. While the
  * client's commands keep finding elements, identical ones share a batch instead, in which none of
- * them waits. If one finds nothing, so do all after it, and none of these has taken an element. So
- * they count as not executed, and are sent again one by one.
+ * them waits. If one command finds nothing, neither do the later ones. These have taken no element,
+ * so they count as not executed, and are sent again one by one.
  *
- * A batch has at most half as many commands as have found elements in a row. That bounds the work
- * that is done in vain.
+ * A batch has at most half as many commands as have found elements in a row. This bounds the wasted
+ * work.
  */
 #ifndef FRONT_REDIS_BLOCKING_BATCH_H
 #define FRONT_REDIS_BLOCKING_BATCH_H

@@ -1,7 +1,7 @@
 /*
  * ACL: shows the users (accounts.h). ACL SETUSER and DELUSER are writes of the store
  * (state/commands/admin/users.c); the rules are prepared here before they are logged. ACL LOG is
- * that of this server.
+ * local to this server.
  */
 #include "front/front.h"
 #include "front/users/login.h"

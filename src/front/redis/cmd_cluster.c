@@ -1,5 +1,5 @@
 /*
- * Redis's group "cluster". Cluster clients see one shard that has all slots. The leader is its
+ * Redis's "cluster" commands. Cluster clients see one shard that has all slots. The leader is its
  * master.
  */
 #include "front/front.h"

@@ -1,6 +1,6 @@
 /*
- * Redis's group "connection" without CLIENT: the protocol version, the login and so on. These
- * commands read no keys, so they are executed at once, or in their place within EXEC.
+ * Redis's "connection" commands, except for CLIENT: the protocol version, the login and so on.
+ * These commands read no keys, so they are executed immediately, or in queue order within EXEC.
  */
 #include "front/front.h"
 #include "front/redis/members.h"

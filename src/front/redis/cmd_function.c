@@ -1,7 +1,7 @@
 /*
- * FUNCTION, as far as it is not a command of the store (state/commands/functions.c). FUNCTION LOAD
- * runs the text of a library here, to learn its functions before it is logged. FUNCTION STATS knows
- * the running function only on the leader.
+ * The FUNCTION subcommands that the store does not execute (state/commands/functions.c). FUNCTION
+ * LOAD runs the text of a library here, to learn its functions before it is logged. FUNCTION STATS
+ * knows the running function only on the leader.
  */
 
 #include "front/front.h"

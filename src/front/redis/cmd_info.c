@@ -1,6 +1,6 @@
 /*
- * INFO. A request names sections, or a group of them: `default` as without an argument, and `all`
- * and `everything` with the statistics of each command.
+ * INFO. A request names sections, or a group of them: `default` is the same as no argument, and
+ * `all` and `everything` add the per-command statistics.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

@@ -1,7 +1,7 @@
 /*
- * Redis's group "scripting", on the server that the client is connected to. EVAL and its variants
- * become script requests, which the leader runs (node/script_runner.c). SCRIPT manages this
- * server's cache.
+ * Redis's "scripting" commands, on the server that the client is connected to. EVAL and its
+ * variants become script requests, which the leader runs (node/script_runner.c). SCRIPT manages
+ * this server's cache.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

@@ -1,6 +1,6 @@
 /*
- * Redis's group "sentinel". Clients ask a Sentinel for the address of the master. Every server
- * answers as one, and any name that a client gives means the only master, the leader.
+ * Redis's "sentinel" commands. Clients ask a Sentinel for the address of the master. Every server
+ * acts as a Sentinel, and every master name refers to the leader.
  */
 #include "base/fixed_text.h"
 #include "front/front.h"

@@ -1,7 +1,7 @@
 /*
- * Redis's group "server": ROLE, TIME, MODULE and KV.TICKET. The leader is the master, and its
- * followers are the replicas. Files of their own have INFO, SLOWLOG, LATENCY and MEMORY; for CONFIG
- * and what else changes a server there is the folder `server`.
+ * Redis's "server" commands: ROLE, TIME, MODULE and KV.TICKET. The leader is the master, and its
+ * followers are the replicas. INFO, SLOWLOG, LATENCY and MEMORY have their own files. CONFIG and
+ * the other commands that change a server are in the `server` directory.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

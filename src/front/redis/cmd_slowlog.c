@@ -1,8 +1,9 @@
 /*
- * SLOWLOG and KV.SLOWLOG: the requests of Redis clients that took long (slowlog.h).
+ * SLOWLOG and KV.SLOWLOG: the slow requests of Redis clients (slowlog.h).
  *
- * A BLPOP that has waited is answered before the push that served it (node/waits/held_replies.h),
- * although it is executed after the push. Its entry waits in `served_slowlog` to keep that order.
+ * A BLPOP that has waited gets its reply before the push that served it
+ * (node/waits/held_replies.h), although it is executed after the push. Its entry waits in
+ * `served_slowlog` to keep that order.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

@@ -1,17 +1,18 @@
 /*
- * Redis's group "transactions". MULTI starts to queue requests, which are translated at once. EXEC
- * moves them into the pipeline batch, where they count as one request.
+ * Redis's "transactions" commands. MULTI starts to queue requests, which are translated
+ * immediately. EXEC moves them into the pipeline batch, where they count as one request.
  *
  *     WATCH key        reads the key's revision and notes it
  *     KV.FENCE key n   notes a revision that the client knows, such as the token of a lock. It may
- *                      stand before MULTI or after it, since many clients put all commands of a
+ *                      come before MULTI or after it, since many clients put all commands of a
  *                      pipeline between MULTI and EXEC
  *     EXEC             guard: key 1 has its revision │ guard: key 2 ... │ the queued commands
  *
  * Every server checks the guards when it applies the batch, so no other write can come between. A
  * key gets a new revision when it is written, and also when it is created again after it expired or
  * was deleted. So a comparison of revisions notices every change. The only exception is a key that
- * did not exist at WATCH, and was created and deleted since: it is again as it was.
+ * did not exist at WATCH, and was created and deleted since, because it is back in its original
+ * state.
  */
 #include "base/amounts.h"
 #include "front/front.h"
@@ -69,8 +70,8 @@ static size_t commands_size(const struct redis_transaction *transaction)
     return pipeline_batch_commands_size(&transaction->queued) + transaction->watched.size;
 }
 
-/* Whether EXEC would find no memory to copy the queue. Each check grants a little more than that:
- * otherwise a small request would get the error for memory that the one before it has used up. */
+/* Whether EXEC would lack the memory to copy the queue. Each check grants a little extra, or a
+ * small request would get the error for memory that the previous request used up. */
 static bool lacks_memory(struct redis_connection *redis)
 {
     struct redis_transaction *transaction = &redis->transaction;

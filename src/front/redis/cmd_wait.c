@@ -1,15 +1,16 @@
 /*
- * WAIT and WAITAOF: answer when enough replicas have stored the connection's writes, or at the
- * timeout. A write is answered when it is on the disks of a majority, and what a replica has stored
- * is on its disk. So WAITAOF always counts one local disk, and else counts as WAIT does. Only
- * the leader knows what they have stored. Other servers ask it, all clients together, as long as
- * somebody waits:
+ * WAIT and WAITAOF: reply when enough replicas have stored the connection's writes, or at the
+ * timeout. A write is acknowledged once it is on the disks of a majority, and replicas store
+ * entries on disk. So WAITAOF always reports one local disk, and otherwise counts like WAIT. Only
+ * the leader knows what the replicas have stored. Other servers poll it while any client waits,
+ * with one query for all clients:
  *
  *     client ── WAIT ──► follower ── which entries do your followers have? ──► leader
  *     client ◄── 2 ───── follower ◄── 100, 102 ───────────────────────────────  │
  *                          └── too few: asks again ─────────────────────────────►
  *
- * An answer to an earlier question does not count for a WAIT, since it may lack the newest writes.
+ * A WAIT ignores the replies to queries that were sent before it, because they may lack the newest
+ * writes.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

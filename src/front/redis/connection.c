@@ -2,17 +2,17 @@
  * A connection that speaks Redis's protocol.
  *
  *     bytes ─► requests ─► pipeline batch ─► one command of the store
- *                            │ a request that needs no store is executed at once
+ *                            │ a request that needs no store is executed immediately
  *     bytes ◄─ one reply for each request, in order ◄─ the store's reply
  *
  * A connection executes one pipeline batch at a time. Requests that arrive meanwhile form the next
  * one. So replies are in order, and each request sees the effects of those before it. A whole
- * pipeline costs one log entry and one reply of the store. A batch that only reads is read like any
- * other read. If a batch has a write, its reads are in the log entry, too. If it has scripts, or
- * transactions beside other requests, the leader runs it and logs what it has changed.
+ * pipeline costs one log entry and one reply of the store. A read-only batch takes the normal read
+ * path. If a batch has a write, its reads are in the log entry, too. If it has scripts, or
+ * transactions mixed with other requests, the leader runs it and logs what it has changed.
  *
  * connection_requests.c fills the batch, gather.c waits for the rest of a long pipeline, submit.c
- * sends the batch, and replies.c answers it. All that is about one subject only, such as logins or
+ * sends the batch, and replies.c writes the replies. Each separate concern, such as logins or
  * subscriptions, is a feature (feature.h).
  */
 #include "front/redis/connection.h"

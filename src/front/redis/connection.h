@@ -27,33 +27,33 @@
 
 struct front;
 
-/* What a connection waits for. Meanwhile it takes no request. */
+/* What a connection waits for. It processes no requests in the meantime. */
 struct redis_wait {
-    /* Asked once a turn. When it says yes, the connection does not wait any more, and `end` is
-     * called. */
+    /* Polled once per turn. When it returns true, the wait ends and `end` is called. */
     bool (*is_over)(struct client_connection *connection);
     void (*end)(struct client_connection *connection);
-    /* In place of these two: the node has a request of the connection, and this takes its result.
-     */
+    /* Replaces `is_over` and `end` if the connection waits for a request that it has submitted to
+     * the node. Receives the result. */
     void (*on_result)(struct client_connection *connection, const struct request *request,
                       const struct result *result);
-    bool is_blocked;   /* CLIENT LIST and INFO call the client blocked. */
-    bool delays_stop;  /* A server that stops gives the connection a moment. */
+    bool is_blocked;   /* CLIENT LIST and INFO report the client as blocked. */
+    bool delays_stop;  /* A stopping server waits briefly for the connection. */
     bool is_uploading; /* The connection is busy with a large request: large/large.h. */
 };
 
-/* Which requests are executed at once. */
+/* Determines which requests are executed immediately. */
 enum redis_mode {
     REDIS_MODE_NORMAL,
-    REDIS_MODE_MULTI,      /* Requests are queued for EXEC. */
-    REDIS_MODE_SUBSCRIBED, /* With RESP2, a client that has subscribed may send only a few. */
+    REDIS_MODE_MULTI, /* Requests are queued for EXEC. */
+    /* With RESP2, a client that has subscribed may send only a few commands. */
+    REDIS_MODE_SUBSCRIBED,
 };
 
 /* The attempts to have the store execute a batch: submit.c. */
 struct sent_batch {
     struct batch_command command;
     struct retry retry;
-    size_t alone_count;   /* The batch was refused as a whole: send so many requests alone. */
+    size_t alone_count;   /* requests to send one by one, after the whole batch was refused */
     uint64_t found_count; /* blocking commands that have found elements in a row */
     const char *obstacle; /* why it cannot be sent although there is a leader; or NULL */
 };
@@ -64,11 +64,11 @@ struct redis_transaction {
     size_t messages_size; /* bytes of the queued PUBLISH and SPUBLISH requests */
     uint32_t guard_count; /* of the queued commands: see FORM_HALF_GUARDS */
     uint32_t admin_count; /* queued requests for which redis_is_administrative holds */
-    uint8_t database;     /* that of the next queued request, which follows those in the queue */
+    uint8_t database;     /* for the next queued request, after any queued SELECT */
     struct watched_keys watched;
     size_t size_max;       /* of its commands: the highest limit on requests since MULTI */
-    size_t granted;        /* transaction_memory for which there was room */
-    bool is_aborted;       /* A queued request was wrong, so EXEC fails. */
+    size_t granted;        /* the transaction_memory that it may use without another check */
+    bool is_aborted;       /* A queued request was invalid, so EXEC fails. */
     bool has_failed_watch; /* WATCH or KV.FENCE failed, so the next EXEC fails. */
     bool has_new_rules;    /* The rules of the user have changed since MULTI. */
 };
@@ -83,8 +83,8 @@ static inline size_t transaction_memory(const struct redis_transaction *transact
 /* WAIT, WAITAOF: cmd_wait.c. */
 struct replicas_wait {
     uint64_t wanted;
-    uint64_t wanted_answer; /* the question whose answer must be there: struct replicas */
-    uint64_t answer_ms;     /* The leader has until then for that. */
+    uint64_t wanted_answer; /* the number of the query whose reply it needs: struct replicas */
+    uint64_t answer_ms;     /* the deadline for the leader's reply */
     bool is_for_disks;      /* It is a WAITAOF. */
     bool is_unblocked;      /* CLIENT UNBLOCK has ended it with an error. */
 };
@@ -96,8 +96,8 @@ struct redis_connection {
     struct buf received;  /* bytes that are not decoded yet, from `decoded_size` on */
     size_t decoded_size;  /* 0 unless a batch is executed: see drop_decoded */
     bool is_ending;       /* after QUIT or malformed bytes: takes no more requests */
-    bool is_script_large; /* The request for which it waits for memory runs a script. */
-    bool lacks_room;      /* The request or transaction has waited for memory in vain. */
+    bool is_script_large; /* The request that is waiting for memory runs a script. */
+    bool lacks_room;      /* The request or transaction has given up waiting for memory. */
 
     const struct redis_wait *wait; /* NULL: it takes requests */
     struct list waiting;           /* in redis_server.waiting, if the wait has `is_over` */
@@ -105,10 +105,10 @@ struct redis_connection {
     uint64_t deadline_ms; /* of the wait, if it has one */
     size_t gather_size;   /* undecoded bytes when it began to wait for more: gather.c */
 
-    /* The newest request, and while it is taken its bytes. Then the batch gets a copy. */
+    /* The newest request, and its bytes while it is being processed. The batch then copies both. */
     struct redis_request request;
     struct slice request_text;
-    const struct command_row *row_before; /* of the newest request with another command */
+    const struct command_row *row_before; /* of the most recent different command */
     struct pipeline_batch batch;
     struct sent_batch sent;
     struct timeline timeline; /* of the batch */
@@ -118,7 +118,7 @@ struct redis_connection {
     int64_t local_number;     /* `form.number` of that request */
     uint64_t sleep_us;        /* of such a DEBUG SLEEP, which counts for the batch's duration */
 
-    /* What the client has set, and what CLIENT LIST tells. */
+    /* Settings of the client, and fields of CLIENT LIST. */
     unsigned version; /* of the protocol */
     enum redis_mode mode;
     uint8_t database; /* what SELECT has chosen */
@@ -130,38 +130,39 @@ struct redis_connection {
     bool reply_off;
     unsigned reply_skip; /* requests without a reply, the current one included */
 
-    /* What features keep of the connection. */
+    /* The per-connection state of features. */
     struct redis_transaction transaction;
     struct replicas_wait replicas;
     struct large_reply *large_reply;     /* NULL: no reply waits for a large string */
     struct reply_stream *reply_stream;   /* NULL: no reply is being streamed */
-    struct request_job *job;             /* NULL: its next request needs none: request_job.h */
+    struct request_job *job;             /* NULL: the next request needs no job: request_job.h */
     struct redis_uploads *uploads;       /* NULL: it has no large request */
     struct large_publish *large_publish; /* NULL: it has never published a large message */
-    size_t part_size;    /* The simulator sets it, to have small requests uploaded; else 0. */
+    size_t part_size;    /* The simulator sets it to force uploads of small requests; else 0. */
     struct list monitor; /* in redis_server.monitors, after MONITOR */
     struct pubsub_client *pubsub;     /* NULL: it has never subscribed, nor got other messages */
     struct tracking_client *tracking; /* NULL: CLIENT TRACKING is off */
     struct replica *replica;          /* NULL: it has sent no REPLCONF, PSYNC or SYNC */
     uint64_t behind_since_ms;         /* for output_limit_is_broken */
     bool sees_sentinel; /* ROLE has told the client that this is a sentinel: sentinel_role.c. */
-    bool is_delay_over; /* The next answer to AUTH has waited long enough: login_redis.c. */
+    bool is_delay_over; /* The delay before the next AUTH reply has passed: login_redis.c. */
 };
 
-/* What the leader has told this server of the entries that its followers have. */
+/* The last stored index of each follower, as the leader has reported it to this server. */
 struct replicas {
     struct caller caller;
     bool is_asking;
     uint64_t ask_ms;         /* when to ask again */
-    uint64_t question_count; /* all questions so far */
-    uint64_t answered;       /* the newest one that was answered */
+    uint64_t question_count; /* the number of queries sent so far */
+    uint64_t answered;       /* the number of the newest query with a reply */
     uint64_t indexes[MEMBERS_MAX];
     size_t count;
 };
 
 enum { CONFIG_CHANGES_MAX = 64 }; /* parameters in one CONFIG SET */
 
-/* What a CONFIG SET becomes that is a write of the store: server/config_of_cluster.c. */
+/* The store write that a CONFIG SET of cluster-wide parameters becomes:
+ * server/config_of_cluster.c. */
 struct config_write {
     struct slice words[3 + 2 * CONFIG_CHANGES_MAX]; /* the arguments of the write */
     bool has_set_memory; /* CONFIG SET has given this server its `maxmemory`. */
@@ -177,11 +178,12 @@ struct redis_server {
     struct list ready;     /* struct redis_connection, with received bytes to process */
     struct list clogged;   /* the same, but their clients must first read replies */
     struct redis_index index;
-    struct buf text; /* scratch space: a reply that is ready at once */
+    struct buf text; /* scratch space: a reply that needs nothing from the store */
     uint64_t request_count;
     struct command_stats_table command_stats;
     struct server_stats stats;
-    /* What INFO last found, for the time in which a long command makes the keys unreadable. */
+    /* The values that INFO last computed. They are used while a long command makes the keys
+     * unreadable. */
     uint64_t average_ttl_ms[DATABASES];
     struct slowlog slowlog;
     struct slowlog served_slowlog;  /* blocking commands that are not in `slowlog` yet */
@@ -203,7 +205,7 @@ struct redis_server {
     struct kept_parameters kept;
     struct config_write config_write;
     uint64_t limits_check_ms; /* when client_limits.c looks at the clients again */
-    uint64_t asleep_until_ms; /* DEBUG SLEEP; 0: the server answers */
+    uint64_t asleep_until_ms; /* DEBUG SLEEP; 0: the server is not sleeping */
     struct pubsub pubsub;
     struct sentinel sentinel;
     struct replicas replicas;
@@ -249,10 +251,10 @@ void redis_resume(struct kvapp_node *node);
 /* Returns when a connection needs a turn; UINT64_MAX: never. */
 uint64_t redis_next_us(struct kvapp_node *node);
 
-/* The node stops: answers the connections that wait. */
+/* Call it on shutdown. Replies to the connections that are waiting. */
 void redis_stop(struct kvapp_node *node);
 
-/* Whether no client waits for a leader. Otherwise a node that stops gives them a moment. */
+/* Whether no client waits for a leader. A stopping node waits briefly for such clients. */
 bool redis_is_drained(const struct kvapp_node *node);
 
 /* ---- connection.c, for the other files of Redis connections ---- */
@@ -263,33 +265,33 @@ struct redis_connection *redis_find_client(const struct front *front, uint64_t i
 /* Whether the client waits in a command such as BLPOP, XREAD or WAIT, or for the end of CLIENT
  * PAUSE. */
 bool redis_is_blocked(const struct client_connection *connection);
-/* Returns for how many clients that holds. It does not visit idle clients, since many libraries
- * send INFO when they connect. */
+/* Returns the number of blocked clients. It does not visit idle clients, since many libraries send
+ * INFO when they connect. */
 size_t redis_blocked_count(const struct front *front);
 
-/* Begins to wait. A command that does so gives its reply later, by redis_answer_late. */
+/* Makes the connection wait. A command that calls this replies later, with redis_answer_late. */
 void redis_wait(struct client_connection *connection, const struct redis_wait *wait,
                 uint64_t deadline_ms);
 
-/* Holds back the request that is being taken: first those before it get their replies, then the
- * connection waits, and then it is taken again. Returns REDIS_NEXT_BATCH. */
+/* Postpones the current request: the earlier requests get their replies, the connection waits, and
+ * then the request is processed again. Returns REDIS_NEXT_BATCH. */
 enum redis_taken redis_delay(struct client_connection *connection, const struct redis_wait *wait,
                              uint64_t deadline_ms);
 
 /* For struct redis_wait: whether the deadline is reached, or the client has left. */
 bool redis_wait_is_due(struct client_connection *connection);
 
-/* For struct redis_wait: takes a delayed request again, unless its client has left meanwhile. */
+/* For struct redis_wait: retries a delayed request, unless its client has disconnected. */
 void redis_end_delay(struct client_connection *connection);
 
-/* Sends the reply for which the client has waited, and goes on with its next requests. The reply is
- * in redis_server.text. */
+/* Sends the reply for which the client has waited, and continues with its next requests. The reply
+ * is in redis_server.text. */
 void redis_answer_late(struct client_connection *connection);
 
 /* Processes the received bytes in this turn or a later one. */
 void redis_mark_ready(struct client_connection *connection);
 
-/* Updates what the connection counts for backpressure: caller_count. */
+/* Updates the size that is charged to the connection for backpressure: caller_count. */
 void redis_update_size(struct redis_connection *redis);
 
 /* ---- connection_requests.c ---- */
@@ -311,7 +313,8 @@ bool redis_translate_into(struct client_connection *connection, struct pipeline_
 void redis_untranslate(struct redis_connection *redis, struct pipeline_batch *batch,
                        const struct resp_writer *writer);
 
-/* Whether the newest request can share the batch, whose commands then have so many bytes. */
+/* Whether the newest request fits in the batch. `commands_size` is the size of the batch's commands
+ * including that request. */
 bool redis_batch_has_room(const struct redis_connection *redis, size_t commands_size);
 
 /* ---- gather.c ---- */
@@ -322,7 +325,7 @@ void redis_gather(struct client_connection *connection, size_t partial_size);
 
 /* ---- submit.c ---- */
 
-/* Sends the batch to the store, or answers it if it needs none. */
+/* Sends the batch to the store, or replies directly if it does not need the store. */
 void redis_submit(struct client_connection *connection);
 
 /* Waits until a leader can take the batch. */
@@ -333,11 +336,12 @@ bool redis_sent_write(const struct redis_connection *redis);
 
 /* ---- replies.c ---- */
 
-/* Whether the status is the state machine's reply, and no error of a server on the way to it. */
+/* Whether the status comes from the state machine, rather than from a server that failed to submit
+ * the request. */
 bool redis_is_from_store(int status);
 
-/* Sends the replies to the pipeline batch, from the store's result. `request` may be NULL if that
- * is an error. */
+/* Sends the replies to the pipeline batch, from the store's result. `request` may be NULL if the
+ * result is an error. */
 void redis_reply(struct client_connection *connection, const struct request *request,
                  const struct result *result);
 
@@ -358,7 +362,7 @@ bool large_replies_expected(const struct redis_connection *redis);
 /* Returns the bytes that stay in memory for this client's large reply, such as deleted values. */
 size_t large_replies_memory(const struct client_connection *connection);
 
-/* Removes the gaps behind the first `kept_size` bytes, since no client gets their strings. */
+/* Truncates `gaps` to `kept_size` bytes and releases the loans of the removed gaps. */
 void large_replies_drop(struct front *front, struct buf *gaps, size_t kept_size);
 
 static inline struct pubsub *pubsub_of(const struct front *front)

@@ -1,4 +1,5 @@
-/* Lists the files that have rows, and executes the commands of these rows. */
+/* Lists the row tables of the commands that a connection executes itself, and dispatches these
+ * commands. */
 #include "front/redis/execute.h"
 
 #include "front/front.h"

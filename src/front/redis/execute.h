@@ -1,8 +1,8 @@
 /*
  * Commands that a connection executes itself, without a command of the store.
  *
- * The row of such a command stands beside its function, in the file of its group: cmd_connection.c,
- * cmd_server.c, cmd_cluster.c ... This header has what these files share.
+ * The row of such a command is defined next to its function, in the file of its group:
+ * cmd_connection.c, cmd_server.c, cmd_cluster.c ... This header has what these files share.
  */
 #ifndef FRONT_REDIS_EXECUTE_H
 #define FRONT_REDIS_EXECUTE_H
@@ -21,7 +21,7 @@ struct handler_call {
     const struct resp_writer *writer;
 };
 
-/* For commands that have nothing to do in kvapp. */
+/* Replies OK. For commands that are no-ops in kvapp. */
 extern redis_function cmd_ok;
 
 /* Executes a request whose command is not for the store. */
@@ -61,10 +61,11 @@ void refuse_subcommand(const struct resp_request *request, const char *command,
 /* Appends a number as a string, as Redis does in some replies. */
 void put_number_string(const struct resp_writer *writer, uint64_t number);
 
-/* For a feature's `before`: puts another request in the place of the client's. */
+/* For a feature's `before`: replaces the client's request with another one. */
 void redis_substitute(struct handler_call *call, struct resp_request request);
 
-/* Returns a request of `count` words and the sized words in `rest`, valid until the next one. */
+/* Builds a request from the `count` words in `first` and the size-prefixed words in `rest`. It is
+ * valid until the next call. */
 struct resp_request redis_prepared_request(struct front *front, const struct slice *first,
                                            size_t count, struct slice rest);
 
@@ -73,8 +74,9 @@ void put_text_and_free(const struct resp_writer *writer, struct buf *text);
 
 /* ---- cmd_acl.c ---- */
 
-/* Prepares an ACL SETUSER for the log: without passwords, and without rules that are wrong in every
- * state. Returns false after it has appended an error. The request is valid until the next one. */
+/* Prepares an ACL SETUSER for the log: removes plaintext passwords, and rejects rules that are
+ * invalid whatever the user's state. Returns false after it has appended an error. The request is
+ * valid until the next one. */
 bool acl_prepare(struct client_connection *connection, struct resp_request *request,
                  const struct resp_writer *writer);
 
@@ -94,7 +96,8 @@ void client_describe(const struct client_connection *connection, struct buf *out
 
 extern const char client_unblocked_text[]; /* the error of CLIENT UNBLOCK with ERROR */
 
-/* False: appended an error, since the name has blanks or is too long. */
+/* Appends an error and returns false if the name is too long, or contains spaces or special
+ * characters. */
 bool client_set_name(struct redis_connection *redis, struct slice name,
                      const struct resp_writer *writer);
 
@@ -108,8 +111,8 @@ uint64_t last_save_s(const struct front *front);
 
 /* ---- server/cmd_debug.c ---- */
 
-/* Whether DEBUG has put this text into a request. It runs without the limits of the user,
- * who needs only the right to use DEBUG. */
+/* Whether `text` is one of DEBUG's built-in scripts. These bypass the user's ACL rules, so the user
+ * only needs the permission for DEBUG. */
 bool debug_owns_script(struct slice text);
 
 /* ---- server/cmd_config.c ---- */
@@ -134,8 +137,8 @@ bool wait_unblock(struct client_connection *connection, bool is_error);
 bool eval_translate(struct client_connection *connection, const struct resp_request *request,
                     const struct resp_writer *writer, struct buf *commands);
 
-/* The same for a command with ROW_MAY_BE_LARGE that became several calls: as a script, whose
- * changes may have several log entries. */
+/* Like eval_translate, for a ROW_MAY_BE_LARGE command that was translated into several calls. It
+ * runs as a script, so that its changes may span several log entries. */
 bool large_translate(struct client_connection *connection, const struct resp_request *request,
                      const struct resp_writer *writer, struct buf *commands);
 
@@ -145,7 +148,7 @@ bool runs_secret_script(const struct front *front, const struct command_row *row
                         const struct resp_request *request);
 
 /* Compiles and caches the script of a SCRIPT LOAD that is being queued, so that a queued EVALSHA
- * finds it, and EXEC cannot meet a limit. False: an error was appended. */
+ * finds it, and EXEC cannot hit a limit. Returns false after it has appended an error. */
 bool script_load_prepare(struct client_connection *connection, const struct resp_request *request,
                          const struct resp_writer *writer);
 
@@ -167,7 +170,8 @@ bool function_prepare(struct client_connection *connection, struct resp_request 
 
 /* ---- cmd_transactions.c ---- */
 
-/* Notes the revisions of the keys that a WATCH names, from the store's replies, and answers it. */
+/* Records the revisions of a WATCH's keys from the store's replies, and writes the reply to the
+ * WATCH. */
 void watch_note_revisions(struct redis_connection *redis, const struct resp_request *request,
                           struct store_replies *replies, const struct resp_writer *writer);
 

@@ -1,7 +1,7 @@
 /*
- * A feature is something that takes part in the life of a connection, such as MONITOR or logins. It
- * is a struct of functions, of which each may be NULL. features.c has the table of all features,
- * and the connection calls them in that order:
+ * A feature, such as MONITOR or logins, is a set of hooks into the life cycle of a connection. Each
+ * hook may be NULL. features.c has the table of all features, and the connection calls them in that
+ * order:
  *
  *     opened ─► before ─► taken ─► may_use_batch ─► before_replies ─► after_replies ─► closed
  *               └── a request ──┘  └───────────────── its batch ─────────────────┘
@@ -26,7 +26,7 @@ enum redis_taken {
     REDIS_NEXT_BATCH,  /* The batch cannot take it: take it again for the next one. */
 };
 
-/* The requests of a batch that get their replies now. */
+/* The requests of a batch that are being replied to. */
 struct redis_answered {
     struct client_connection *connection;
     struct redis_request *requests;
@@ -34,7 +34,7 @@ struct redis_answered {
     const struct reply *reply;     /* of the store; NULL: it has executed nothing */
     const struct request *request; /* to the store, which is ending; NULL: none */
     uint64_t now_us;
-    uint64_t duration_us; /* of the batch, without what its client chose to wait */
+    uint64_t duration_us; /* of the batch, excluding the waits that the client asked for */
 };
 
 struct redis_feature {
@@ -47,14 +47,15 @@ struct redis_feature {
     void (*opened)(struct client_connection *connection);
     void (*reset)(struct client_connection *connection); /* RESET */
     void (*closed)(struct client_connection *connection);
-    /* Returns the letter in CLIENT LIST if the client gets something without asking, else 0. */
+    /* Returns the feature's CLIENT LIST flag if it pushes messages to the client, else 0. */
     char (*listens)(const struct redis_connection *redis);
-    /* Whether it may go on getting that, now that its user has these rights. */
+    /* Whether the client may still receive those messages with the permissions of `account`. */
     bool (*may_listen)(const struct redis_connection *redis, const struct account *account);
 
     /* ---- a request, whose record is redis->request ---- */
-    /* Whether the next two functions also want the connection's requests for the store. Only other
-     * requests may change that while a batch is filled. A plain SET thus costs no call. */
+    /* Whether `before` and `taken` are also called for the connection's store requests, so that a
+     * plain SET normally costs no call. While a batch is being filled, only non-store requests may
+     * change the result. */
     bool (*watches)(const struct redis_connection *redis);
     /* The request has passed redis_check. The function may call redis_substitute. */
     enum redis_taken (*before)(struct handler_call *call);
@@ -63,14 +64,15 @@ struct redis_feature {
     void (*taken)(const struct handler_call *call);
 
     /* ---- a batch ---- */
-    /* Its commands are about to be sent, or its reads to be answered. Returns false after it has
-     * changed the batch or begun a wait; then the batch is sent again later. */
+    /* Called before the batch's commands are sent, or its reads are replied to. Returns false if it
+     * has changed the batch or begun a wait; the batch is then submitted again later. */
     bool (*may_use_batch)(struct client_connection *connection);
     void (*before_replies)(const struct redis_answered *answered);
     void (*after_replies)(const struct redis_answered *answered);
 
     /* ---- the leader ---- */
-    /* A script has made a request. It counts only if `script_ended` says that the run counts. */
+    /* Called for each command of a script. The commands count only if `script_ended` is then called
+     * with `counts` set. */
     void (*script_called)(struct front *front, uint8_t database,
                           const struct resp_request *request);
     void (*script_ended)(struct front *front, bool counts);
@@ -78,7 +80,7 @@ struct redis_feature {
 
 enum { FEATURES_MAX = 24 };
 
-/* All features, and behind them NULL. */
+/* All features, terminated by NULL. */
 extern const struct redis_feature *const redis_features[];
 
 /* Calls a function of each feature that has it. */
@@ -89,7 +91,7 @@ extern const struct redis_feature *const redis_features[];
         }                                                                                          \
     }
 
-/* Writes the letters of all that the client listens to, as a string. Returns their number. */
+/* Writes the `listens` flags of all features as a string. Returns its length. */
 size_t features_listened(const struct redis_connection *redis, char ret_letters[FEATURES_MAX]);
 
 /* These return whether all features agree. */

@@ -1,4 +1,4 @@
-/* The table of features (feature.h). Its order is that in which they check a request. */
+/* The table of features (feature.h). They check a request in this order. */
 #include "front/redis/feature.h"
 
 extern const struct redis_feature rights_feature;

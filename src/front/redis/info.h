@@ -26,7 +26,7 @@ struct memory_use {
     uint64_t used;     /* bytes that it cannot reuse */
     uint64_t dataset;  /* bytes of the keys and values among them */
     uint64_t resident; /* bytes that it has from the system */
-    uint64_t peak;     /* the most that this was */
+    uint64_t peak;     /* the peak of `resident` */
     uint64_t machine;  /* bytes of the machine's memory, 0: unknown */
 };
 

@@ -1,5 +1,6 @@
 /*
- * The users of Redis's clients: AUTH and HELLO, and which requests are allowed.
+ * Authentication and authorization of Redis clients: AUTH, HELLO, and the ACL check of each
+ * request.
  */
 #include "front/users/login.h"
 

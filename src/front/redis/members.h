@@ -29,10 +29,10 @@ bool members_find_leader(const struct front *front, struct member_address *ret_l
 /* As members_find_leader, but returns the address as text, "host:port". */
 bool members_leader_address(const struct front *front, char ret_address[ADDRESS_SIZE_MAX]);
 
-/* Whether this server calls itself a master: it leads, or each server does so (--redis-role). */
+/* Whether this server reports itself as a master: it is the leader, or --redis-role is master. */
 bool members_is_master(const struct front *front);
 
-/* Returns "cluster" or "standalone" (--redis-mode), as HELLO says it. */
+/* Returns "cluster" or "standalone" (--redis-mode), as HELLO reports it. */
 const char *members_redis_mode(const struct front *front);
 
 /* Lists all members except the one with the id `excluded`; 0 excludes none. Returns the count. */
@@ -43,7 +43,7 @@ size_t members_list(const struct front *front, uint64_t excluded,
 size_t members_list_replicas(struct front *front, struct member_address ret_members[MEMBERS_MAX]);
 
 /* Removes the members from `first` on that this server cannot reach, since clients try every member
- * that they are told. Returns the new count. */
+ * that is listed. Returns the new count. */
 size_t members_remove_unreachable(struct front *front, struct member_address *members, size_t first,
                                   size_t count);
 

@@ -8,8 +8,8 @@
  *
  * The record of EXEC is followed by those of the requests that were queued for it.
  *
- * A long script that follows other commands has an empty text in `commands`. Its text is in `texts`
- * once, however often it is called, and likewise once in the request for the leader.
+ * A long script that follows other commands has an empty text in `commands`. However often the
+ * script is called, its text is stored once in `texts`, and once in the request for the leader.
  */
 #ifndef FRONT_REDIS_PIPELINE_BATCH_H
 #define FRONT_REDIS_PIPELINE_BATCH_H
@@ -20,9 +20,9 @@
 enum {
     /* A batch takes no more requests beyond these limits. A single request may be larger. */
     PIPELINE_BATCH_COMMANDS_MAX = LIMIT(8192, 24),
-    /* if the leader runs it like a script, since other writes wait meanwhile */
+    /* The limit for a batch that the leader runs like a script, which blocks other writes. */
     PIPELINE_BATCH_FORK_COMMANDS_MAX = LIMIT(1024, 24),
-    /* of commands, and of requests with their replies */
+    /* Applies to the commands, and to the requests with their replies. */
     PIPELINE_BATCH_BYTES_MAX = LIMIT(256 * 1024, 2048),
 };
 
@@ -46,20 +46,20 @@ enum batch_trait {
     TRAIT_NO_FORK = 1 << 3, /* The leader cannot run them like a script. */
     /* The reply waits until this server has applied the commands: struct request. */
     TRAIT_APPLIED_HERE = 1 << 4,
-    TRAIT_MESSAGE = 1 << 5, /* A PUBLISH, which is executed when the batch is answered. */
+    TRAIT_MESSAGE = 1 << 5, /* A PUBLISH, which is executed when the batch's replies are written. */
     /* A script whose messages would overtake those of the batch, so it begins the next one. */
     TRAIT_OVERTAKES = 1 << 6,
-    TRAIT_UPLOADS = 1 << 7, /* They refer to uploads, so they share a batch with no others. */
+    TRAIT_UPLOADS = 1 << 7, /* The commands refer to uploads, so they need their own batch. */
     TRAITS_OF_FORK = TRAIT_SCRIPT | TRAIT_ATOMIC,
 };
 
 struct redis_request {
-    /* Its row is NULL if the command is unknown. Its count is that of the request's commands, for
-     * EXEC with those that were queued. */
+    /* form.row is NULL if the command is unknown. form.count is the number of the request's
+     * commands, which for EXEC includes the queued ones. */
     struct reply_form form;
-    uint32_t at;            /* in the batch's bytes: the request as it was received, */
-    uint32_t text_size;     /* with so many bytes, */
-    uint32_t reply_size;    /* and behind them its reply or its notes */
+    uint32_t at;            /* the offset of the received request in the batch's bytes */
+    uint32_t text_size;     /* the size of the received request */
+    uint32_t reply_size;    /* the size of the reply or the notes, which follow the request */
     uint32_t commands_size; /* bytes of its commands */
     uint32_t queued_count;  /* EXEC: the records that belong to it */
     uint8_t kind;           /* enum reply_kind */
@@ -71,7 +71,7 @@ struct redis_request {
     bool is_rejected : 1; /* The request is not executed, and the reply says why. */
     /* The reply is QUEUED, and another record stands for the request; or its EXEC has failed. */
     bool is_uncounted : 1;
-    bool is_tracked : 1; /* The client keeps a copy of what the request reads. */
+    bool is_tracked : 1; /* The client caches what the request reads. */
 };
 
 /* What the store gets: the commands of all requests that have no reply yet, or of the first one. */
@@ -80,15 +80,15 @@ struct batch_command {
     size_t end;     /* the first request that it does not cover */
     uint32_t count; /* of commands in it */
     uint8_t traits;
-    bool is_list;   /* Its reply is that to a command batch, even if it has only one command. */
+    bool is_list;   /* The reply has the format of a command batch, even for one command. */
     bool is_shared; /* It has several requests, and the store may execute only the first ones. */
 };
 
 struct pipeline_batch {
     struct buf requests;
     struct buf bytes;
-    /* Use pipeline_batch_out. Before the first command there is room for the header with which all
-     * of them become one command. */
+    /* Use pipeline_batch_out. Space is reserved before the first command for the header that
+     * combines all of them into one command. */
     struct buf commands;
     struct buf texts;       /* of scripts: each digest and text, both sized */
     struct buf nested;      /* the command, if it is not a part of `commands` */
@@ -97,7 +97,7 @@ struct pipeline_batch {
     uint32_t command_count; /* of the other requests */
     uint32_t store_count;   /* those of the other requests that have commands */
     uint8_t traits;         /* of the other requests */
-    bool is_complete;       /* It takes no more requests, since these depend on its replies. */
+    bool is_complete;       /* It takes no more requests, since later ones depend on its replies. */
     bool is_blocking;       /* It has only copies of one blocking request: blocking_batch.h. */
     bool has_old_rights;    /* The user has changed since the requests were checked. */
 };
@@ -154,24 +154,26 @@ void pipeline_batch_add(struct pipeline_batch *batch, const struct redis_request
 uint8_t pipeline_batch_share_text(struct pipeline_batch *batch, struct slice digest,
                                   struct slice text);
 
-/* Appends the commands of another batch's buffer, and empties that. Avoids a large copy. */
+/* Moves the commands from another batch's buffer to the end of this batch, avoiding a large
+ * copy. */
 void pipeline_batch_take_commands(struct pipeline_batch *batch, struct buf *commands);
 
-/* Moves the queued requests behind the newest one, which is their EXEC and counts their commands.
- */
+/* Moves the queued requests to the end of `to`. The last request in `to` must be their EXEC, whose
+ * count already includes their commands. */
 void pipeline_batch_move(struct pipeline_batch *to, struct pipeline_batch *queued);
 
-/* Gives a request that has no reply yet this one. Call pipeline_batch_tidy after the last one. */
+/* Sets the reply to a request that has none yet. Call pipeline_batch_tidy after the last such
+ * call. */
 void pipeline_batch_answer(struct pipeline_batch *batch, size_t index, struct slice reply);
 /* Removes the commands of the requests that pipeline_batch_answer has answered. */
 void pipeline_batch_tidy(struct pipeline_batch *batch);
 
-/* Makes the command. There must be a request that has commands. `may_lend`: the feature level
- * allows OPTION_LARGE. */
+/* Builds the command for the store. At least one request must have commands. `may_lend`: the
+ * feature level allows OPTION_LARGE. */
 struct batch_command pipeline_batch_command(struct pipeline_batch *batch, bool is_first_alone,
                                             bool may_lend);
 
-/* Notes that the requests before this one have their replies. Clears the batch after the last. */
+/* Marks the requests before index `end` as replied to. Clears the batch if no request remains. */
 void pipeline_batch_advance(struct pipeline_batch *batch, size_t end);
 
 /* Returns the bytes that the batch has allocated. */

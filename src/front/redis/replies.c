@@ -1,7 +1,7 @@
 /*
- * Writes the replies to a pipeline batch: for each request its ready reply, or a value rendered
- * from as many of the store's replies as the request has commands. Each reply uses the protocol
- * version that the connection spoke when the request came.
+ * Writes the replies to a pipeline batch: each request gets its precomputed reply, or one that is
+ * rendered from the store's replies to the request's commands. Each reply uses the protocol version
+ * that the connection spoke when the request came.
  */
 #include "front/front.h"
 #include "front/redis/blocking_batch.h"

@@ -5,7 +5,7 @@
  * - compiles a long script that is not in the cache;
  * - translates a large request.
  *
- * Jobs run for one connection at a time. The request waits in the receive buffer, and is taken
+ * Jobs run for one connection at a time. The request waits in the receive buffer, and is processed
  * again when the result is ready. The result is valid until the request is in its batch.
  */
 #ifndef FRONT_REDIS_REQUEST_JOB_H
@@ -39,7 +39,7 @@ struct slice request_job_libraries(const struct request_job *job);
 bool request_job_take_translation(struct request_job *job, struct pipeline_batch *batch,
                                   const struct resp_writer *writer, struct reply_form *ret_form);
 
-/* Returns the size of a job's buffers. Takes NULL. */
+/* Returns the size of a job's buffers. `job` may be NULL. */
 size_t request_job_memory(const struct request_job *job);
 
 #endif

@@ -1,4 +1,4 @@
-/* Gives the leader's scripts what belongs to Redis clients: users, INFO, MONITOR and statistics. */
+/* Connects the leader's scripts to the Redis front: users, INFO, MONITOR and statistics. */
 #include "node/interface/script_host.h"
 #include "front/front.h"
 #include "front/redis/connection.h"

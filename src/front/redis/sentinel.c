@@ -1,6 +1,6 @@
 /*
- * Publishes Sentinel's messages about a new leader. Every server learns of it by itself and tells
- * its own clients, so nothing is sent between servers:
+ * Publishes Sentinel's messages about a new leader. Every server detects the change itself and
+ * notifies its own clients, so nothing is sent between servers:
  *
  *     +switch-master   NAME OLD-IP OLD-PORT NEW-IP NEW-PORT
  *     +slave           slave IP:PORT IP PORT @ NAME MASTER-IP MASTER-PORT     for each follower

@@ -1,6 +1,6 @@
 /*
- * What clients of Redis Sentinel hear by subscription. Many of them keep their connection to a
- * master until the message +switch-master names another one.
+ * The pub/sub notifications of Redis Sentinel. Many clients keep their connection to a master until
+ * the message +switch-master names another one.
  */
 #ifndef FRONT_REDIS_SENTINEL_H
 #define FRONT_REDIS_SENTINEL_H
@@ -16,13 +16,13 @@ enum {
     MASTER_NAME_SIZE = 128, /* bytes of a name, with a zero */
 };
 
-/* A client ignores messages about a master with another name than its own, and any name means the
- * leader. So the server remembers the names by which clients have asked. */
+/* Every master name refers to the leader, but a client ignores messages with a name other than the
+ * one it uses. So the server remembers the names that clients have asked for. */
 struct sentinel {
     struct member_address leader; /* as clients know it; the id 0: there was none yet */
     uint64_t membership;          /* index of the membership in which the leader had this address */
     char names[MASTER_NAMES_MAX][MASTER_NAME_SIZE];
-    size_t name_count; /* all names so far; a new one takes the place of the oldest */
+    size_t name_count; /* all names so far; a new one replaces the oldest */
     struct role_checks checks;
 };
 

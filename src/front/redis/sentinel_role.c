@@ -1,4 +1,5 @@
-/* Tells the two connections of redis-rs's Sentinel client apart by the order in which they come. */
+/* Tells the two connections of redis-rs's Sentinel client apart by the order in which they
+ * arrive. */
 #include "front/redis/sentinel_role.h"
 
 #include "base/hash.h"

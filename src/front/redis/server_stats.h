@@ -1,7 +1,7 @@
 /*
- * Statistics of Redis connections for INFO and LATENCY HISTOGRAM, which CONFIG RESETSTAT starts
- * again. The counters themselves never fall, since the metrics show them too, so a reset notes
- * their values, and what is shown is the difference.
+ * Statistics of Redis connections for INFO and LATENCY HISTOGRAM, which CONFIG RESETSTAT resets.
+ * The underlying counters never decrease, because the metrics use them too. A reset saves their
+ * values instead, and the commands show the difference.
  */
 #ifndef FRONT_REDIS_SERVER_STATS_H
 #define FRONT_REDIS_SERVER_STATS_H

@@ -1,6 +1,6 @@
 /*
  * An entry has the texts that SLOWLOG GET shows, each with its size: the arguments, the client's
- * address, and its name. Behind them are the steps.
+ * address, and its name. The steps follow.
  */
 #include "front/redis/slowlog.h"
 

@@ -1,4 +1,4 @@
-/* The newest requests that took long, for SLOWLOG. */
+/* The most recent slow requests, for SLOWLOG. */
 #ifndef FRONT_REDIS_SLOWLOG_H
 #define FRONT_REDIS_SLOWLOG_H
 
@@ -15,7 +15,7 @@ struct slowlog {
     uint64_t next_id;
 };
 
-/* A request that took long. All strings are borrowed. */
+/* A slow request. All strings are borrowed. */
 struct slow_request {
     struct resp_request request;
     const char *command; /* the name in the command table, which outlives the entry */
@@ -29,7 +29,7 @@ struct slow_request {
     struct slice steps;
 };
 
-/* Removes all entries. Later ones get higher ids all the same. */
+/* Removes all entries. Entry ids are not reset. */
 void slowlog_clear(struct slowlog *slowlog);
 
 /* Adds an entry without passwords, and removes the oldest ones beyond `entries_max`. */
@@ -39,12 +39,13 @@ void slowlog_add(struct slowlog *slowlog, const struct slow_request *request, si
 void slowlog_move(struct slowlog *to, struct slowlog *from, size_t entries_max);
 
 /* Appends SLOWLOG GET's reply: at most `count` entries. With `has_steps`, each entry has a seventh
- * element, which not all clients would understand: the steps, with the microseconds behind each. */
+ * element, which not all clients would understand: the steps, each followed by its time in
+ * microseconds. */
 void slowlog_put(const struct slowlog *slowlog, size_t count, bool has_steps,
                  const struct resp_writer *writer);
 
 /* Appends a JSON array of the newest `count` entries with their command, duration and age. It omits
- * everything that the client has chosen. */
+ * all client-supplied data. */
 void slowlog_put_json(const struct slowlog *slowlog, size_t count, uint64_t now_s, struct buf *out);
 
 #endif

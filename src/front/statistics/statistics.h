@@ -19,7 +19,7 @@ enum metric_type {
     COUNTER,
     UNTYPED,
     DURATIONS, /* a histogram of microseconds */
-    SIZES,     /* a histogram of numbers of things */
+    SIZES,     /* a histogram of counts */
 };
 
 enum statistic_format {
@@ -76,7 +76,7 @@ struct statistics_section {
     /* Appends lines of INFO whose names or number vary: redis/info.h. May be NULL. */
     void (*lines)(struct front *front, struct buf *out);
     bool is_extra; /* not in INFO's `default` */
-    bool is_slow;  /* JSON pages skip it, since /history takes samples even if nobody looks. */
+    bool is_slow;  /* JSON pages skip it, since /history takes samples even if no page is open. */
 };
 
 struct statistics_table {
@@ -84,7 +84,8 @@ struct statistics_table {
     size_t count;
 };
 
-/* It reads from the Redis and etcd fronts, so other code reaches it as front->statistics. */
+/* The table depends on the Redis and etcd fronts, so other code accesses it through
+ * front->statistics. */
 extern const struct statistics_table statistics_table;
 
 void statistics_render(struct renderer *renderer, const struct statistic *rows, size_t count);
@@ -110,7 +111,7 @@ enum { JSON_NAMES_MAX = 24 };
 /* Returns the row of each JSON name, or a zeroed row if it has no value now. NULL ends `names`. */
 void statistics_find(struct front *front, const char *const names[], struct statistic ret_rows[]);
 
-/* Appends those rows as members of the present object. A statistic without a value is null. */
+/* Appends those rows as members of the open JSON object. A statistic without a value is null. */
 void statistics_put_json(struct front *front, const char *const names[], struct buf *out);
 
 #endif

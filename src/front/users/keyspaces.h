@@ -1,4 +1,4 @@
-/* The keyspaces that the ACL user of a connection may enter. Key rules apply in addition. */
+/* The keyspaces that the ACL user of a connection may access. Key rules apply in addition. */
 #ifndef FRONT_USERS_KEYSPACES_H
 #define FRONT_USERS_KEYSPACES_H
 
@@ -6,8 +6,9 @@
 
 bool keyspaces_may_select(const struct client_connection *connection, unsigned database);
 
-/* Returns a bit for each keyspace of state/machine/memory_scan.h. etcd's needs +kv.etcd, and after
- * `auth enable` also the ability to take a backup. The server must have loaded its data. */
+/* Returns a bit for each keyspace of state/machine/memory_scan.h. The etcd keyspace requires
+ * +kv.etcd, and after `auth enable` also the ability to take a backup. The server must have loaded
+ * its data. */
 uint32_t keyspaces_of(const struct client_connection *connection);
 
 #endif

@@ -1,13 +1,13 @@
-/* ACL users as etcd's clients have them, until `auth enable`. */
+/* The permissions of ACL users in the etcd API, which apply until `auth enable`. */
 #ifndef FRONT_USERS_LOGIN_ETCD_H
 #define FRONT_USERS_LOGIN_ETCD_H
 
 #include "front/users/login.h"
 
-/* All is 0 for a user who does not exist or is off. */
+/* All fields are 0 if the user does not exist or is disabled. */
 struct acl_rights {
     bool is_on;
-    bool is_open;        /* Any password is right. */
+    bool is_open;        /* Any password is accepted. */
     bool may_use_etcd;   /* +kv.etcd */
     bool may_back_up;    /* +sync %R~* */
     bool may_administer; /* what backups and changes of members need */

@@ -1,6 +1,6 @@
 /*
- * The users of native clients. Their commands need the same rights as the commands of Redis that do
- * the same, so one set of rules holds for both.
+ * Authentication and authorization of native clients. A native command needs the same permissions
+ * as the equivalent Redis command, so one set of ACL rules applies to both.
  */
 #include "front/users/login_native.h"
 #include "front/front.h"

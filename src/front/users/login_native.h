@@ -1,4 +1,4 @@
-/* The users of native clients and of the HTTP port. */
+/* Authentication and authorization for native clients and the HTTP port. */
 #ifndef FRONT_USERS_LOGIN_NATIVE_H
 #define FRONT_USERS_LOGIN_NATIVE_H
 
@@ -6,7 +6,7 @@
 
 struct frame;
 
-/* The answer to a frame that the user of the connection may not send. */
+/* The reply to a frame that the user of the connection may not send. */
 struct login_refusal {
     uint64_t request_id;
     int status; /* KV_ERR_LOGIN or KV_ERR_FORBIDDEN */
@@ -14,20 +14,19 @@ struct login_refusal {
 };
 
 /*
- * Makes a connection that of a user. Returns false if the answer has to wait until
- * connection->login_due_ms. Otherwise *ret_name is the user's name, or NULL if the name or the
- * password is wrong. Without a name in `user`, the client only asks which user it has.
+ * Logs the connection in. Returns false if the reply has to wait until connection->login_due_ms.
+ * Otherwise *ret_name is the user's name, or NULL if the name or the password is wrong. If `user`
+ * is empty, the client is only asking for its current user.
  */
 bool login_native(struct client_connection *connection, struct slice user, struct slice password,
                   const char **ret_name);
 
-/* Whether the rules in an ACL SETUSER name commands that there are. If not, writes the error.
- */
+/* Whether the rules of an ACL SETUSER pass acl_check_rules. If not, writes the error. */
 bool login_accepts_rules(struct client_connection *connection, const struct command *command,
                          char *ret_error, size_t error_size);
 
-/* Whether a connection with limits may send the frame: 0, the status of the refusal, or
- * FRAME_READER_RETRY if that is not known before connection->login_due_ms. */
+/* Checks whether a restricted connection may send the frame. Returns 0, the status of the refusal,
+ * or FRAME_READER_RETRY if that is not known before connection->login_due_ms. */
 int login_check_frame(struct client_connection *connection, const struct frame *frame,
                       struct login_refusal *ret_refusal);
 
@@ -37,10 +36,10 @@ bool login_may_run_info(const struct client_connection *connection);
 /* Whether the user has changed since the request was checked. */
 bool login_has_old_rights(struct client_connection *connection, const struct request *request);
 
-/* Whether a client of the HTTP port may see what INFO tells, and with `keys` also the names of
- * all keys. `account` is the user of its session, or NULL; `user` is empty if it sent no login.
- * Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN,
- * KV_ERR_NO_LEADER if the server has not caught up, or FRAME_READER_RETRY as above. */
+/* Whether a client of the HTTP port may see the information in INFO, and with `keys` also the names
+ * of all keys. `account` is the user of its session, or NULL; `user` is empty if it sent no login.
+ * Returns 0, KV_ERR_LOGIN, KV_ERR_FORBIDDEN, KV_ERR_NO_LEADER if the server has not caught up, or
+ * FRAME_READER_RETRY as above. */
 int login_may_watch(struct client_connection *connection, struct account *account,
                     struct slice user, struct slice password, bool keys);
 

@@ -1,9 +1,9 @@
 /*
- * The last hour of this server's load, so that the graphs of the web page have a past. A sample
- * copies counters that the server keeps anyway, so requests pay nothing for it.
+ * The last hour of this server's load, so that the web page can draw its graphs as soon as it
+ * opens. A sample copies counters that the server keeps anyway, so requests pay nothing for it.
  *
  * Each server keeps its own samples, so a restart erases its share. Polling the members would cost
- * traffic while nobody is looking, and replicating samples would fill the log.
+ * traffic even while no page is open, and replicating samples would fill the log.
  */
 #ifndef FRONT_WEB_HISTORY_H
 #define FRONT_WEB_HISTORY_H
@@ -21,7 +21,8 @@ void history_step(struct kvapp_node *node);
 void history_add_sample(struct front *front);
 void sample_history_free(struct sample_history *history);
 
-/* Appends this server's element of `members`: its stored samples, oldest first, and one of now. */
+/* Appends this server's element of `members`: its stored samples, oldest first, and a current
+ * one. */
 void history_write_own(struct front *front, struct buf *out);
 
 /* Appends the page /history. Call it when reports_collect returns true for front->histories. */

@@ -1,4 +1,4 @@
-/* The HTTP port, which only reads: http.c. */
+/* The read-only HTTP port: http.c. */
 #ifndef FRONT_WEB_HTTP_H
 #define FRONT_WEB_HTTP_H
 

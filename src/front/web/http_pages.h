@@ -14,11 +14,12 @@ struct reports;
 struct http_page {
     const struct client_connection *connection; /* whose user the page is for */
     int status;
-    const char *type;    /* for Content-Type */
-    bool is_web;         /* Send PAGE_HEADERS (src/front/web/pages/pages.h). */
-    bool is_for_routing; /* A load balancer asks, so a full server counts as healthy. */
-    bool is_public;      /* The reader may not have logged in. */
-    struct buf body;     /* freed by the caller */
+    const char *type; /* for Content-Type */
+    bool is_web;      /* Send PAGE_HEADERS (src/front/web/pages/pages.h). */
+    /* The request is from a load balancer, so a full server counts as healthy. */
+    bool is_for_routing;
+    bool is_public;  /* The reader may not have logged in. */
+    struct buf body; /* freed by the caller */
 };
 
 /* Whether a client has to log in to see this page, once the cluster has users. */
@@ -34,8 +35,8 @@ bool http_page_has_keys(struct slice path);
  * path is only that part. */
 struct slice http_page_path(const struct front *front, struct slice path);
 
-/* Requests the reports of other servers that the page lacks, and returns them. Call it again when
- * their state is no longer REPORTS_ASKING. Returns NULL if the page can be written now. */
+/* Requests the reports of other servers that the page lacks, and returns the pending set. Call it
+ * again when its state is no longer REPORTS_ASKING. Returns NULL if the page can be written now. */
 const struct reports *http_page_awaits(struct front *front, struct slice path);
 
 /* Writes the page. If there is none at this path, it is a list of the paths, with status 404.

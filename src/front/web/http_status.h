@@ -7,8 +7,8 @@
 struct buf;
 struct front;
 
-/* Appends one JSON object: what `kvapp client status --json` says of this server, and what is wrong
- * with it. Facts that the server does not know until it has loaded its data are null. */
+/* Appends one JSON object: what `kvapp client status --json` shows for this server, and its health
+ * problems. Facts that the server does not know until it has loaded its data are null. */
 void http_status_write(struct front *front, struct buf *out);
 
 /* The same without the braces, for an object that has more members. */

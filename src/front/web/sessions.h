@@ -1,7 +1,7 @@
 /*
  * Console sessions. The page chooses a random id, and sends it as `session` in the header
- * Kvapp-Login. A login (browse/session_routes.c) attaches what it has proved to that id, so the
- * browser need not keep a password.
+ * Kvapp-Login. A login (browse/session_routes.c) attaches the verified credentials to that id, so
+ * the browser need not keep a password.
  *
  * A session grants nothing by itself: each request checks its logins against the current users.
  * Sessions are in the memory of one server, because a login must work without a quorum.
@@ -43,7 +43,7 @@ struct console_session *console_session_find(struct front *front,
                                              const struct http_request *request);
 
 /* The same, but creates a missing session. If there are too many, it replaces the least recently
- * used one, of `user` if possible. Returns NULL if the id is too short. */
+ * used one, preferably a session of `user`. Returns NULL if the id is too short. */
 struct console_session *console_session_open(struct front *front,
                                              const struct http_request *request, struct slice user);
 

@@ -1,6 +1,6 @@
 /*
- * The service Auth. Changes are calls of the state machine (state/etcd/auth.h), which get the hash
- * of a password and never the password. Logins and questions wait until this server has caught up.
+ * The Auth service. Changes are calls of the state machine (state/etcd/auth.h), which carry
+ * password hashes and never passwords. Logins and queries wait until this server has caught up.
  */
 #include "base/protobuf.h"
 #include "base/secret.h"

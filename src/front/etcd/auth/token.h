@@ -1,12 +1,13 @@
 /*
- * Tokens. A token has the user's name and a signature by the cluster's secret, so every member
- * accepts it, and the state does not store it. All parts are in hexadecimal digits:
+ * Auth tokens. A token contains the user's name and is signed with the cluster's secret, so every
+ * member accepts it, and the state does not store it. All parts are hex-encoded:
  *
  *     name │ "." │ time of the login, u64 │ "." │ HMAC-SHA-256
  *
  * Below feature level 8, tokens have no time, since older servers must accept them.
  *
- * The signature also covers what ends the token when it changes: struct token_claim.
+ * The signature also covers the other fields of struct token_claim, so a change to any of them
+ * invalidates the token.
  */
 #ifndef FRONT_ETCD_AUTH_TOKEN_H
 #define FRONT_ETCD_AUTH_TOKEN_H
@@ -22,7 +23,7 @@ struct token_claim {
 
 void token_put(const struct token_claim *claim, struct buf *out);
 
-/* Reads the name, with a zero byte behind it. Returns false if the text is no token. */
+/* Decodes the user name into `room`, NUL-terminated. Returns false if the token is malformed. */
 bool token_read_name(struct slice token, char room[AUTH_NAME_SIZE_MAX + 1], struct slice *ret_name);
 
 /* Returns the time that the token claims, or 0. */

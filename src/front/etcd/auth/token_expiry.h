@@ -1,8 +1,8 @@
 /*
  * A token expires when it has not been used for --etcd-token-ttl. As in etcd, each server only
  * knows of the uses that it has seen itself. It remembers a limited number of tokens; for any other
- * token, the login counts as the last use. For a token without a time, the rise of the feature
- * level counts as the login.
+ * token, the login counts as the last use. For a token without a time, the time when the feature
+ * level was raised counts as the login.
  *
  * Some clients never log in again, so using a token must renew it. Logging each use would turn
  * reads into writes.

@@ -6,8 +6,8 @@
 
 struct front;
 
-/* Returns the users (state/etcd/auth.h), also while an entry has paused or a snapshot is loaded.
- * They are valid until the next entry is applied. */
+/* Returns the users (state/etcd/auth.h), even while an entry is suspended or a snapshot is being
+ * loaded. They are valid until the next entry is applied. */
 const struct items *etcd_users(struct front *front);
 
 void etcd_users_done(struct front *front);

@@ -1,7 +1,7 @@
 /*
  * The URLs at which clients reach the members. Patroni and Go's Sync connect to them, so a client
- * gets URLs like the one by which it came: of the etcd port or the clients' port, with or without
- * TLS. The membership does not have etcd ports; members tell them in their reports.
+ * gets URLs of the kind that it connected to: the etcd port or the client port, with or without
+ * TLS. The membership does not include etcd ports, so members announce them in their reports.
  */
 #ifndef FRONT_ETCD_CLUSTER_CLIENT_URLS_H
 #define FRONT_ETCD_CLUSTER_CLIENT_URLS_H
@@ -11,7 +11,7 @@
 
 struct member_view;
 
-/* What other members have said last. It stays while they are away. */
+/* The etcd port that each member last reported. It is kept while the member is unreachable. */
 struct etcd_ports {
     struct {
         uint64_t id;
@@ -19,7 +19,7 @@ struct etcd_ports {
     } of[MEMBERS_MAX];
 };
 
-/* Asks the members for their ports, if the call needs them. Returns false while answers are
+/* Asks the members for their ports, if the call needs them. Returns false while replies are
  * missing; then call it again in a later turn. */
 bool client_urls_learn(const struct etcd_call *call);
 

@@ -5,7 +5,7 @@
 #include "front/etcd/call.h"
 #include "node/interface/health.h"
 
-/* The version of etcd that this server says it is. Clients choose features by it. */
+/* The etcd version that this server reports. Clients use it to choose features. */
 #define ETCD_VERSION "3.6.11"
 #define ETCD_CLUSTER_VERSION "3.6.0"
 
@@ -15,8 +15,8 @@ static inline bool etcd_is_nospace(const struct health_finding *finding)
     return finding->problem == HEALTH_MEMORY_FULL || finding->problem == HEALTH_DISK_FULL;
 }
 
-/* What Status and the metrics call the database is the whole state, with the keys of Redis's
- * clients, since all of it shares the memory. The quota is 0 if it is not known. */
+/* Status and the metrics report the whole state as the database, including the Redis keys, because
+ * all keys share the same memory. The quota is 0 if it is unknown. */
 uint64_t etcd_database_size(const struct front *front);
 uint64_t etcd_database_quota(const struct front *front);
 

@@ -1,10 +1,10 @@
 /*
- * The service Cluster. A member's id is its node id, and its peer URL is its raft address.
+ * The Cluster service. A member's id is its node id, and its peer URL is its raft address.
  *
- *     rights ─► catch up ─► learn the client URLs ─► list │ check the change ─► leader ─► list
+ *     permissions ─► catch up ─► get client URLs ─► list │ check the change ─► leader ─► list
  *
- * The leader decides on a change as it does for `kvapp client member`. The check before it only
- * finds the errors that etcd has texts for.
+ * The leader decides on a change as it does for `kvapp client member`. The preceding check only
+ * detects the errors for which etcd has its own messages.
  */
 #include "base/protobuf.h"
 #include "front/etcd/cluster/ask_leader.h"

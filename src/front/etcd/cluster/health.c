@@ -1,6 +1,7 @@
 /*
- * gRPC's own service for load balancers. As in etcd, it says whether the server takes calls, even
- * without a leader. A server that stops takes no new call, and ends each Watch.
+ * The standard gRPC health service, for load balancers. As in etcd, it reports whether the server
+ * accepts calls, even without a leader. A stopping server accepts no new calls, and ends each
+ * Watch.
  */
 #include "base/protobuf.h"
 #include "front/etcd/cluster/cluster.h"

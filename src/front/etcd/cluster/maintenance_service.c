@@ -1,4 +1,4 @@
-/* The service Maintenance, except for Snapshot (snapshot_service.c). */
+/* The Maintenance service, except for Snapshot (snapshot_service.c). */
 #include "base/protobuf.h"
 #include "front/etcd/cluster/ask_leader.h"
 #include "front/etcd/cluster/cluster.h"

@@ -1,11 +1,11 @@
 /*
- * Snapshot, of the service Maintenance: a backup of the whole state, as native/backup.c gives it,
- * but from any member.
+ * The Snapshot method of the Maintenance service. It returns the same backup of the whole state as
+ * native/backup.c, but works on any member.
  *
  *     catch up ─► take a snapshot ─► open its file ─► read, send, read ... ─► the trailer
  *
- * etcdctl only saves a file that ends as its own do: with a SHA-256 behind whole sectors. Readers
- * of backups accept that trailer (storage/snapshot_format.h).
+ * etcdctl only saves a file that ends like an etcd snapshot: whole sectors, followed by a SHA-256.
+ * Our backup readers accept that trailer (storage/snapshot_format.h).
  */
 #include "base/memory.h"
 #include "base/protobuf.h"

@@ -4,8 +4,9 @@
  *
  *     head ─► a page, an error, or a call:  body ─► objects ─► call ─► response ─► carrier
  *
- * Web pages must not reach a server through the browser of somebody near it. So the server refuses
- * an unknown Host (http_host.h), and requests with an Origin, which browsers add to each POST.
+ * A web page must not be able to reach the server through a browser on the same network. So the
+ * server refuses an unknown Host (http_host.h), and requests with an Origin, which browsers add to
+ * each POST.
  */
 #ifndef FRONT_ETCD_GATEWAY_EXCHANGE_H
 #define FRONT_ETCD_GATEWAY_EXCHANGE_H
@@ -36,10 +37,10 @@ bool exchange_admits(struct exchange *exchange, const struct http_request *reque
 /* Opens the call that an admitted request names, or sends a page or an error. */
 void exchange_begin(struct exchange *exchange, const struct http_request *request);
 
-/* Takes whole objects from the start of the body's text, and returns their size. The next call must
- * begin with the text that this one has left. */
+/* Consumes the complete JSON objects at the start of `text`, and returns their total size. The next
+ * call must pass the unconsumed text again. */
 size_t exchange_take(struct exchange *exchange, struct slice text);
-/* The body has ended, and `rest` was not taken. */
+/* Call it at the end of the body. `rest` is the unconsumed text. */
 void exchange_take_end(struct exchange *exchange, struct slice rest);
 
 /* Returns the bytes that the response has allocated. */

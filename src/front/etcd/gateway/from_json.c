@@ -1,6 +1,6 @@
 /*
- * Reads JSON in one pass, and writes each field as it comes. There is no tree of values, so the
- * memory is that of the message and of the longest string.
+ * Reads JSON in one pass, and writes each field as it comes. It builds no parse tree, so it only
+ * needs memory for the message and the longest string.
  */
 #include "base/base64.h"
 #include "base/fixed_text.h"

@@ -1,4 +1,4 @@
-/* The etcd port beside gRPC: the JSON gateway, and the pages about version and health. */
+/* What the etcd port serves besides gRPC: the JSON gateway, and the version and health pages. */
 #ifndef FRONT_ETCD_GATEWAY_GATEWAY_H
 #define FRONT_ETCD_GATEWAY_GATEWAY_H
 

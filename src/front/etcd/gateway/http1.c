@@ -1,6 +1,7 @@
 /*
- * A connection of HTTP/1.1 at the etcd port. It carries one exchange at a time, and later requests
- * wait unread. A request can turn the connection into a WebSocket, which then is its last one.
+ * An HTTP/1.1 connection on the etcd port. It carries one exchange at a time, and later requests
+ * wait unread. A request can upgrade the connection to a WebSocket, after which no further requests
+ * are accepted.
  */
 #include "base/memory.h"
 #include "front/etcd/cluster/ask_leader.h"

@@ -1,4 +1,4 @@
-/* Carries an exchange on a stream of HTTP/2. */
+/* Carries an exchange on an HTTP/2 stream. */
 #include "base/memory.h"
 #include "front/etcd/gateway/exchange.h"
 #include "front/etcd/gateway/gateway.h"

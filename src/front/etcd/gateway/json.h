@@ -1,7 +1,7 @@
 /*
  * Turns JSON into Protocol Buffers and back, by the schema and by the usual mapping: bytes are
- * base64, numbers of 64 bits are strings, enums are names. There are no sockets here, so tests and
- * the fuzzer give it bytes directly.
+ * base64, 64-bit integers are strings, enums are names. There are no sockets here, so tests and the
+ * fuzzer give it bytes directly.
  */
 #ifndef FRONT_ETCD_GATEWAY_JSON_H
 #define FRONT_ETCD_GATEWAY_JSON_H
@@ -9,26 +9,27 @@
 #include "front/etcd/gateway/schema.h"
 
 enum {
-    /* Objects and arrays within each other. Each of 128 nested transactions takes three. */
+    /* The nesting limit for objects and arrays. Each of 128 nested transactions needs three
+     * levels. */
     JSON_DEPTH_MAX = 400,
     JSON_ERROR_SIZE = 160,
 };
 
 /* ---- from_json.c ---- */
 
-/* Finds where an object ends while its text arrives. Zeroed: at its start. */
+/* Finds the end of an object incrementally, as its text arrives. Zero it before each object. */
 struct json_scan {
     size_t at; /* bytes that were looked at */
     size_t depth;
     bool is_in_string;
 };
 
-/* `text` begins with the bytes of the previous call. Returns true when scan->at is behind the
- * object, or behind the first byte of something that is no object. */
+/* `text` must begin with the bytes of the previous call. Returns true when scan->at points past the
+ * object, or past the first byte of a value that is not an object. */
 bool json_scan_object(struct json_scan *scan, struct slice text);
 
-/* Appends the message that an object stands for, and ignores unknown fields. If the text is no such
- * object, returns false with a sentence in `error`, and `out` may have any bytes. */
+/* Appends the Protocol Buffers encoding of a JSON object, ignoring unknown fields. If the object is
+ * invalid, returns false with a message in `error`, and the contents of `out` are undefined. */
 bool json_to_message(struct slice text, const struct schema_field *fields, struct buf *out,
                      char error[JSON_ERROR_SIZE]);
 
@@ -42,7 +43,7 @@ struct json_object {
 
 void json_object_begin(struct json_object *object, const struct schema_field *fields,
                        struct buf *out);
-/* Writes the fields that are whole at the start of `bytes`. Returns how many bytes they had. */
+/* Writes the complete fields at the start of `bytes`. Returns the number of bytes consumed. */
 size_t json_object_put(struct json_object *object, struct slice bytes, struct buf *out);
 void json_object_end(const struct json_object *object, struct buf *out);
 

@@ -1,5 +1,5 @@
-/* The pages of the etcd port: /version, /health, /livez, /readyz and /metrics. None takes a login.
- */
+/* The pages of the etcd port: /version, /health, /livez, /readyz and /metrics. None needs a
+ * login. */
 #ifndef FRONT_ETCD_GATEWAY_PAGES_H
 #define FRONT_ETCD_GATEWAY_PAGES_H
 

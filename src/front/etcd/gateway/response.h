@@ -16,9 +16,9 @@
 struct carrier {
     /* Sends a whole response. `type` is a literal. */
     void (*send_whole)(void *context, int status, const char *type, struct slice body);
-    /* Sends some JSON, which is not empty, of a response with the status 200. */
+    /* Sends a non-empty chunk of JSON as part of a response with status 200. */
     void (*send_chunk)(void *context, struct slice json, bool ends_message);
-    /* Ends the chunks. If they are not complete, the client must notice that. */
+    /* Ends a chunked response. If it is incomplete, the client must be able to detect that. */
     void (*end_chunks)(void *context, bool is_complete);
     /* These do what the functions of `struct transport` say. */
     bool (*has_room)(const void *context);
@@ -27,7 +27,7 @@ struct carrier {
     const char *(*refuses)(const void *context, size_t size);
 };
 
-/* The caller sets the first group of fields, and the others begin as zeros. */
+/* The caller sets the first group of fields, and the others must be zero. */
 struct response {
     const struct carrier *carrier;
     void *context;
@@ -35,10 +35,10 @@ struct response {
     bool is_stream;
 
     bool has_chunks;
-    size_t message_left; /* bytes of the present message that have not come yet */
+    size_t message_left; /* bytes of the current message that have not arrived yet */
     struct buf part;     /* of a field of that message */
     struct json_object object;
-    struct buf json; /* text that the carrier has not got yet */
+    struct buf json; /* text that has not been passed to the carrier yet */
 };
 
 void response_done(struct response *response);

@@ -26,7 +26,7 @@ struct schema_field {
 };
 
 struct schema_route {
-    const char *path;   /* behind "/v3/" */
+    const char *path;   /* after "/v3/" */
     const char *method; /* its path in gRPC */
     const struct schema_field *request;
     const struct schema_field *response;
@@ -39,7 +39,7 @@ extern const struct schema_route schema_routes[];
 const struct schema_route *schema_route_at(struct slice path);
 const struct schema_field *schema_field_numbered(const struct schema_field *message,
                                                  uint32_t number);
-/* "range_end" is also found as "rangeEnd", and in any other case of letters. */
+/* Ignores case, and also finds "range_end" as "rangeEnd". */
 const struct schema_field *schema_field_named(const struct schema_field *message,
                                               struct slice name);
 

@@ -9,8 +9,8 @@
 
 struct websocket; /* is released with free() */
 
-/* Answers the handshake of an admitted request, becomes the exchange's carrier and begins it.
- * Returns NULL after a refusal, which the previous carrier has sent. */
+/* Completes the handshake of an admitted request, makes the WebSocket the exchange's carrier, and
+ * begins the exchange. Returns NULL after a refusal, which the previous carrier has sent. */
 struct websocket *websocket_accept(struct exchange *exchange, const struct http_request *request);
 
 /* Reads frames from `unread`, and appends their payloads to `text`. Returns false once the client

@@ -1,6 +1,6 @@
 /*
- * A connection of HTTP/2. nghttp2 gets the bytes that arrive, and is asked for bytes at the end of
- * a turn. It has no socket, so this also runs in the simulator.
+ * An HTTP/2 connection. Received bytes are fed to nghttp2, and its output is collected at the end
+ * of a turn. nghttp2 never touches a socket, so this also runs in the simulator.
  *
  * A client may send any number of pings and cancel any number of calls. Neither can fill the
  * memory: the server stops reading while replies pile up or the node is busy.

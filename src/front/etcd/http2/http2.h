@@ -1,4 +1,4 @@
-/* Connections of HTTP/2. Each stream is a call of gRPC, or a request to the gateway. */
+/* HTTP/2 connections. Each stream is a gRPC call or a request to the gateway. */
 #ifndef FRONT_ETCD_HTTP2_HTTP2_H
 #define FRONT_ETCD_HTTP2_HTTP2_H
 

@@ -1,9 +1,10 @@
 /*
- * Streams of HTTP/2. A service only appends to a stream; nghttp2 hears of it at the end of the
- * turn. So a call that is answered at once is one block of headers, data and trailers.
+ * HTTP/2 streams. A service only appends to a stream, and the data is passed to nghttp2 at the end
+ * of the turn. So a call that completes immediately is sent as one block of headers, data and
+ * trailers.
  *
- * Flow control works for each stream. A call without room keeps its client's messages, and the
- * client gets no more window for that stream. The window of the connection is never held back.
+ * Flow control is per stream. A call without room buffers its client's messages, and the stream's
+ * window is not replenished. The connection's window is always replenished.
  */
 #include "front/etcd/http2/stream.h"
 

@@ -1,6 +1,6 @@
 /*
- * One stream of HTTP/2: the bytes of a request and of its response, with flow control. Its owner,
- * which is gRPC or the gateway, gives the bytes their meaning, and embeds the struct.
+ * One HTTP/2 stream: the bytes of a request and of its response, with flow control. Its owner,
+ * which is gRPC or the gateway, interprets the bytes, and embeds the struct.
  */
 #ifndef FRONT_ETCD_HTTP2_STREAM_H
 #define FRONT_ETCD_HTTP2_STREAM_H
@@ -18,8 +18,8 @@ struct http2_streams {
     struct client_connection *connection;
     nghttp2_session *session;
     struct list all;
-    struct list ready;     /* streams with news for the client, which nghttp2 has not heard */
-    struct list receiving; /* streams that keep bytes of the client, the oldest first */
+    struct list ready;     /* streams with output that nghttp2 does not know about yet */
+    struct list receiving; /* streams with buffered input, the oldest first */
     size_t kept;           /* the sum of these bytes */
     size_t held;           /* bytes of responses that owners have not appended yet */
     size_t unsent;         /* bytes of responses that nghttp2 has not taken yet */
@@ -39,12 +39,12 @@ struct http2_fields {
 void http2_fields_add(struct http2_fields *fields, const char *name, struct slice value);
 void http2_fields_add_number(struct http2_fields *fields, const char *name, unsigned number);
 
-/* What a stream asks of its owner. After http2_stream_finish, only the last two are called. */
+/* The owner's callbacks. After http2_stream_finish, only the last two are called. */
 struct http2_owner {
-    /* Takes whole messages from the start of the bytes, and returns their size. Sets
+    /* Consumes the complete messages at the start of the bytes, and returns their size. Sets
      * `waits_for_room` if the next message has to wait for http2_stream_resume. */
     size_t (*take)(struct http2_stream *stream, struct slice bytes);
-    /* The request has ended, and `rest` was not taken. */
+    /* Called at the end of the request. `rest` is the unconsumed input. */
     void (*take_end)(struct http2_stream *stream, struct slice rest);
     /* Fails the request, because its connection keeps too many bytes. */
     void (*overflow)(struct http2_stream *stream);
@@ -63,7 +63,7 @@ struct http2_stream {
     struct list receiving; /* in streams->receiving */
 
     struct buf in;
-    size_t unacknowledged; /* bytes for which the client has got no new window */
+    size_t unacknowledged; /* received bytes for which no window update was sent */
     bool waits_for_room;
     bool has_body_ended;
     /* Set by the owner: a finished response waits for the end of the request. Clients such as curl
@@ -80,7 +80,8 @@ struct http2_stream {
 /* ---- for the connection ---- */
 
 void http2_streams_init(struct http2_streams *streams, struct client_connection *connection);
-/* Hands the news of all streams to nghttp2. Call it before asking nghttp2 for bytes to send. */
+/* Submits the pending output of all streams to nghttp2. Call it before asking nghttp2 for bytes to
+ * send. */
 void http2_streams_submit(struct http2_streams *streams);
 /* Frees all streams. Afterwards the session must not receive or send. */
 void http2_streams_close(struct http2_streams *streams);
@@ -97,18 +98,18 @@ void http2_stream_init(struct http2_stream *stream, struct http2_streams *stream
                        const struct http2_owner *owner);
 void http2_stream_resume(struct http2_stream *stream);
 
-/* Whether the client has read enough to get more. */
+/* Whether the stream's send buffer has room. */
 bool http2_stream_has_room(const struct http2_stream *stream);
 /* Returns NULL if a message of this size may be sent even without room, or else why not. */
 const char *http2_stream_refuses(const struct http2_stream *stream, size_t size);
-/* Prepares for a message of this size, which is appended in pieces. */
+/* Prepares for a message of this size, which is appended in chunks. */
 void http2_stream_reserve(struct http2_stream *stream, size_t size);
 void http2_stream_append(struct http2_stream *stream, struct slice bytes);
 /* Removes the last bytes that were appended, unless some of them were sent. */
 void http2_stream_retract(struct http2_stream *stream, size_t size);
 /* Ends the response after the appended bytes. The rest of the request is discarded. */
 void http2_stream_finish(struct http2_stream *stream);
-/* Ends the response with an error of HTTP/2, which tells the client that the body is incomplete. */
+/* Ends the response with an HTTP/2 error, which tells the client that the body is incomplete. */
 void http2_stream_reset(struct http2_stream *stream);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * What the leader does for etcd's keyspace without a client. It submits these calls, each of little
- * work, and only one batch of a kind at a time:
+ * The leader's background work on etcd's keyspace. It submits the following calls. Each does little
+ * work, and only one batch of each kind is in flight at a time:
  *
  *     an outage is over (outage.h)                   ─► a keepalive for every lease
  *     a lease was renewed early (renewals.h)         ─► a keepalive for that lease
@@ -9,7 +9,7 @@
  *     history takes much memory, and some is old     ─► Compact
  *     deletions are using up the memory reserve      ─► Compact, and sweep before more leases end
  *
- * While the keyspace follows an etcd (state/etcd/import.h), leases are left alone.
+ * While the keyspace follows an etcd source (state/etcd/import.h), leases are left alone.
  *
  * The state machine decides what a call ends or removes. So a leader whose state is behind, or that
  * has been deposed, does no harm. An expiry ends every lease that is overdue at the time of its
@@ -25,8 +25,9 @@
 
 struct map;
 
-/* Changes that a call sweeps, or leases and keys that it ends: about a millisecond. Under load it
- * does more, so that it keeps up with the writes, but never above the maximum. */
+/* The number of changes that one call sweeps, or of leases and keys that it ends. The minimum takes
+ * about a millisecond. Under load a call does more, up to the maximum, to keep up with the
+ * writes. */
 enum { DUTY_WORK_MIN = 512, DUTY_WORK_MAX = 8192 };
 
 enum etcd_duty {
@@ -45,7 +46,7 @@ struct etcd_duties {
     uint64_t wake_us; /* when the next duty is due; UINT64_MAX: none is */
     struct etcd_duty_state {
         size_t open;      /* its requests that have no result yet */
-        uint64_t next_us; /* It waits until then. */
+        uint64_t next_us; /* The duty does not run before this time. */
         uint64_t passed;  /* entries that were applied while its last request was open */
     } duties[ETCD_DUTIES];
     uint64_t bytes_max;  /* the size of the changes beyond which they use the memory reserve */
@@ -82,7 +83,8 @@ bool duty_may_begin(struct front *front, enum etcd_duty which);
 /* Submits a call whose request is one number. */
 void duty_submit(struct front *front, enum etcd_duty duty, enum etcd_call_number call,
                  uint64_t number);
-/* The same within etcd_duties_stage. Returns the index of the entry, or 0 if there is none. */
+/* Like duty_submit, for use within etcd_duties_stage. Returns the index of the entry, or 0 if there
+ * is none. */
 uint64_t duty_stage(struct front *front, enum etcd_duty duty, enum etcd_call_number call,
                     uint64_t number);
 uint64_t duty_work(const struct etcd_duties *duties, enum etcd_duty duty);
@@ -91,7 +93,7 @@ void duty_wake_at(struct etcd_duties *duties, uint64_t moment_us);
 /* ---- lease_expiry.c ---- */
 
 void lease_expiry_begin_leading(struct front *front);
-/* Gives every lease its whole TTL again. */
+/* Resets every lease to its full TTL. */
 void lease_expiry_restart(struct front *front);
 /* Decides whether the next write batch may end leases. `map` is from view_lease_map. */
 void lease_expiry_step(struct front *front, const struct map *map);

@@ -1,7 +1,7 @@
 /*
  * The leader compacts etcd's history when it is old or memory is full, and then sweeps it.
  *
- * A cache does not compact early to make room for its keys, because watchers rely on
+ * A cluster that evicts keys does not compact early to make room for them, because watchers rely on
  * --etcd-history.
  */
 #include "base/amounts.h"

@@ -1,5 +1,5 @@
-/* The leader's set of renewals. A lease stays in it until a keepalive is committed that was logged
- * after the lease's last renewal. */
+/* The leader's set of renewals. A lease stays in the set until a keepalive that was logged after
+ * its last renewal is committed. */
 #include "front/etcd/leader/renewals.h"
 
 #include "base/protobuf.h"

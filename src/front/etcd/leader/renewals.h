@@ -1,6 +1,6 @@
 /*
  * Renewals: keepalives that are acknowledged before they are committed, because a script, a long
- * command or stalled disks are holding up the log. One rule keeps their TTL:
+ * command or stalled disks are holding up the log. One rule guarantees their TTL:
  *
  *     A renewal is acknowledged once a quorum has it in memory,
  *     and every leader logs all renewals before it logs an expiry.
@@ -18,7 +18,8 @@
  * one, or the set is too large for a message, the new leader restarts all leases, as it does after
  * an outage.
  *
- * An older leader would ignore the set, so nothing is acknowledged early while a member is older.
+ * A leader of an older version would ignore the set, so nothing is acknowledged early while any
+ * member runs such a version.
  */
 #ifndef FRONT_ETCD_LEADER_RENEWALS_H
 #define FRONT_ETCD_LEADER_RENEWALS_H
@@ -59,7 +60,7 @@ struct renewals {
 
     /* The rest is the leader's. */
     uint64_t term;
-    uint64_t first_index;  /* This entry is of its term. */
+    uint64_t first_index;  /* an entry of the leader's own term */
     bool is_gathering;     /* It has not adopted a version yet. */
     uint64_t gathering_ms; /* when it first asked for the versions; 0: it has not */
     struct buf set;        /* struct renewal */
@@ -69,7 +70,7 @@ struct renewals {
     struct buf answers;  /* struct renewal_answer, by round */
     uint64_t round_ms;   /* when the last round began */
     struct renewal_reply {
-        uint64_t id; /* 0: this place is free */
+        uint64_t id; /* 0: the slot is free */
         uint64_t round;
         bool has_version;
     } replies[MEMBERS_MAX];
@@ -79,27 +80,28 @@ struct renewals {
 
 void renewals_done(struct renewals *renewals);
 
-/* Leader: the lease gets a keepalive before the next expiry. */
+/* Leader: ensures that a keepalive for the lease is logged before the next expiry. */
 void renewals_add(struct front *front, uint64_t lease);
 
-/* Leader: call it for its own entries. The TTL of a keepalive or a grant counts from the time of
- * the entry. If that is applied late, the client has lost the difference, so the lease is renewed.
- * This needs no other member, and therefore also helps while some are older. */
+/* Leader: call it when one of the leader's own entries is applied. The TTL of a keepalive or a
+ * grant counts from the time of the entry. If the entry is applied late, the client has lost part
+ * of its TTL, so the lease is renewed. This involves no other member, so it also works while some
+ * run older versions. */
 void renewals_note_applied(struct front *front, const struct applied_entry *entry);
 
-/* Leader: stages the keepalives that are missing. Returns false if some still are. */
+/* Leader: stages keepalives for unlogged renewals. Returns false if some remain unlogged. */
 bool renewals_stage(struct front *front);
 
 /* Leader: removes what is committed, and leaves the set sorted, with each lease once. */
 void renewals_tidy(struct front *front);
 
-/* Whether this server knows that the lease is about to get its whole TTL again. */
+/* Whether this server knows that the lease is about to be reset to its full TTL. */
 bool renewals_cover(const struct front *front, uint64_t lease);
 
 /* ---- renewal_check.c ---- */
 
-/* Leader: checks the requests. Each one that passes joins the set, and gets an answer that waits
- * for this round. */
+/* Leader: checks the requests. Each one that passes joins the set, and its response waits until a
+ * quorum has this round. */
 void renewal_check_requests(struct front *front, const struct map *map, uint64_t round);
 
 /* ---- renewal_rounds.c: between servers ---- */

@@ -28,10 +28,11 @@ struct contender {
 /* Takes a LockRequest or CampaignRequest. Without a lease, the contender gets one for a minute. */
 void contest_enter(struct etcd_call *call, struct slice request,
                    void (*on_won)(struct etcd_call *call, int64_t revision));
-/* The on_free of such a call: if it has not won, it takes its key back. */
+/* The on_free of such a call: deletes the contender's key unless it has won. */
 void contest_leave(struct etcd_call *call);
 
-/* Sets the range to the keys of a name. Its bytes are in `room`, which is empty before. */
+/* Sets `range` to the keys of all contenders for `name`. Its bounds are stored in `room`, which
+ * must be empty. */
 void contest_set_range(struct slice name, struct buf *room, struct indexed_range *range);
 
 /* These append the fields of a TxnRequest: its compare, and operations for its success. */
@@ -45,7 +46,7 @@ void contest_then_get_winner(struct slice name, int64_t revision, struct buf *tx
 void contest_submit(struct etcd_call *call, struct buf *txn, enum etcd_error expected,
                     etcd_on_reply *on_reply);
 
-/* An etcd_on_reply that ends the call with a response without fields. */
+/* An etcd_on_reply that ends the call with a header-only response. */
 void contest_pass_header(struct etcd_call *call, const struct etcd_reply *txn);
 
 bool contest_has_succeeded(const struct etcd_reply *txn);

@@ -1,4 +1,4 @@
-/* The service Election: a lock whose holder has a value, which others can observe. */
+/* The Election service: a lock whose holder has a value, which others can observe. */
 #include "front/etcd/lock/contest.h"
 
 #include "base/protobuf.h"

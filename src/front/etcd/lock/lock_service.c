@@ -1,4 +1,4 @@
-/* The service Lock. */
+/* The Lock service. */
 #include "front/etcd/lock/contest.h"
 
 #include "base/protobuf.h"

@@ -1,7 +1,8 @@
 /*
- * Sends the events of a watch from history. A message has whole revisions, as many as fit one step.
- * A single revision that does not fit, such as the deletion of a million keys, is sent in pieces:
- * as fragments if the client allows that, and otherwise as one message that is measured first.
+ * Sends the events of a watch from history. A message has whole revisions, as many as fit in one
+ * step. A single revision that does not fit, such as the deletion of a million keys, is sent over
+ * several steps: as fragments if the client allows that, and otherwise as one message that is
+ * measured first.
  */
 #include "front/etcd/watch/stream.h"
 

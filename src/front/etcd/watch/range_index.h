@@ -1,9 +1,9 @@
 /*
- * Finds the ranges that contain a key, among many.
+ * An index that finds all ranges that contain a given key.
  *
- * All keys of a range begin with one prefix, and for a single key or the range of a prefix hardly
- * any other key does. So the index has the ranges by their prefixes, and looks up each beginning of
- * the key that is as long as some prefix.
+ * All keys in a range share a prefix. If the range is a single key or a prefix range, few other
+ * keys have that prefix. So the index groups the ranges by prefix, and a lookup tries the key's
+ * prefix of each length that occurs in the index.
  */
 #ifndef FRONT_ETCD_WATCH_RANGE_INDEX_H
 #define FRONT_ETCD_WATCH_RANGE_INDEX_H
@@ -18,10 +18,11 @@ struct indexed_range {
     /* As etcd_range_has takes them. */
     struct slice key;
     struct slice end;
-    /* Keys of the range may have changed in these revisions. It must not change the index. */
+    /* Called when keys in the range may have changed in revisions `first` to `last`. The callback
+     * must not modify the index. */
     void (*on_change)(struct indexed_range *range, int64_t first, int64_t last);
 
-    /* For the index alone: */
+    /* Private to the index: */
     struct range_group *group; /* NULL: the range is not in an index */
     struct list link;
 };

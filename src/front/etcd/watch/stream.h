@@ -1,9 +1,9 @@
 /*
  * One call of Watch, which carries any number of watches.
  *
- * The revision in a header promises that the watch has got every event up to it: clients continue
- * behind it when they reconnect. So all events of a revision are in one message, and a message
- * about progress is only sent for watches that are not behind.
+ * The revision in a response header guarantees that the watch has received every event up to that
+ * revision, because clients resume after it when they reconnect. So all events of a revision are in
+ * one message, and progress notifications are sent only for watches that have caught up.
  */
 #ifndef FRONT_ETCD_WATCH_STREAM_H
 #define FRONT_ETCD_WATCH_STREAM_H
@@ -27,7 +27,7 @@ struct watch {
     struct list behind_link; /* in stream->behind, while `next` is not 0 */
     int64_t id;
     int64_t start;           /* The client wants no earlier revision. */
-    int64_t next;            /* the first revision that may have events to send; 0: none has */
+    int64_t next;            /* the first revision that may have events to send; 0: there is none */
     int64_t last;            /* the last such revision */
     uint64_t rights_version; /* of the users for which the watch was last checked */
     bool reads_all_changes;  /* Searching its range does not pay off until it has caught up. */
@@ -36,7 +36,7 @@ struct watch {
     bool with_prev_kv;
     bool may_fragment;
     bool wants_progress;
-    bool has_sent; /* events, since the last notification of progress was due */
+    bool has_sent; /* It has sent events since the last progress notification was due. */
     uint8_t range_bytes[];
 };
 
@@ -62,8 +62,9 @@ struct watch_stream {
     bool owes_progress;
     size_t unchecked; /* how many watches at the front of `all` need watch_check_rights */
 
-    /* Requests wait here, each with its size. A new watch must begin behind all that was
-     * acknowledged before its request, so it waits until the state is known to have that. */
+    /* Queued requests, each prefixed with its size. A new watch must start after every write that
+     * was acknowledged before its request, so it waits until this server is known to have applied
+     * those writes. */
     struct buf requests;
     size_t confirmed;  /* bytes at the start of `requests` that need not wait any more */
     size_t confirming; /* bytes that the read under way will confirm; 0: no read is under way */
@@ -77,7 +78,8 @@ void watch_stream_notify_progress(struct watch_stream *stream);
 void watch_stream_recheck(struct watch_stream *stream);
 /* Ends the stream and returns false if its client has lost the permission for the watch. */
 bool watch_check_rights(struct watch *watch);
-/* Tells the client that the watch has ended, and frees it. `compacted` is 0 if that is not why. */
+/* Tells the client that the watch has ended, and frees it. `compacted` is 0 unless a compaction is
+ * the cause. */
 void watch_cancel(struct watch *watch, int64_t revision, int64_t compacted);
 
 /* ---- events.c ---- */

@@ -19,8 +19,8 @@ struct front;
 struct etcd_watches {
     struct front *front;
     struct range_index index;     /* of watches, and of calls that wait for a lock or a leader */
-    int64_t told;                 /* The index has been told all changes up to this revision, */
-    uint64_t told_more;           /* and so many of the next one. */
+    int64_t told;                 /* The index was notified of all changes up to this revision, */
+    uint64_t told_more;           /* and of this many changes of the next revision. */
     struct list streams;          /* struct watch_stream */
     struct list ready;            /* those that have something to do */
     size_t bytes;                 /* the memory of all watches */
@@ -36,12 +36,12 @@ void etcd_watches_init(struct etcd_watches *watches, struct front *front);
 void etcd_watches_done(struct etcd_watches *watches);
 void etcd_watches_step(struct etcd_watches *watches);
 
-/* Adds a range to the index. Its on_change tells of all changes behind the map's revision, and
- * perhaps of some earlier ones. */
+/* Adds a range to the index. Its on_change is called for all changes after the map's revision, and
+ * possibly for some earlier ones. */
 void etcd_watches_add(struct etcd_watches *watches, const struct map *map,
                       struct indexed_range *range);
 
-/* As etcd_change_put_event, but an event that several watches send is encoded once. */
+/* Like etcd_change_put_event, but an event that several watches send is encoded once. */
 void etcd_watches_put_event(struct etcd_watches *watches, const struct etcd_changes *changes,
                             const struct etcd_change *change, bool with_prev_kv, struct buf *out);
 

@@ -1,4 +1,4 @@
-/* While the cluster is a cache, notes the keys that clients and their scripts use. */
+/* Records the keys that clients and their scripts access, while the cluster acts as a cache. */
 #include "front/front.h"
 #include "front/redis/execute.h"
 

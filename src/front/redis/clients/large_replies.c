@@ -1,14 +1,14 @@
 /*
  * Sends the large strings of replies. A reply has a gap for each one, and a loan that stands for it
- * (state/commands/large/loans.h). The connection holds back what follows the gap, and takes no
+ * (state/commands/large/loans.h). The connection holds back what follows the gap, and accepts no
  * requests until all gaps are filled:
  *
- *     the client has read enough ─┬─ this server has the loan ──────────────────► next piece
- *                                 └─ the leader has it ─► question ─► response ─► next piece
+ *     the client has read enough ─┬─ this server has the loan ──────────────────► next chunk
+ *                                 └─ the leader has it ─► request ──► response ─► next chunk
  *
- * So a client needs three pieces of memory at most, however slowly it reads. If the server that has
- * the loan dies, the reply cannot be completed, and the connection is closed. A follower therefore
- * has its own loans for every write: see peers/forward_loans.c and peers/replies_ahead.h.
+ * So a client needs memory for at most three chunks, however slowly it reads. If the server that
+ * has the loan dies, the reply cannot be completed, and the connection is closed. A follower
+ * therefore has its own loans for every write: see peers/forward_loans.c and peers/replies_ahead.h.
  */
 #include "base/memory.h"
 #include "front/front.h"

@@ -3,9 +3,9 @@
  *
  *     +1718000000.123456 [0 127.0.0.1:40000] "SET" "planet" "earth"
  *
- * A request is shown when it is executed, so those of a transaction stand before its EXEC.
- * Passwords are not shown, nor are the commands of operators. The calls of scripts are shown by the
- * leader, which runs them. As long as nobody looks, a request for the store costs nothing.
+ * A request is shown when it is executed, so the commands of a transaction appear before its EXEC.
+ * Passwords and admin commands are not shown. Commands that scripts call are shown by the leader,
+ * which runs the scripts. While no client is monitoring, requests for the store have no overhead.
  */
 #include "base/memory.h"
 #include "front/front.h"

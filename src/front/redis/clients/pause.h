@@ -1,7 +1,7 @@
 /*
- * CLIENT PAUSE: requests of this server's clients wait for some time, either all of them or only
- * those that may write. A request waits before it is queued or executed, so it is checked again
- * afterwards. What the server does for other servers goes on, and so do requests that it had begun.
+ * CLIENT PAUSE: delays the requests of this server's clients, either all of them or only those that
+ * may write. A request waits before it is queued or executed, so it is checked again afterwards.
+ * Work for other servers continues, and so do requests that have already started.
  */
 #ifndef FRONT_REDIS_CLIENTS_PAUSE_H
 #define FRONT_REDIS_CLIENTS_PAUSE_H
@@ -16,7 +16,7 @@ struct client_pause {
     bool is_for_all;   /* also for requests that only read */
 };
 
-/* Whether CLIENT PAUSE WRITE concerns the command. */
+/* Whether CLIENT PAUSE WRITE applies to the command. */
 bool pause_may_write(const struct command_row *row);
 
 #endif

@@ -1,7 +1,7 @@
 /*
- * The keys that clients may keep copies of (CLIENT TRACKING), and which clients these are. When a
- * key is written, its clients are told, and it leaves the table. A client that has left stays in
- * the table until then, so that nobody has to look for its keys.
+ * The keys that clients may have cached (CLIENT TRACKING), each with the ids of those clients. When
+ * a key is written, its clients get an invalidation, and the key is removed from the table. The id
+ * of a disconnected client stays until then, which avoids a search for its keys.
  */
 #ifndef FRONT_REDIS_CLIENTS_TRACKED_KEYS_H
 #define FRONT_REDIS_CLIENTS_TRACKED_KEYS_H
@@ -22,7 +22,7 @@ struct tracked_key {
 
 struct tracked_keys {
     struct hash_table table;
-    struct list all;     /* struct tracked_key, the one that was added first in front */
+    struct list all;     /* struct tracked_key, the oldest first */
     struct list dropped; /* the same: not in the table any more, and not yet freed */
     uint64_t item_count; /* clients of all keys */
     uint64_t size;       /* bytes of memory */
@@ -36,7 +36,7 @@ static inline struct slice tracked_key_name(const struct tracked_key *key)
     return slice_of(key->key, key->size);
 }
 
-/* Notes that a client has the key. */
+/* Records that a client has cached the key. */
 void tracked_keys_add(struct tracked_keys *keys, struct slice key, uint64_t client);
 
 struct tracked_key *tracked_keys_find(const struct tracked_keys *keys, struct slice key);
@@ -44,12 +44,13 @@ struct tracked_key *tracked_keys_find(const struct tracked_keys *keys, struct sl
 /* Returns the key that was added first, or NULL. */
 struct tracked_key *tracked_keys_oldest(const struct tracked_keys *keys);
 
-/* Removes all clients of the key, or all but one. */
+/* tracked_keys_remove drops the key with all its clients. tracked_keys_keep_one makes `client` the
+ * key's only client. */
 void tracked_keys_remove(struct tracked_keys *keys, struct tracked_key *key);
 void tracked_keys_keep_one(struct tracked_keys *keys, struct tracked_key *key, uint64_t client);
 
-/* Removes all keys. tracked_keys_free_step frees up to `count` of them, and returns whether none is
- * left to free. */
+/* tracked_keys_clear removes all keys without freeing them. tracked_keys_free_step frees up to
+ * `count` removed keys, and returns true when none is left. */
 void tracked_keys_clear(struct tracked_keys *keys);
 bool tracked_keys_free_step(struct tracked_keys *keys, size_t count);
 

@@ -1,6 +1,6 @@
 /*
- * The prefixes whose keys clients keep copies of (CLIENT TRACKING with BCAST), and the keys that
- * were written in this turn. Each client is told of them at its end, together.
+ * The prefixes that clients track (CLIENT TRACKING with BCAST), and the matching keys that were
+ * written in this turn. The invalidations are batched, and sent at the end of the turn.
  */
 #ifndef FRONT_REDIS_CLIENTS_TRACKED_PREFIXES_H
 #define FRONT_REDIS_CLIENTS_TRACKED_PREFIXES_H
@@ -44,7 +44,7 @@ static inline struct slice tracked_prefix_text(const struct tracked_prefix *pref
 void tracked_prefixes_init(struct tracked_prefixes *prefixes);
 void tracked_prefixes_done(struct tracked_prefixes *prefixes);
 
-/* Adds prefixes to those of a client, whose list is `own`. Skips those that it already has. Sorts
+/* Adds prefixes to `own`, the client's list, skipping those that are already in it. Sorts
  * `texts`. */
 void tracked_prefixes_add(struct tracked_prefixes *prefixes, struct list *own, void *owner,
                           struct slice *texts, size_t count);
@@ -57,8 +57,8 @@ size_t tracked_prefixes_find_overlap(const struct list *own, const struct slice 
 /* Removes all prefixes of a client. */
 void tracked_prefixes_remove_all(struct tracked_prefixes *prefixes, struct list *own);
 
-/* Returns the prefixes with which a key begins, one after the other, from *place on, which is at
- * first 0. NULL: there is no other one. */
+/* Iterates over the prefixes that match a key. Set *place to 0 before the first call. Returns NULL
+ * after the last match. */
 struct tracked_prefix *tracked_prefixes_match(const struct tracked_prefixes *prefixes,
                                               struct slice key, size_t *place);
 
@@ -72,8 +72,9 @@ struct written_key {
     uint64_t writer;
 };
 
-/* Returns the keys in the order of their bytes, each once, in `room`. If several clients have
- * written one, its writer is 0. Returns their number. The keys are valid until the next note. */
+/* Fills `room` with a struct written_key for each distinct written key, sorted by key, and returns
+ * their number. If several clients wrote a key, its writer is 0. The keys are valid until the next
+ * tracked_prefix_note. */
 size_t tracked_prefix_keys(const struct tracked_prefix *prefix, struct buf *room);
 
 #endif

@@ -1,5 +1,5 @@
-/* Which keys a client with CLIENT TRACKING has read, and when they come into the table: tracking.h.
- */
+/* Adds the keys that a CLIENT TRACKING client has read to the table. tracking.h explains the
+ * timing. */
 #include "front/redis/clients/tracking.h"
 
 #include "front/front.h"

@@ -8,7 +8,8 @@
 #include "base/bytes.h"
 #include "base/hash_table.h"
 
-/* Bytes per key beside its name. This covers both its memory and its encoded guard. */
+/* The overhead per key in bytes, excluding its name. It covers both its memory and its encoded
+ * guard. */
 enum { WATCHED_KEY_COST = 64 };
 
 struct watched_key;

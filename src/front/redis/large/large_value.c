@@ -7,8 +7,8 @@
  * The stand-in has the first bytes of the value, and says how many more there are. So SLOWLOG and
  * MONITOR need not know of uploads. The translation gets a reference to the upload in its place.
  *
- * If the request must be refused, or a part fails, the rest of the value is read and thrown away.
- * The request then gets its error like any other, and the connection goes on.
+ * If the request must be refused, or a part fails, the rest of the value is read and discarded. The
+ * request then gets its error like any other, and the connection remains usable.
  */
 #include "front/redis/large/large.h"
 

@@ -14,11 +14,11 @@ struct client_connection;
 struct continuation;
 struct reply_stream;
 
-/* Takes over the continuation. */
+/* Takes ownership of the continuation. */
 struct reply_stream *reply_stream_new(struct client_connection *connection,
                                       struct continuation *continuation);
 
-/* Defers the reply to a request, which belongs at the writer's present position. If the form has no
+/* Defers the reply to a request, which belongs at the writer's current position. If the form has no
  * row, the replies to its commands are skipped. */
 void reply_stream_add(struct reply_stream *stream, const struct reply_form *form,
                       struct slice notes, const struct resp_writer *writer);
@@ -26,7 +26,7 @@ void reply_stream_add(struct reply_stream *stream, const struct reply_form *form
 /* Call it before send_buffer_end. The stream frees itself. With `is_silent` it sends nothing. */
 void reply_stream_start(struct reply_stream *stream, bool is_silent);
 
-/* Returns the size of the stream's buffers. Takes NULL. */
+/* Returns the size of the stream's buffers. `stream` may be NULL. */
 size_t reply_stream_memory(const struct reply_stream *stream);
 
 #endif

@@ -1,9 +1,9 @@
 /*
- * Redis's group "pubsub". pubsub.c delivers the messages. A row's variant is the channel_kind.
+ * Redis's "pubsub" commands. pubsub.c delivers the messages. A row's variant is the channel_kind.
  *
  * A SUBSCRIBE is confirmed when all connected servers know of it, or after a second. So whoever
  * publishes after the confirmation, on any server, reaches the subscriber. Within EXEC nothing can
- * wait, so there the confirmation comes at once.
+ * wait, so the confirmation is sent immediately.
  */
 #include "front/redis/pubsub/pubsub.h"
 

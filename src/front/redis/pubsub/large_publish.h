@@ -26,7 +26,8 @@ bool large_publish_check(struct client_connection *connection, const struct resp
 /* Replaces the stand-in, if the request that is being executed has one. */
 void large_publish_resolve(struct redis_connection *redis, struct pubsub_message *message);
 
-/* Return the bytes of the message that is being received, and of all that the connection holds. */
+/* These return the size of the message that is being received, and of all large messages that the
+ * connection holds. */
 size_t large_publish_partial_size(const struct redis_connection *redis);
 size_t large_publish_memory(const struct redis_connection *redis);
 

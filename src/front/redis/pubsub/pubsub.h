@@ -1,6 +1,6 @@
 /*
  * Publish/subscribe on this server: the connections that have subscribed, and the messages for them
- * and for the other servers. README.md describes the way of a message.
+ * and for the other servers. README.md describes the path of a message.
  */
 #ifndef FRONT_REDIS_PUBSUB_PUBSUB_H
 #define FRONT_REDIS_PUBSUB_PUBSUB_H
@@ -13,7 +13,7 @@ struct client_connection;
 struct front;
 struct redis_connection;
 
-/* What a connection has that has subscribed to something: redis_connection.pubsub. */
+/* The state of a connection that has subscribed: redis_connection.pubsub. */
 struct pubsub_client {
     struct subscriber subscriber;
     struct redis_connection *redis;
@@ -34,21 +34,20 @@ struct pubsub_client {
 
 /* A server to which this one is connected. */
 struct pubsub_peer {
-    uint64_t id; /* 0: the place is free */
+    uint64_t id; /* 0: the slot is free */
     struct change cursor;
-    bool is_new;             /* It has not been told anything. */
-    uint64_t first_version;  /* of the subscriptions, when the connection was made */
-    uint64_t told_version;   /* that it was told completely */
-    uint64_t known_version;  /* that it has confirmed */
-    uint64_t sent_position;  /* bytes of all messages that were sent to it, */
-    uint64_t known_position; /* and how many of these it has handed to its clients */
-    uint64_t full_since_ms;  /* when too many messages were on their way and there was no progress;
-                                0: there are not too many */
+    bool is_new;                  /* Nothing has been sent to it yet. */
+    uint64_t first_version;       /* of the subscriptions, when the connection was made */
+    uint64_t told_version;        /* the newest version that was sent to it completely */
+    uint64_t known_version;       /* the newest version that it has confirmed */
+    uint64_t sent_position;       /* bytes of all messages that were sent to it, */
+    uint64_t known_position;      /* and how many of these it has handed to its clients */
+    uint64_t full_since_ms;       /* since when its window is full without progress; 0: not full */
     struct message_queue backlog; /* a large message that is sent in parts, and later messages */
     size_t backlog_sent;          /* bytes of the oldest one that were sent */
 };
 
-/* What another server has said on its connection to this one. */
+/* What another server has sent on its connection to this one. */
 struct pubsub_remote {
     struct list link; /* in pubsub.remotes or pubsub.lost */
     uint64_t id;
@@ -73,9 +72,9 @@ struct pubsub {
     size_t events_at; /* bytes of the queue's oldest FROM_EVENTS message that are published */
     struct buf text;  /* scratch space: a message as clients get it */
     struct script_messages scripts;
-    uint64_t applied_elsewhere; /* the highest applied index that another server has told */
+    uint64_t applied_elsewhere; /* the highest applied index that another server has reported */
     struct pubsub_peer peers[OUTBOUNDS_MAX];
-    size_t peer_count; /* places that are or were in use */
+    size_t peer_count; /* slots that are or were in use */
     size_t part_size;  /* bytes of a large message in one frame; the simulator lowers it */
     struct list remotes;
     struct list lost; /* remotes whose channels are being forgotten */
@@ -99,10 +98,11 @@ void pubsub_queue_message(struct front *front, const struct pubsub_message *mess
 /* Returns the bytes of the messages that are not yet in the buffers of subscribers. */
 size_t pubsub_memory(const struct front *front);
 
-/* Whether a client should wait until the messages so far are on their way. */
+/* Whether a publisher should wait, because pub/sub is congested or has used up this turn's work
+ * budget. */
 bool pubsub_is_busy(struct front *front);
 
-/* Whether a new message would have to wait behind earlier ones. */
+/* Whether a new message would have to wait for earlier ones. */
 bool pubsub_is_congested(struct front *front);
 
 /* Publishes to the clients of this server. Returns their number. */
@@ -124,13 +124,13 @@ bool pubsub_has_subscriptions(const struct redis_connection *redis);
 struct pubsub_client *pubsub_client_of(struct redis_connection *redis);
 void pubsub_client_free(struct client_connection *connection);
 
-/* The client gets the confirmation of its new subscriptions now. */
+/* Sends the client the confirmation of its new subscriptions. */
 void pubsub_confirm(struct pubsub_client *client);
 
 /* Moves the client's held confirmations and messages to its send buffer. */
 void pubsub_send_held(struct pubsub_client *client);
 
-/* Sends bytes to a client that has to read them as it reads the messages of subscriptions. */
+/* Sends bytes to a client, with the same ordering and output limits as subscription messages. */
 void pubsub_send(struct pubsub_client *client, struct slice bytes);
 
 /* Hands a message to this server's subscribers of one channel or pattern. */

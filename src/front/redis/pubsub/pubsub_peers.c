@@ -1,6 +1,6 @@
 /*
  * Publish/subscribe with the other servers. Each server sends only on the connection that it
- * opened, so a subscription on server 1 and a message for it take these ways:
+ * opened, so a subscription on server 1 and a message for it take these paths:
  *
  *     1 ──── Subscriptions: 1 client listens to "news" ────► 2
  *     1 ◄─── PubsubProgress: I know ──────────────────────── 2    1 confirms the SUBSCRIBE
@@ -14,8 +14,8 @@
  * stays in the peer's backlog and is sent in parts, WINDOW_PARTS ahead of the receiver's progress.
  * Later messages queue up after it, which keeps their order.
  *
- * Large messages share the connection with Raft's messages, because a second connection would need
- * its own handshake, and an order between the two.
+ * There is no second connection for large messages, because it would need its own handshake, and
+ * messages would have to be ordered across the two connections.
  */
 #include "front/redis/pubsub/pubsub.h"
 

@@ -1,21 +1,23 @@
 /*
  * The messages that scripts publish. Only the leader runs a script, and it may die as soon as the
- * script's entry is committed. So the entry has the messages, too, and they can take two ways:
+ * script's entry is committed. So the entry also contains the messages, which can reach a server by
+ * two paths:
  *
  *     the leader applies the entry ──► Publication ──► a server with subscribers
  *     that server applies the entry itself
  *
- * A message is known by the index of its entry and its number there, and is delivered only if it is
- * newer than the last one. The first way loses messages in a partition or a pause, and the log
- * still has them. So a Publication waits until its entry is applied, and later Publications wait
- * behind it. It is delivered only if the log does not bring it: when a snapshot replaces the entry,
- * or while the server cannot store or apply entries. Earlier messages whose Publication is missing
- * are then lost, since the log would bring them out of order.
+ * A message is identified by the index of its entry and its number within the entry, and is
+ * delivered only if it is newer than the last one. The first path loses messages during a partition
+ * or a pause, but the log still has them. So a Publication waits until its entry is applied, and
+ * later Publications queue up after it. A Publication is delivered only if the log does not supply
+ * its message: when a snapshot replaces the entry, or while the server cannot store or apply
+ * entries. Earlier messages whose Publication is missing are then lost, since the log would supply
+ * them out of order.
  *
- * Messages are not logged if a member is too old for that, or if those of one request have more
- * than LOGGED_MESSAGES_SIZE_MAX bytes. Then there is only the first way.
+ * Messages are not logged if a member runs too old a version, or if the messages of one request
+ * exceed LOGGED_MESSAGES_SIZE_MAX bytes. They then take only the first path.
  *
- * A large message takes that way in parts, so the log could overtake it. While parts arrive,
+ * A large message takes the first path in parts, so the log could overtake it. While parts arrive,
  * messages from the log are therefore deferred until their own Publication has arrived, too.
  */
 #ifndef FRONT_REDIS_PUBSUB_SCRIPT_MESSAGES_H
@@ -45,14 +47,14 @@ void script_messages_init(struct front *front);
 void script_messages_done(struct front *front);
 
 /*
- * Leader: returns what the script's entry must have of `messages` (struct script_state). If they
- * cannot be logged, takes their memory and gives the request another caller, which publishes them
- * when the entry is applied.
+ * Leader: returns the bytes of `messages` (struct script_state) to store in the script's entry. If
+ * they cannot be logged, returns an empty slice, takes ownership of them, and gives the request
+ * another caller, which publishes them when the entry is applied.
  */
 struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages,
                                    struct request *request);
 
-/* Queues a Publication of another server, behind those that wait. */
+/* Queues a Publication from another server, after those that are already waiting. */
 void script_messages_receive(struct front *front, struct pubsub_message message);
 
 /* Notes that a part of a large message has arrived from the leader. */

@@ -19,7 +19,7 @@ struct copy_options {
     bool is_rdb_only; /* No stream follows the file. */
     bool omits_keys;
     bool omits_functions;
-    bool is_redis_8; /* Both can load hash fields that expire, each in its own format. */
+    bool is_redis_8; /* Redis 8 and Valkey 9 load hash field TTLs, in different formats. */
     bool is_valkey_9;
 };
 
@@ -39,7 +39,7 @@ enum copy_result full_sync_next(struct full_sync *copy, struct slice *ret_bytes)
 /* Whether nothing has been returned yet, so that newlines may keep the connection alive. */
 bool full_sync_is_silent(const struct full_sync *copy);
 
-/* Stops the copy, and frees a part of it. Returns true when it is gone. */
+/* Stops the full sync, and frees part of its memory. Returns true once all is freed. */
 bool full_sync_free_step(struct full_sync *copy);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * Answers PSYNC and SYNC. The server first catches up with the leader, because the replica may come
+ * Handles PSYNC and SYNC. The server first catches up with the leader, because the replica may come
  * from a server that is further ahead. After each call of KV.SOURCE it catches up again.
  *
  *     TAKEOVER, for FAILOVER ─► catch up ─► is the stream in step? ─► +CONTINUE or +FULLRESYNC

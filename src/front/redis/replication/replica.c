@@ -1,4 +1,4 @@
-/* Sends replicas their copy and the stream, and disconnects those that fall behind. */
+/* Sends the full sync and the replication stream to replicas, and disconnects lagging replicas. */
 #include "front/redis/replication/replica.h"
 
 #include "base/amounts.h"

@@ -4,7 +4,8 @@
  *     CONFIGURING ─ PSYNC ─► JOINING ─┬─ +FULLRESYNC ─► COPYING ─► LOADING ─ ACK ─┬─► ONLINE
  *      (REPLCONF)                     └─ +CONTINUE ───────────────────────────────┘
  *
- * From PSYNC or SYNC on, its requests get no replies, and only this directory writes to it.
+ * From PSYNC or SYNC on, its requests get no replies, and only the code in this directory writes to
+ * the connection.
  */
 #ifndef FRONT_REDIS_REPLICATION_REPLICA_H
 #define FRONT_REDIS_REPLICATION_REPLICA_H

@@ -12,8 +12,9 @@ bool is_replica(const struct redis_connection *redis);
 /* Returns the number of this server's replicas, without clients that only fetch an RDB file. */
 size_t replication_count(const struct front *front);
 
-/* Returns the offset that clients see for a log index. That is the index, unless there is a stream.
- * Then the commit index has the stream's offset, and differences remain numbers of entries. */
+/* Returns the replication offset that clients see for a log index. Unless the stream is in step,
+ * this is the index itself. Otherwise it is shifted so that the commit index maps to the end of the
+ * stream; the difference between two offsets is still a number of entries. */
 uint64_t replication_offset_of(const struct front *front, uint64_t index);
 
 /* Appends a line "slaveN:..." for each replica, from `number` on. Returns the next number. */

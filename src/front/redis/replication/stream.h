@@ -66,8 +66,8 @@ bool replication_stream_awaits_checkpoint(struct front *front);
 /* Whether a replica that has a stream up to this offset can get the rest from the backlog. */
 bool replication_stream_continues(const struct front *front, const char *id, uint64_t offset);
 
-/* Returns the bytes that the backlog keeps for replicas that may come, and the most that it keeps
- * for connected ones, in addition to one large write. */
+/* backlog_size returns the bytes that the backlog retains for replicas that may reconnect.
+ * backlog_size_max returns its limit for connected replicas, not counting one large write. */
 uint64_t backlog_size(const struct front *front);
 uint64_t backlog_size_max(const struct front *front);
 

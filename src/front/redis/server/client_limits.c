@@ -1,7 +1,7 @@
 /*
- * Closes the connections of clients that are beyond one of Redis's limits:
+ * Closes the connections of clients that exceed one of Redis's limits:
  *
- *     timeout                     no request for so long; who waits, subscribes or monitors stays
+ *     timeout                     idle time; blocked clients, subscribers and monitors are exempt
  *     client-output-buffer-limit  unread replies; pubsub.c checks the messages of subscribers
  *     maxmemory-clients           the buffers of all clients together; the largest ones go first
  *

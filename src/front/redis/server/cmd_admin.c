@@ -1,8 +1,8 @@
 /*
- * What operators do with a server: SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN and FAILOVER.
- * SAVE and FAILOVER are requests of operators (node/admin.h), whose outcome the client waits for.
+ * Admin commands: SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN and FAILOVER. SAVE and FAILOVER
+ * become admin requests (node/admin.h), whose outcome the client waits for.
  *
- * A snapshot saves nothing that is not on the disk already. It shortens the log.
+ * All data is already on disk, so a snapshot only serves to compact the log.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

@@ -7,7 +7,7 @@
  * - Settings of the whole cluster, which config_of_cluster.c changes.
  * - All other options of the server, under their own names (struct kvapp_settings).
  *
- * The names in a request may be in any case of letters, as in Redis.
+ * Parameter names are case-insensitive, as in Redis.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

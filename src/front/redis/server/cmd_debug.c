@@ -1,10 +1,10 @@
 /*
- * DEBUG, as far as tests of applications use it. --enable-debug-command must allow it.
+ * The DEBUG subcommands that application tests use. --enable-debug-command must allow them.
  *
- * DEBUG SLEEP imitates a server that hangs: it answers no client of Redis's protocol for that time.
- * It remains a member of the cluster and keeps its leadership, so nothing is lost.
+ * DEBUG SLEEP simulates a hung server: no Redis client gets a reply for that time. The server
+ * remains a member of the cluster and keeps its leadership, so nothing is lost.
  *
- * Subcommands about keys are scripts, which see all keys at one moment.
+ * Subcommands about keys run as scripts, so they see a consistent state.
  */
 #include "base/fixed_text.h"
 #include "front/front.h"

@@ -1,7 +1,7 @@
 /*
- * Some parameters hold for the whole cluster: the settings of state/values/settings.h,
- * notify-keyspace-events and requirepass. A CONFIG SET of them becomes one write of the store,
- * before the request is queued or executed. The request's other parameters are set at once.
+ * Some parameters are cluster-wide: the settings of state/values/settings.h, notify-keyspace-events
+ * and requirepass. A CONFIG SET of them becomes one write of the store, before the request is
+ * queued or executed. The request's other parameters are set immediately.
  *
  * Below LEVEL_SETTINGS, `maxmemory` sets this server's --memory-max, as it did in those releases.
  * An eviction policy raises the feature level, and makes that limit cluster-wide.

@@ -1,7 +1,7 @@
 /*
- * Parameters of Redis that no option of kvapp stands for. Applications, test suites and tools set
- * them, so a server keeps the value that a client sets, until it restarts. Most change nothing
- * here. These do:
+ * Redis parameters that have no equivalent kvapp option. Applications, test suites and tools set
+ * them, so a server remembers their values until it restarts. Most have no effect, except for
+ * these:
  *
  *     client-output-buffer-limit         pubsub.c, client_limits.c, replication/replica.c
  *     maxmemory-clients                  client_limits.c
@@ -32,7 +32,8 @@ struct output_limit {
     uint64_t soft_s;
 };
 
-/* Whether a client has too much to read. `since_ms` is the client's, and begins as 0. */
+/* Whether a client's unread output exceeds the limit. `since_ms` is per-client state, initially
+ * 0. */
 bool output_limit_is_broken(const struct output_limit *limit, size_t unread, uint64_t now_ms,
                             uint64_t *since_ms);
 
@@ -51,21 +52,21 @@ struct kept_parameters {
 void kept_init(struct front *front);
 void kept_done(struct kept_parameters *kept);
 
-/* Returns how many bytes the buffers of all clients may have; 0: any number. */
+/* Returns the limit on the total size of all client buffers; 0: no limit. */
 uint64_t kept_clients_memory(const struct kept_parameters *kept, uint64_t memory_max);
 
-/* Returns the place of the parameter with a name, or KEPT_MAX. */
+/* Returns the index of the parameter with this name, or KEPT_MAX. */
 size_t kept_find(struct slice name);
 
-/* Returns the name of the parameter at a place, or NULL after the last one. */
+/* Returns the name of the parameter at this index, or NULL after the last one. */
 const char *kept_name(size_t place);
-/* Returns the name that it had in older versions of Redis, or NULL. */
+/* Returns the name that the parameter had in older versions of Redis, or NULL. */
 const char *kept_old_name(size_t place);
 const char *kept_value(const struct kept_parameters *kept, size_t place);
 /* Returns the value of a parameter that is a number. */
 uint64_t kept_number(const struct kept_parameters *kept, const char *name);
 
-/* Checks a new value, and writes it as CONFIG GET shows it. If it is wrong, returns false with a
+/* Checks a new value, and writes it as CONFIG GET shows it. If it is invalid, returns false with a
  * sentence in `ret_problem`. */
 bool kept_check(const struct front *front, size_t place, struct slice value,
                 char ret_value[KEPT_SIZE_MAX], char ret_problem[KEPT_PROBLEM_SIZE]);

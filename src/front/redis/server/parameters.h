@@ -1,6 +1,6 @@
 /*
- * The parameters of Redis that are facts of kvapp, such as `databases`, or that stand for an
- * option, as `maxmemory` does for --memory-max.
+ * Redis parameters that have a fixed value in kvapp, such as `databases`, or that map to an option,
+ * as `maxmemory` does to --memory-max.
  */
 #ifndef FRONT_REDIS_SERVER_PARAMETERS_H
 #define FRONT_REDIS_SERVER_PARAMETERS_H
@@ -9,22 +9,22 @@
 
 struct front;
 
-enum { PARAMETER_SIZE_MAX = 4096 }; /* bytes of a value in Redis's words, with a zero */
+enum { PARAMETER_SIZE_MAX = 4096 }; /* bytes of a value in Redis's format, with the NUL */
 
 struct parameter {
     const char *name;
-    const char *value;   /* a fact; NULL: the value changes */
-    const char *refusal; /* why a fact has this value, and what to do instead */
-    /* Writes a value that changes. NULL: it is that of the option, or of its field. */
+    const char *value;   /* the fixed value; NULL: the value changes */
+    const char *refusal; /* why the value is fixed, and what to do instead */
+    /* Formats the current value. If NULL, the value comes from the option or its field. */
     void (*format)(const struct front *front, char ret_value[PARAMETER_SIZE_MAX]);
     /* The server's option that the parameter stands for; NULL: it cannot be changed. */
     const char *option;
-    /* Turns the client's value into the option's. Returns NULL, or what is wrong in Redis's words.
-     */
+    /* Turns the client's value into the option's. Returns NULL, or an error message in Redis's
+     * wording. */
     const char *(*parse)(struct slice value, char ret_value[PARAMETER_SIZE_MAX]);
 };
 
-/* Returns the parameters one after the other, from 0 on, and NULL after the last one. */
+/* Returns the parameter at `index`, which starts at 0, or NULL after the last one. */
 const struct parameter *parameter_at(size_t index);
 
 /* Returns NULL if no parameter has this name. */

@@ -20,7 +20,7 @@ struct http_request;
 bool admission_looks_local(const struct client_connection *connection,
                            const struct http_request *request);
 
-/* Whether the request, or its session, has a ticket that counts. */
+/* Whether the request, or its session, has a valid ticket. */
 bool admission_has_ticket(const struct client_connection *connection,
                           const struct http_request *request);
 
@@ -35,7 +35,7 @@ bool admission_has_etcd_user(const struct items *auth, struct console_session *s
 bool admission_check(const struct client_connection *connection, const struct http_request *request,
                      struct http_refusal *ret_refusal);
 
-/* Checks the login, and tells the viewer its user. The map and the server's accounts must be up to
+/* Checks the login, and sets the viewer's user. The map and the server's accounts must be up to
  * date. A refusal with status 0 means: call it again at connection->login_due_ms. */
 bool admission_log_in(struct viewer *viewer, const struct map *map,
                       const struct http_request *request, struct http_refusal *ret_refusal);

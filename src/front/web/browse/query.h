@@ -77,7 +77,7 @@ enum route_step route_value(struct query *query);
 /* Finds the key of the query in a Redis database, if the user may read its value. Otherwise fails
  * the query, and returns NULL. */
 const struct item *values_find(struct query *query, struct item *room);
-/* Appends what the user may know of a key besides its value: type, size, TTL and revision. */
+/* Appends the metadata of a key that the user may see: type, size, TTL and revision. */
 void values_put_facts(struct query *query, const struct item *item);
 
 /* streams.c */

@@ -24,10 +24,10 @@ bool reply_needs_number(struct query *query, enum parameter parameter, uint64_t 
 /* Reads the optional `order`. Returns false, and fails the query, if it is not asc or desc. */
 bool reply_needs_order(struct query *query, bool is_backward_by_default, bool *ret_is_backward);
 
-/* Whether a page with so many items has room for another one. */
+/* Whether a page with `count` items has room for another one. */
 bool reply_has_room(const struct query *query, size_t count);
 
-/* Appends the remaining time and the moment of expiry, unless that is 0. */
+/* Appends the remaining time and the expiry time, unless `expires_ms` is 0. */
 void reply_put_expiry(struct query *query, uint64_t expires_ms);
 
 void reply_put_bytes(struct buf *out, const char *name, struct slice bytes);

@@ -26,8 +26,9 @@ bool scan_should_respond(const struct query *query);
 /* Matches the first *budget bytes of a text against the pattern, and reduces *budget. */
 bool scan_matches(struct query *query, struct string_value text, size_t *budget);
 
-/* Counts an element, of whose SEARCHED_SIZE_MAX bytes `budget` are left. Only a search runs out of
- * time: a plain page is read in one step, so that it shows one state of the collection. */
+/* Counts an element. `budget` is what remains of its SEARCHED_SIZE_MAX bytes. Only searches have a
+ * time limit: a plain page is read in one step, so that it shows a consistent state of the
+ * collection. */
 void scan_count_element(struct query *query, bool is_match, size_t budget);
 
 /* Closes the array of elements. With `has_more`, the position becomes `next`. */

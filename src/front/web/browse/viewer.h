@@ -38,7 +38,7 @@ bool viewer_refresh(struct viewer *viewer, const struct map *map);
  * keyspace, the command does not matter. */
 bool viewer_may_run(const struct viewer *viewer, const char *command, struct slice key);
 
-/* Whether the user may see etcd's keyspace while it has no users of its own. */
+/* Whether the user may see etcd's keyspace while etcd's own authentication is disabled. */
 bool viewer_may_use_etcd(const struct viewer *viewer);
 
 bool viewer_may_select(const struct viewer *viewer, unsigned database);
@@ -51,11 +51,12 @@ bool viewer_has_key_rule(const struct viewer *viewer, struct slice key);
 bool viewer_may_read(const struct viewer *viewer, struct slice key);
 bool viewer_may_read_all(const struct viewer *viewer, struct slice prefix);
 
-/* For a hidden key: finds a bound before which all larger keys are hidden, too. It is empty if the
- * next key may be visible. Returns false if no larger key is. */
+/* Given a hidden key, finds a bound such that all keys between the two are hidden as well. The
+ * bound is empty if the next key may be visible. Returns false if no larger key is visible. */
 bool viewer_next_readable(const struct viewer *viewer, struct slice key, struct slice *ret_bound);
 
-/* Turns a prefix into the first key after all that have it. Returns false if there is none. */
+/* Replaces a prefix with the first key that sorts after all keys with that prefix. Returns false if
+ * there is none. */
 bool prefix_to_end(struct buf *prefix);
 
 #endif

@@ -1,4 +1,4 @@
-/* The files of the web pages, which are part of the program: README.md. */
+/* The files of the web pages, which are embedded in the binary: README.md. */
 #ifndef FRONT_WEB_PAGES_PAGES_H
 #define FRONT_WEB_PAGES_PAGES_H
 
@@ -14,9 +14,9 @@ struct page_file {
 extern const struct page_file page_files[];
 
 /* HTTP headers for these files and for the data that they load, each with its line end. The browser
- * then runs no script and loads nothing but what comes from the same server, and other sites can
- * neither frame the page nor read it. `sources` are further origins from which scripts may fetch,
- * each after a space. */
+ * then loads scripts and other resources only from this server, and other sites can neither frame
+ * the page nor read it. `sources` are further origins from which scripts may fetch, each after a
+ * space. */
 #define PAGE_HEADERS PAGE_HEADERS_WITH("")
 #define PAGE_HEADERS_WITH(sources)                                                                 \
     "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "           \
