@@ -1,6 +1,6 @@
 /*
- * Requests of operators: they list and change the members, transfer leadership, take snapshots,
- * finish upgrades, void entries, and ask for problems.
+ * Admin requests: list and change the members, transfer leadership, take snapshots, finish
+ * upgrades, void entries, and report health problems.
  *
  *     ASKED ─┬─► answered at once: a list, a dry run, a refusal, a redirect to the leader
  *            ├─► CHANGING ──────► committed, and no longer joint │ leadership was lost

@@ -1,4 +1,4 @@
-/* Requests of operators, such as membership changes: admin.c. */
+/* Admin requests, such as membership changes: admin.c. */
 #ifndef NODE_ADMIN_H
 #define NODE_ADMIN_H
 
@@ -31,7 +31,7 @@ struct admin {
     struct admin_wait waits[ADMIN_WAITING_MAX];
 };
 
-/* Takes an operator's request, which was accepted (request.h). */
+/* Submits an admin request that has passed request_accept. */
 void admin_submit(struct kvapp_node *node, const struct request *request,
                   const struct admin_request *asked);
 /* Leader: describes the present members, without edits. */
@@ -39,7 +39,7 @@ struct plan_question admin_plan_question(const struct kvapp_node *node);
 void admin_step(struct kvapp_node *node);
 void admin_snapshot_failed(struct kvapp_node *node, int err, const char *sentence);
 bool admin_is_drained(const struct kvapp_node *node);
-/* The node stops: ends the requests that still wait. */
+/* Ends all waiting requests at shutdown. */
 void admin_stop(struct kvapp_node *node);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Logs a warning about each lasting problem that an operator has to solve, and says how. The
- * warning is repeated once an hour, and another line says when the problem is over.
+ * Logs a warning, with the remedy, for each persistent problem that needs an operator. The warning
+ * is repeated once an hour, and another line is logged when the problem is resolved.
  *
  *     no leader for 10 s                       every server   which members to start
  *     a member is away for a minute            the leader     start it, or replace it

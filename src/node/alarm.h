@@ -1,4 +1,4 @@
-/* Warnings about lasting problems that an operator has to solve: alarm.c. */
+/* Warnings about persistent problems that need an operator: alarm.c. */
 #ifndef NODE_ALARM_H
 #define NODE_ALARM_H
 
@@ -17,15 +17,15 @@ struct alarm {
 };
 
 struct alarms {
-    bool openness_checked;    /* The check at the start is over. */
-    bool new_cluster_refused; /* src/peers has logged that this server begins no new cluster. */
+    bool openness_checked;    /* The startup security check has run. */
+    bool new_cluster_refused; /* src/peers has logged its refusal to start a new cluster. */
     uint64_t look_ms;         /* when to check all conditions next */
     uint64_t mark_ms;         /* when to set mark_index next */
     uint64_t mark_index;
     uint64_t overdue_index; /* the previous mark_index: a member without it is behind */
     struct alarm leaderless;
-    struct alarm audit;     /* The record of who did what is not written. */
-    uint64_t audit_missing; /* how many of its missing lines the log has reported */
+    struct alarm audit;     /* The audit log cannot be written. */
+    uint64_t audit_missing; /* missing audit lines that the server log has reported */
     struct alarm protections;
     uint64_t protections_hash; /* of the differences that this alarm is about; 0: there are none */
     /* leader: unreachable members, in the order of the membership */

@@ -1,8 +1,8 @@
 /*
- * Applies committed entries to the state machine, in order, each once. They come from the cache of
- * the storage, or, after a restart and on a server that fell behind, from the disk in large pieces.
- * Applying a piece takes many turns, so that the server can answer peers and clients meanwhile. A
- * single entry with much work may take several turns, too: state_machine.h.
+ * Applies committed entries to the state machine, in order and exactly once. They come from the log
+ * cache or, after a restart and on a lagging server, from the disk in large chunks. Applying a
+ * chunk takes many turns, so that the server can reply to peers and clients meanwhile. A single
+ * expensive entry may also take several turns: state_machine.h.
  */
 #include "node/node.h"
 

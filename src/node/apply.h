@@ -1,4 +1,4 @@
-/* Committed entries go into the state machine: apply.c, quarantine/apply_stall.c. */
+/* Applies committed entries to the state machine: apply.c, quarantine/apply_stall.c. */
 #ifndef NODE_APPLY_H
 #define NODE_APPLY_H
 
@@ -9,7 +9,7 @@
 struct kvapp_node;
 struct loans;
 
-/* A leader that applies nothing although entries are committed (apply_stall.c). */
+/* Detects a leader that has stopped applying committed entries (apply_stall.c). */
 struct apply_stall {
     uint64_t limit_ms;
     uint64_t applied_index; /* the applied index at the last check */
@@ -22,7 +22,7 @@ struct apply {
     bool is_reading;
     struct buf piece;          /* entries that were read from the disk and are applied next */
     size_t piece_used;         /* offset in `piece` of the next entry to apply */
-    uint64_t prefetched_index; /* The keys of entries up to here are in the processor's cache. */
+    uint64_t prefetched_index; /* The keys of entries up to here are in the CPU cache. */
     bool has_more;             /* The last turn did not apply all committed entries. */
     struct entry entry;        /* the entry that is being applied */
     size_t entry_size;         /* size of its encoding */
@@ -42,8 +42,7 @@ bool apply_has_client(struct loans *loans);
 /* Counts the keys that the last command has read or that have expired. `is_client` is whether a
  * client of this server sent the command. */
 void apply_count_keys(struct kvapp_node *node, bool is_client);
-/* Transfers leadership when this leader has applied no committed entry for too long, although there
- * are some. */
+/* Transfers leadership if committed entries have been waiting too long to be applied. */
 void apply_stall_check(struct kvapp_node *node);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * What the node needs from the folders above it, such as src/peers and src/front. It calls nothing
- * there by name: src/server registers these functions when it creates a server.
+ * Services that the node needs from higher layers, such as src/peers and src/front. The node never
+ * calls those layers by name: src/server registers these functions when it creates a server.
  */
 #ifndef NODE_CALLBACKS_H
 #define NODE_CALLBACKS_H
@@ -30,14 +30,14 @@ struct node_callbacks {
     /* Returns the payload of a server's newest Protections message, also for this server's own id.
      * Empty: there is none. It is valid until the next turn. */
     struct slice (*protections_of)(const struct peers *peers, uint64_t id);
-    /* Connects to the server again, which then shows the certificate that it has now. */
+    /* Reconnects to a server, so that it presents its current certificate. */
     void (*reconnect)(struct peers *peers, uint64_t id);
     void (*send)(struct kvapp_node *node, const struct raft_message *message);
     /* Returns the buffer for messages to a server. NULL: the server is not connected, or has not
      * read earlier messages. */
     struct send_buffer *(*send_buffer)(struct peers *peers, uint64_t id);
-    /* Whether this server must not campaign now, and whether it must ignore the message, because it
-     * would help to begin a new cluster beside one that has data. */
+    /* Whether this server must not campaign now, and whether it must ignore the message. Both
+     * prevent a new, empty cluster from forming while another server has data. */
     bool (*must_abstain)(struct kvapp_node *node);
     bool (*must_ignore)(struct kvapp_node *node, const struct raft_message *message);
     bool (*is_receiving_snapshot)(const struct kvapp_node *node);
@@ -52,8 +52,8 @@ struct node_callbacks {
     int (*send_ahead)(struct kvapp_node *node, const struct request *request, struct loans *loans);
     /* Whether this server has forwarded the request in an entry, and waits for its reply. */
     bool (*has_forwarded)(const struct kvapp_node *node, struct slice payload);
-    /* An entry of kind ENTRY_FORWARDED is applied: answers the client if it is connected to this
-     * server. Returns who has made the request, or NULL if that is not known here. */
+    /* Called when an ENTRY_FORWARDED is applied. Replies to the client if it is connected to this
+     * server. Returns the request's caller, or NULL if it is not known here. */
     const struct caller *(*on_forwarded_applied)(struct kvapp_node *node, struct slice payload,
                                                  const struct reply *reply);
 

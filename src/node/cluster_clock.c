@@ -1,17 +1,18 @@
 /*
- * The two moments that a quorum of the voters' clocks gives, for five voters:
+ * A quorum of the voters' clocks gives a lower and an upper bound for the time. With five voters:
  *
  *     times, latest first        5 min ahead │ right │ right │ right │ unknown
  *     a quorum has reached       ────────────────────── ▲ the third one
  *     a quorum has not passed    ── ▲ the third one from the right, with the unknown
  *
- * The time jumps forward to the first moment, and waits for the second one. Unknown clocks count
- * for neither, so without a quorum nothing is corrected. While fewer clocks than a quorum are
- * wrong, a right clock has reached the first moment, so the time is not ahead of all right clocks.
+ * The cluster time jumps forward to the lower bound, and slows down while it is past the upper
+ * bound. Unknown clocks count for neither bound, so without a quorum nothing is corrected. As long
+ * as less than a quorum of the clocks is wrong, a correct clock has reached the lower bound, so the
+ * time is never ahead of all correct clocks.
  *
  * A follower takes the time of its newest entry even if its own clock is ahead, and runs slightly
- * slow. Otherwise the fastest oscillator would lead the cluster away, by minutes in an idle month.
- * The time never jumps back or stands still, because that would give keys wrong lifetimes.
+ * slow. Otherwise the fastest oscillator would make the cluster time drift, by minutes in an idle
+ * month. The time never jumps back or stands still, because that would give keys wrong lifetimes.
  */
 #include "node/cluster_clock.h"
 

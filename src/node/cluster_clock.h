@@ -8,14 +8,14 @@
  * Only a quorum corrects the time; during a joint membership, a quorum of both voter sets. If a
  * quorum's clocks are ahead, the time jumps to the latest moment that a quorum has reached. If a
  * quorum's clocks are behind, the time runs a little slower until a quorum has reached it; it never
- * goes back. So a wall clock that jumps changes nothing while most others are right, on whichever
- * server. After an outage of all servers the time continues from the wall clocks.
+ * goes back. So a jump of any one server's wall clock has no effect while most clocks are correct.
+ * After an outage of all servers the time continues from the wall clocks.
  *
  * Each vote carries the voter's wall clock. So a leader knows the clocks of a quorum before it
  * creates its first entry, and a new cluster begins with the right time.
  *
- * All moments are microseconds of a monotonic clock. The functions that take `now_us` use no other
- * part of the node.
+ * All timestamps are microseconds of a monotonic clock. The functions that take `now_us` use no
+ * other part of the node.
  */
 #ifndef NODE_CLUSTER_CLOCK_H
 #define NODE_CLUSTER_CLOCK_H
@@ -33,12 +33,12 @@ struct shared;
 
 /* What a server's wall clock showed. */
 struct clock_sample {
-    uint64_t id; /* 0: this place is free */
+    uint64_t id; /* 0: this slot is free */
     uint64_t wall_us;
     uint64_t heard_us; /* when the server reported it; may be later than the turn's io_now_us */
 };
 
-/* The time is zero at first. cluster_clock_set gives the first one. */
+/* The time is zero until the first cluster_clock_set. */
 struct cluster_clock {
     uint64_t time_us;  /* the cluster time at the moment `since_us` */
     uint64_t since_us; /* on the monotonic clock */
@@ -64,7 +64,7 @@ void cluster_clock_reach(struct cluster_clock *clock, uint64_t now_us, uint64_t 
  * clock from now on. */
 void cluster_clock_follow(struct cluster_clock *clock, uint64_t now_us);
 
-/* Notes what the wall clock of a server, or of this one, shows. */
+/* Records a sample of a server's wall clock, which may be this server's own. */
 void cluster_clock_add_sample(struct cluster_clock *clock, uint64_t now_us, uint64_t id,
                               uint64_t wall_ms);
 
@@ -76,18 +76,18 @@ void cluster_clock_correct(struct cluster_clock *clock, uint64_t now_us, uint64_
 
 /*
  * Returns the cluster time. On a leader it never goes back, and is never before the time of an
- * earlier entry. On a follower it lags by the time that messages take, and is only for showing.
+ * earlier entry. On a follower it lags by the time that messages take, and is only for display.
  */
 uint64_t cluster_clock_now_ms(struct kvapp_node *node);
 
-/* Takes the first time from the recovered log and state machine. */
+/* Initializes the time from the recovered log and state machine. */
 void cluster_clock_start(struct kvapp_node *node);
 
 /* Call it once a turn. */
 void cluster_clock_step(struct kvapp_node *node);
 
-/* Call it before a message to a member is encoded. It puts this server's wall clock before some of
- * the messages. *told_us is when the member was last sent the wall clock. */
+/* Call it before a message to a member is encoded. Prefixes some messages with this server's wall
+ * clock. *told_us is when the member was last sent the wall clock. */
 void cluster_clock_tell(struct shared *shared, const struct raft_message *message,
                         uint64_t *told_us, struct send_buffer *out);
 

@@ -14,8 +14,9 @@ struct node_config {
     char join[ADDRESS_SIZE_MAX]; /* address of a server whose cluster this one joins; empty: it
                                     joins none */
     struct address_list members; /* the initial members of a new cluster */
-    bool replace_lost; /* The data directory knows this server's id and cluster. If it is empty,
-                          this server asks the others. */
+    /* The id and the cluster come from the data directory. If it is empty, this server asks its
+     * peers. */
+    bool replace_lost;
     char address[ADDRESS_SIZE_MAX];        /* raft address of this server */
     char client_address[ADDRESS_SIZE_MAX]; /* raft port + offset */
     char listen[ADDRESS_SIZE_MAX]; /* the local address on which to accept peers; `address` is what
@@ -25,9 +26,9 @@ struct node_config {
                                                is none */
     char proxy_host[ADDRESS_SIZE_MAX]; /* the name in the option http_url; empty: there is none */
     char proxy_path[256];              /* its path without the last slash, such as "/kvapp" */
-    char redis_version[12];            /* that INFO and HELLO announce */
-    char http_names[4096];             /* more names of this server, with commas between them */
-    char audit_keys[1024]; /* prefixes with commas between them; empty: no writes are recorded */
+    char redis_version[12];            /* the version that INFO and HELLO report */
+    char http_names[4096];             /* additional names of this server, comma-separated */
+    char audit_keys[1024]; /* comma-separated key prefixes; empty: no writes are audited */
     uint32_t client_port_offset;
     char data_dir[1024];
     struct kvapp_timing timing;

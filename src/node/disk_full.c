@@ -1,6 +1,6 @@
 /*
- * Keeps a full disk from stopping the log, and with it elections and reads; and rejects writes when
- * memory is short (memory/account.h).
+ * Keeps the log, and therefore elections and reads, working when the disk is full. Also rejects
+ * writes when memory is short (memory/account.h).
  *
  * The disk counts as full when the log cannot get its next segment (storage_is_full). The present
  * segment still has room, which must last until the disk has space:
@@ -17,14 +17,14 @@
  *   - If the disks of a majority are full, the leader rejects the same writes, even if its own disk
  *     has space.
  *   - Each server takes a snapshot as soon as the disk has room for one, and gives up its older one
- *     if it must. That frees segments, and the log goes on in them (compaction.c). A follower
+ *     if it must. That frees segments, and the log reuses them (compaction.c). A follower
  *     that has no room for a snapshot discards its log first (discard.h).
  *
  * A leader also waits for the next segment before it uses the reserve, since the disk may turn out
  * to be full.
  *
- * If all disks are full, leadership would move around for ever. So each server waits longer after
- * each transfer.
+ * If all disks are full, leadership would be passed around forever. So each server waits longer
+ * after each transfer.
  */
 #include "node/disk_full.h"
 

@@ -1,4 +1,4 @@
-/* Writes that need space on a full disk: disk_full.c. */
+/* Handling of writes when the disk is full: disk_full.c. */
 #ifndef NODE_DISK_FULL_H
 #define NODE_DISK_FULL_H
 
@@ -28,18 +28,19 @@ void disk_full_step(struct kvapp_node *node);
 bool disk_full_has_room(const struct disk_full *full, size_t size);
 /* Notes a command that was staged. */
 void disk_full_staged(struct disk_full *full, size_t size);
-/* Returns the time from which an entry may be logged only to let keys expire; UINT64_MAX: not
- * before the disk has space. */
+/* Returns the earliest time for an entry whose only purpose is to expire keys; UINT64_MAX: not
+ * until the disk has space. */
 uint64_t disk_full_expiry_us(const struct kvapp_node *node);
 /* Notes that an entry was logged only to let keys expire. */
 void disk_full_note_expiry(struct kvapp_node *node);
-/* Follower: whether to ignore a message, because its entries, of this size, have no room. */
+/* Follower: whether to ignore a message because there is no room for its `size` bytes of
+ * entries. */
 bool disk_full_ignores(struct kvapp_node *node, size_t size);
 
-/* Returns what the leader is told of this server's disk. */
+/* Returns the disk state that this server reports to the leader. */
 enum peer_disk disk_full_report(const struct disk_full *full);
 
-/* Rejects a write for which not even the present segment has room. */
+/* Rejects a write that does not fit even in the current segment. */
 void disk_full_refuse(struct disk_full *full, const struct request *request);
 /* Rejects a write if it needs disk space or memory that is not available. Returns false if the
  * write may continue. */

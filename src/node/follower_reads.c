@@ -2,17 +2,18 @@
  * Reads on followers (Ongaro's thesis, 6.4). The follower asks its leader for the read index. The
  * leader replies with its commit index when a quorum has confirmed that it leads. The follower's
  * term is one such confirmation (raft/read_index.c), so three voters need no heartbeat round. The
- * follower answers the reads once it has applied that entry.
+ * follower serves the reads once it has applied that entry.
  *
  *     follower   reads of a turn ──request: tag, term──►  leader  ──round, if needed──► a majority
  *                applied? ──► answers  ◄──response: tag, index──
  *
- * A question is about all reads up to its tag, which all arrived before the question was sent. So
- * any answer to it is right for them, however late it comes and whichever leader sends it, and
- * asking again with the same tag is harmless. For the same reason no tag may be used again, not
- * even after a restart: an old answer would confirm newer reads.
+ * A request covers all reads up to its tag, all of which arrived before it was sent. So any
+ * response is valid for them, however late it arrives and whichever leader sends it, and resending
+ * a request with the same tag is harmless. For the same reason, a tag must never be reused, even
+ * after a restart: an old response would confirm newer reads.
  *
- * The leader stores a question as a record: the follower's id u64, its tag u64, its term u64.
+ * The leader stores each request (a "question" in the code) as a record: the follower's id u64, its
+ * tag u64, its term u64.
  */
 #include "node/node.h"
 

@@ -1,7 +1,7 @@
 /*
- * Events that took long, for the command LATENCY: --latency-monitor-threshold says from how many
- * milliseconds on. Each kind of event keeps the last 160 seconds in which it happened, and of each
- * second the longest event.
+ * Records slow events for the LATENCY command; --latency-monitor-threshold sets the minimum
+ * duration in milliseconds. For each kind of event, the monitor keeps the last 160 seconds in which
+ * one occurred, with the longest duration in each second.
  */
 #ifndef NODE_LATENCY_MONITOR_H
 #define NODE_LATENCY_MONITOR_H
@@ -14,8 +14,8 @@ struct shared;
 enum latency_event {
     LATENCY_COMMAND,   /* A client waited for a reply. */
     LATENCY_LOG_WRITE, /* The disk made log entries durable. */
-    LATENCY_APPLY,     /* One turn applied entries, and nothing else could happen meanwhile. */
-    LATENCY_SNAPSHOT,  /* One turn worked on a snapshot, and nothing else could happen. */
+    LATENCY_APPLY,     /* Applying entries blocked the event loop. */
+    LATENCY_SNAPSHOT,  /* Work on a snapshot blocked the event loop. */
     LATENCY_ELECTION,  /* This server knew no leader. */
     LATENCY_EVENT_COUNT,
 };
@@ -29,7 +29,7 @@ struct latency_sample {
 
 struct latency_series {
     struct latency_sample samples[LATENCY_SAMPLES_MAX]; /* a ring */
-    size_t next;                                        /* the place of the next sample */
+    size_t next;                                        /* index of the next sample */
     uint64_t max_ms;                                    /* the longest event since the last reset */
 };
 
@@ -42,7 +42,7 @@ struct latency_monitor {
 
 void latency_monitor_done(struct latency_monitor *monitor);
 
-/* Notes an event, unless it was short. */
+/* Records an event, unless it is below the threshold. */
 void latency_note(struct latency_monitor *monitor, enum latency_event event, uint64_t us);
 
 /* Measure the work between these two calls. latency_begin returns 0 if no events are noted. */

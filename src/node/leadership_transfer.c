@@ -1,9 +1,10 @@
 /*
- * A leader transfers leadership by itself (Ongaro's thesis, 3.10) when it stops, so that clients
- * need not wait for an election timeout, and when a member with a higher priority could lead.
+ * A leader transfers leadership automatically (Ongaro's thesis, 3.10) when it stops, so that
+ * clients need not wait for an election timeout, and when a member with a higher priority could
+ * lead.
  *
  * A member is caught up when it has everything that was committed one heartbeat ago. Newer entries
- * may still be on their way.
+ * may still be in flight.
  *
  * A stopping server tries each member once. A member that returns the leadership is probably
  * stopping too, and the two would otherwise pass it back and forth until they exit.

@@ -1,4 +1,4 @@
-/* When another server should lead: leadership_transfer.c. */
+/* Automatic leadership transfer: leadership_transfer.c. */
 #ifndef NODE_LEADERSHIP_TRANSFER_H
 #define NODE_LEADERSHIP_TRANSFER_H
 
@@ -21,7 +21,7 @@ struct leadership_transfer {
 };
 
 void leadership_transfer_step(struct kvapp_node *node);
-/* Whether a node that stops need not wait any longer for another leader. */
+/* Whether a stopping node can stop waiting for a new leader. */
 bool leadership_transfer_is_over(const struct kvapp_node *node);
 /* Returns the time at which leadership_transfer_is_over has to be checked again, even if nothing
  * else happens. UINT64_MAX: there is none. */

@@ -1,5 +1,5 @@
 /* The feature level says which messages, formats and commands every server of the cluster
- * understands. It lets operators upgrade servers one by one, and go back to the older version.
+ * understands. It lets operators upgrade servers one by one, and roll back to the older version.
  *
  *     hello: "I understand 3" ─► known of each peer ─► the leader logs a membership of level 3
  *                                                   ─► committed: new messages, formats, commands
@@ -20,11 +20,11 @@ struct request;
 struct shared;
 
 struct level {
-    uint32_t understood; /* the newest level that this server understands: LEVEL_NEWEST, except in
-                            the simulator */
-    uint32_t used;       /* the level that the cluster uses, which is committed */
-    bool stale;          /* The membership has changed, and with it perhaps the level. */
-    bool founding;       /* The cluster is new, so it has no older version to go back to. */
+    /* the newest level that this server supports: LEVEL_NEWEST, except in the simulator */
+    uint32_t understood;
+    uint32_t used; /* the level that the cluster uses, which is committed */
+    bool stale;    /* The membership has changed, and with it perhaps the level. */
+    bool founding; /* The cluster is new, so it has no older version to roll back to. */
 };
 
 /* Returns the level of a membership, whether it is committed or not. */
@@ -67,13 +67,12 @@ bool level_allows(const struct kvapp_node *node, struct slice command);
 
 /*
  * Leader: logs a level that a write needs, unless the log has it. If that is not possible or not
- * allowed, answers the write with an error that says what to do, and returns true.
+ * allowed, fails the write with an error that says what to do, and returns true.
  */
 bool level_rejects(struct kvapp_node *node, const struct request *request, uint32_t level);
 
-/* The same for a write that the log's level does not allow. The note of a backup raises only a
- * new cluster's level: a backup during an upgrade must not close the way back to the older version.
- */
+/* As level_rejects, for a write that level_allows has refused. A backup note raises the level only
+ * of a new cluster, because a backup during an upgrade must not prevent a rollback. */
 bool level_rejects_write(struct kvapp_node *node, const struct request *request,
                          struct slice command);
 
@@ -81,7 +80,7 @@ bool level_rejects_write(struct kvapp_node *node, const struct request *request,
 bool level_explain(const struct kvapp_node *node, const struct raft_member *member, uint32_t needed,
                    char *sentence, size_t sentence_size);
 
-/* Puts a level into use once it is committed. */
+/* Activates a level once it is committed. */
 void level_step(struct kvapp_node *node);
 
 #endif

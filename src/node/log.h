@@ -6,9 +6,9 @@
  *                                number, then after 4 and 16 minutes, and then once an hour
  *     not seen for 5 minutes  ─► the line is new again
  *
- * Lines are the same if they differ only in numbers. But numbers of nodes count: "node 2" is not
- * "node 3". If other numbers differ, such as terms, the first few lines are still written at once.
- * At the log level debug and in the timing modes for demonstrations nothing is held back.
+ * Lines that differ only in numbers count as repeats, except for node ids: "node 2" is not "node
+ * 3". If other numbers differ, such as terms, the first few lines are still written immediately.
+ * Nothing is held back at log level debug or in the demo timing modes.
  */
 #ifndef NODE_LOG_H
 #define NODE_LOG_H
@@ -19,14 +19,14 @@
 enum { LOG_LINES_MAX = 64 }; /* remembered lines; a new one replaces the oldest */
 
 struct log_line {
-    uint64_t kind;  /* the hash without numbers, 0: this place is free */
+    uint64_t kind;  /* the hash without numbers, 0: this slot is free */
     uint64_t exact; /* the hash of the whole line */
     uint64_t seen_us;
     uint64_t pause_us; /* the time between two written lines of this kind */
     uint64_t next_us;  /* when to write the newest line that is held back */
     uint64_t since_us; /* when the first of the held lines came */
     uint64_t held;
-    unsigned differing; /* lines that were written at once because their numbers differ */
+    unsigned differing; /* lines that were written immediately because their numbers differ */
     enum trace_level level;
     struct buf text; /* the newest line that is held back, with its zero byte */
 };

@@ -1,6 +1,6 @@
 /*
- * The core of a server: requests in, results out. Each part of the struct belongs to the file of
- * its name, and the others reach it through the functions of that file's header.
+ * The core of a server: requests in, results out. Each part of the struct is owned by the file of
+ * the same name. Other files access it through that file's header.
  *
  * A part has only its own state. A function that needs other parts takes the whole node, and one
  * that does not takes only its part. The state machine, TLS and the latency monitor point to
@@ -76,11 +76,11 @@ struct kvapp_node {
     char error[512];
     uint64_t cluster_id; /* 0: not known yet, because this server joins a cluster */
     uint64_t incarnation;
-    bool lacks_data; /* Its data directory is empty, and it asks others what to do. */
+    bool lacks_data; /* The data directory is empty, and admission is pending. */
     uint64_t started_us;
     uint64_t serving_us; /* when this server began to serve clients */
 
-    /* The node only stores these three pointers, for the folders above it. */
+    /* The node holds these three pointers for higher layers, and never dereferences them. */
     struct server_state *server;
     struct peers *peers;
     struct front *front;
@@ -135,7 +135,7 @@ static inline const struct raft_membership *newest_members(const struct kvapp_no
 
 /* ---- node.c ---- */
 
-/* Stops the node because of an error, which the sentence explains to a person. */
+/* Stops the node with an error. `sentence` is the human-readable explanation. */
 void node_fail(struct kvapp_node *node, int err, const char *sentence);
 
 #endif

@@ -1,11 +1,11 @@
 /*
- * Writes that this server has proposed but not applied when it lost leadership. The next leaders
- * may still commit them or not, which this server learns from its own log:
+ * Writes that this server had proposed but not yet applied when it lost leadership. A later leader
+ * may or may not commit them. This server learns the outcome from its own log:
  *
  *     the entry with the write's index and term is applied ─► the client gets its reply
  *     one of a later term is applied first ─► the write never will be: it may be sent again
  *
- * That the entry is gone from this server's log says nothing: another one may still have it.
+ * Truncation of the entry from this server's log proves nothing: another server may still have it.
  */
 #ifndef NODE_ORPHANED_WRITES_H
 #define NODE_ORPHANED_WRITES_H
@@ -23,8 +23,8 @@ struct orphaned_writes {
 
 void orphaned_writes_add(struct kvapp_node *node, uint64_t index, const struct request *request);
 
-/* An entry is applied: ends the orphaned writes whose outcome this decides. Call it only while
- * there are orphaned writes. */
+/* Ends the orphaned writes whose outcome the applied entry decides. Call it only while there are
+ * orphaned writes. */
 void orphaned_writes_applied(struct kvapp_node *node, const struct entry *entry,
                              const struct reply *reply);
 

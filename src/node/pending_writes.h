@@ -46,8 +46,8 @@ bool pending_writes_empty(const struct pending_writes *writes);
 extern const char leadership_lost_sentence[]; /* The outcome of a write is unknown. */
 
 /* Call it when this server loses leadership. Requests with waits_for_outcome become orphaned
- * writes. Of the others, those whose entry is `first` or a later one end with an unknown outcome;
- * earlier entries may still be applied for a moment. */
+ * writes. Other requests end with an unknown outcome if their index is `first` or higher; those
+ * with a lower index get a short time to be applied. */
 void pending_writes_lose_leadership(struct kvapp_node *node, uint64_t first);
 /* Ends the requests whose deadline has passed. */
 void pending_writes_expire(struct kvapp_node *node);

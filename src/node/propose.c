@@ -4,8 +4,8 @@
  * the next batch begins. Commands are checked on arrival, so the state machine can decode every
  * logged command.
  *
- * A read that follows a write of the same caller is queued behind it. Only when the write is
- * proposed does the node know which entry the read has to see.
+ * A read that follows a write of the same caller is queued after it, because the entry that the
+ * read must see is not known until the write is proposed.
  *
  * The leader copies the value of a SET four times, because references would cost more: with the
  * request, which SLOWLOG, MONITOR and the second permission check need as it was received; into the

@@ -1,4 +1,4 @@
-/* Writes become log entries: propose.c. */
+/* Turns writes into log entries: propose.c. */
 #ifndef NODE_PROPOSE_H
 #define NODE_PROPOSE_H
 
@@ -18,8 +18,10 @@ struct proposer {
     uint32_t script_level;
     bool is_script_running; /* A script has paused; no write may be proposed until it ends. */
     uint64_t write_index;   /* of the newest entry from `writes` */
-    uint64_t kept_size;     /* the most that etcd's puts on their way add beyond their own bytes */
-    bool waits_for_sizes;   /* The first write waits until those before it are applied. */
+    /* Upper bound on the growth that in-flight writes cause beyond their own size, as with etcd's
+     * ignore_value. */
+    uint64_t kept_size;
+    bool waits_for_sizes; /* The first write waits until those before it are applied. */
     struct buf scratch;
     struct write_delay delay;
     uint64_t submitted_us; /* when the oldest write of the batch that is being staged was submitted;
@@ -42,19 +44,20 @@ void propose_batch(struct kvapp_node *node);
  * a script has published, only with a request. */
 void propose_stage(struct kvapp_node *node, uint64_t index, uint64_t time_ms, struct slice command,
                    struct slice messages, const struct request *request);
-/* Returns when a leader has to log that the next key expires. */
+/* Returns the time at which the leader must log the next key expiry. */
 uint64_t propose_expiry_us(struct kvapp_node *node);
 
 /* Whether no write is queued or waits for its entry. */
 bool propose_is_drained(const struct kvapp_node *node);
 
-/* The node stops: ends all of those. */
+/* Ends all queued, pending and orphaned writes at shutdown. */
 void propose_stop(struct kvapp_node *node);
 
 /* ---- script_runner.c ---- */
 
-/* When everything in the log is applied: runs queued scripts and stages their entries from `first`
- * on, at most `room`. Returns their number. A long script continues with the next call. */
+/* Runs queued scripts, and stages at most `room` entries for them, starting at index `first`. The
+ * whole log must be applied. Returns the number of entries. A long script continues in the next
+ * call. */
 uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
                              uint64_t room);
 
@@ -62,7 +65,7 @@ uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t t
  * between two requests, and its fork has the effects of the whole log. */
 bool script_runner_may_continue(const struct kvapp_node *node);
 
-/* If the request is a SCRIPT KILL, ends the running script, answers, and returns true. */
+/* If the request is a SCRIPT KILL, ends the running script, replies, and returns true. */
 bool script_runner_kill(const struct request *request, struct slice command);
 
 /* Stops a script that has paused, which stays in the queue, and drops the results of scripts. */

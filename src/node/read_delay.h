@@ -1,14 +1,13 @@
 /*
- * Decides when a leader's next heartbeat round for reads begins: as soon as the last one is done,
- * because a round writes nothing and is short. But many clients, each a little later than the one
- * before, would begin a round for every few of them, and the servers would do nothing else. So a
- * round waits until a quarter of the clients of the last millisecond have a read, or a third of a
- * millisecond has passed. Four clients never wait for each other; fifty share a round with a dozen
- * others.
+ * Decides when the leader starts the next heartbeat round for reads. A round writes nothing and is
+ * short, so it could start as soon as the previous one ends. But with many staggered clients, each
+ * round would serve only a few, and the servers would do nothing else. So a round waits until a
+ * quarter of the clients seen in the last millisecond have a read, or for a third of a millisecond.
+ * Four clients never wait for each other; with fifty, about a dozen share a round.
  *
  * Times are microseconds of one monotonic clock.
  *
- * Waiting for half of the clients is slightly faster with fifty, but makes four a quarter slower.
+ * Waiting for half of the clients is slightly faster with fifty clients, but 25% slower with four.
  */
 #ifndef NODE_READ_DELAY_H
 #define NODE_READ_DELAY_H
@@ -25,7 +24,7 @@ struct read_delay {
     uint64_t round;    /* the number of the last round, from 1 */
     size_t ready;      /* clients with a read for the next round */
 
-    uint64_t window;    /* the number of the present window of a millisecond, from 1 */
+    uint64_t window;    /* the number of the current 1 ms window, from 1 */
     uint64_t window_us; /* when the present window began */
     size_t seen_now;    /* clients that had a read in the present window */
     size_t seen;        /* clients that had a read in the window before */
@@ -40,14 +39,14 @@ struct read_delay_client {
     uint64_t window;
 };
 
-/* A client has another read. */
+/* Records a read from a client. */
 void read_delay_add_client(struct read_delay *delay, uint64_t now_us,
                            struct read_delay_client *client);
 
 /* A round begins for all reads that wait. */
 void read_delay_batch_begun(struct read_delay *delay, uint64_t now_us);
 
-/* No round is under way any more. Further calls do nothing until the next one begins. */
+/* Records that no round is in flight. Further calls do nothing until the next round begins. */
 void read_delay_batch_done(struct read_delay *delay, uint64_t now_us);
 
 /* Returns whether the reads should wait for more clients, and sets until_us. */

@@ -2,15 +2,15 @@
  * Gets the read index for reads (Ongaro's thesis, 6.4). All reads that have gathered form one batch
  * with one tag; read_delay.h decides how long a leader's batch waits. The leader confirms with a
  * heartbeat round that it still led after they arrived; then its commit index is the read index. A
- * follower asks the leader for it (follower_reads.c). reads_reply.c answers the reads.
+ * follower asks the leader for it (follower_reads.c). reads_reply.c serves the reads.
  *
  *     requested in this turn ──reads_request_index──► waiting for the index
  *         ──reads_set_index──► waiting for this entry to be applied ──reads_reply_ready──► replied
  *
- * With a lease the read index is known at once, and stale reads need none. A stale read also says
- * how old the state is that it saw. The other batches tell: once a batch is answered, the state is
- * not older than the moment at which that batch was requested. An empty batch from time to time
- * keeps the age known, and comes more often while clients send stale reads.
+ * With a lease, the read index is known immediately, and stale reads need none. A stale read
+ * reports the age of the state that it saw. That age comes from the other batches: once a batch is
+ * served, the state is at least as new as the time of that batch's request. A periodic empty batch
+ * keeps the age known, and is sent more often while clients make stale reads.
  *
  * A recent message from the leader would not prove the age: it may have been delayed, or the leader
  * deposed. A leader reports an age too, since it may have lost its role without knowing.

@@ -1,4 +1,4 @@
-/* Reads that wait: reads.c, reads_reply.c, follower_reads.c. */
+/* Pending reads: reads.c, reads_reply.c, follower_reads.c. */
 #ifndef NODE_READS_H
 #define NODE_READS_H
 
@@ -37,7 +37,7 @@ struct read_batch {
     uint64_t busy_ms;       /* state_machine.busy_ms at asked_ms */
     bool leaderless_failed; /* Requests with fails_without_leader have ended. */
     bool late_failed;       /* Requests with fails_if_behind have ended. */
-    /* Its questions were confirmed by their senders' terms, which may be older than asked_ms. */
+    /* The followers' own terms confirmed these requests. That proof may predate asked_ms. */
     bool is_vouched;
     struct buf bytes; /* records (request.h), or questions (follower_reads.c); empty: only asked_ms
                          matters */
@@ -52,20 +52,19 @@ struct reads {
     size_t answered;       /* bytes of the records that have been answered */
     uint64_t confirmed_us; /* of the batch that is being answered, 0: there is none; timeline.h */
     enum read_kind confirmed_kind;
-    struct buf resumed; /* records that were held back until their callers took replies again */
+    struct buf resumed; /* records of held reads whose callers accept replies again */
     struct starved_reads starved;
     size_t room;        /* memory_reply_room when the newest read began */
-    uint64_t first_tag; /* random, so that no answer to an earlier process fits */
+    uint64_t first_tag; /* random, so that a response to an earlier process cannot match */
     uint64_t next_tag;
     uint64_t core_tag;       /* the newest tag for which the Raft core was asked for a read index */
     struct read_delay delay; /* leader */
 
-    /* Leader: followers should learn at once that this entry is committed, and have been told of
-     * that one. */
+    /* Leader: the commit index that followers need immediately, and the last one sent to them. */
     uint64_t urgent_index;
     uint64_t announced_index;
 
-    /* The applied state was the newest one at this time. UINT64_MAX: not known */
+    /* when the applied state was last known to be current; UINT64_MAX: not known */
     uint64_t fresh_ms;
     uint64_t refresh_ms;
     bool stale_served; /* A stale read was answered since the last empty batch (reads.c). */
@@ -77,7 +76,7 @@ struct reads {
 };
 
 void reads_init(struct reads *reads);
-/* Reads may come from now on. `chance` chooses the first tag. */
+/* Starts accepting reads. `chance` is a random number that seeds the first tag. */
 void reads_start(struct reads *reads, uint64_t chance);
 void reads_done(struct reads *reads);
 void reads_queue(struct kvapp_node *node, const struct request *request, struct slice command);
@@ -86,18 +85,18 @@ void reads_request_index(struct kvapp_node *node);
 void reads_set_index(struct kvapp_node *node, uint64_t tag, uint64_t index);
 void reads_reply_ready(struct kvapp_node *node);
 enum read_kind reads_kind(const struct kvapp_node *node, enum kvapp_reads how);
-/* Goes on answering reads. Returns false if one of them takes longer than this turn. */
+/* Resumes serving reads. Returns false if a read needs more than this turn. */
 bool reads_reply_go_on(struct kvapp_node *node);
-/* Answers the reads in these records, and takes the buffer. Call it only after reads_reply_go_on
- * has returned true. Returns false if one of them takes longer than this turn. */
+/* Serves the reads in `records`, and takes ownership of the buffer. Call it only after
+ * reads_reply_go_on has returned true. Returns false if one of them takes longer than this turn. */
 bool reads_reply(struct kvapp_node *node, struct buf *records);
 void reads_fail(struct kvapp_node *node);
-/* The node stops: no read is answered any more, not even a confirmed one. */
+/* Fails all reads at shutdown, even confirmed ones. */
 void reads_stop(struct kvapp_node *node);
 void reads_expire(struct kvapp_node *node);
 bool reads_none(const struct kvapp_node *node);
-/* Returns the time until which a request that fails without a leader waits for one, if it arrived
- * at `asked_ms`. */
+/* Returns how long a request that arrived at `asked_ms` waits for a leader, as a deadline. It
+ * applies to requests with fails_without_leader. */
 uint64_t leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_ms);
 
 /* ---- follower_reads.c: between servers ---- */

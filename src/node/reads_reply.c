@@ -1,7 +1,7 @@
 /*
- * Answers reads from the state machine, one after the other. A read that takes longer than a turn
- * goes on in the next one, and the others wait. While a caller does not take its replies, its reads
- * are held back with their commands, which are smaller.
+ * Serves reads from the state machine, one at a time. A read that takes longer than a turn
+ * continues in the next one, while the others wait. If a caller is not accepting replies, its reads
+ * are held unexecuted, because commands are smaller than replies.
  */
 #include "node/node.h"
 

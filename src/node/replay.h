@@ -1,6 +1,6 @@
 /*
  * A restarted server never goes back in time. It starts with the state of its snapshot, which may
- * lack keys that clients have seen and users that protect them. So no front answers from the state
+ * lack keys that clients have seen and users that protect them. So no front serves from the state
  * until replay_is_done. There are two ways to get there:
  *
  *     the crash record says what was applied ──► replay the own log that far ──┐
@@ -31,16 +31,17 @@ struct replay_mark {
     uint64_t checksum;
 };
 
-/* Whether the server with this identity has made the mark. */
+/* Whether the mark was written by the server with this cluster id and incarnation. */
 bool replay_mark_is_valid(const struct replay_mark *mark, uint64_t cluster_id,
                           uint64_t incarnation);
 
 struct replay {
     bool is_done;
-    uint64_t marked_index; /* The own log is replayed up to this entry without a leader. */
+    uint64_t marked_index; /* The local log is replayed up to here without a leader. */
     uint64_t goal_index;   /* the highest entry that was ever applied here; UINT64_MAX: unknown */
     uint64_t started_ms;
-    /* The first leader that this process has heard of, and its commit index then. 0: none yet */
+    /* The term of the first leader that this process heard from, and its commit index at that time.
+     * 0: none yet */
     uint64_t first_term;
     uint64_t first_commit_index;
 };

@@ -4,9 +4,9 @@
  *     caller ──request_accept──► node: queue → propose → raft + disk → apply
  *     caller->on_done ◄──request_finish──┘
  *
- * A caller is whatever hands requests to the node: a client's connection, an embedding program,
- * another server. The node never asks which of them it is. It calls `on_done` exactly once for each
- * request that it accepted.
+ * A caller is anything that submits requests: a client connection, an embedding application, or
+ * another server. The node treats them all alike, and calls `on_done` exactly once for each
+ * accepted request.
  */
 #ifndef NODE_REQUEST_H
 #define NODE_REQUEST_H
@@ -33,7 +33,7 @@ enum read_place {
 };
 
 /* The command's bytes are not part of the struct. They are passed as a separate argument, or stored
- * behind the struct (request_append). */
+ * after the struct (request_append). */
 struct request {
     struct caller *caller;
     uint64_t id;      /* The caller chooses it, to recognize the request in `on_done`. */
@@ -55,8 +55,8 @@ struct request {
     bool is_script;
     bool is_traced; /* Its timeline also gets the steps of the leader, if it is forwarded. */
     bool waits_for_outcome; /* a write that waits for its outcome if this server loses leadership */
-    /* A forwarded write whose caller gets the result when this server has applied it, too; at the
-     * latest after a second, and at once if this server is far behind. */
+    /* A forwarded write whose result is held until this server has applied it too, for at most a
+     * second. It is not held if this server is far behind. */
     bool waits_until_applied;
     bool fails_without_leader; /* a read that fails if there is no leader for a few seconds: see
                                   leader_deadline_ms */
@@ -72,7 +72,7 @@ struct request {
 /* How a request ended. */
 struct result {
     struct reply reply;
-    /* explains an error to a person; NULL: there is nothing to add to the status */
+    /* human-readable explanation of an error; NULL: the status says it all */
     const char *sentence;
     bool is_out_of_memory; /* With KV_ERR_FULL: memory is short, not disk space. */
     bool is_stale;         /* the result of a stale read */
@@ -89,8 +89,9 @@ struct caller {
     request_done *on_done;
     /* Whether the caller accepts more replies to reads now. NULL: always */
     bool (*takes_replies)(const struct caller *caller);
-    bool keeps_writes; /* The bytes of the caller's writes stay where they are until `on_done`, so
-                          the queue does not copy them. */
+    /* The bytes of the caller's writes remain valid until `on_done`, so the queue does not copy
+     * them. */
+    bool keeps_writes;
     bool has_many_clients; /* The caller submits writes of many clients, so batch delays do not
                               count it as a client. */
     bool is_maintenance;   /* The server submits these requests itself, as for lease expiry. */
@@ -115,7 +116,7 @@ void caller_init(struct caller *caller, struct kvapp_node *node, request_done *o
 /* Call it when the caller has no open request. */
 void caller_done(struct caller *caller);
 
-/* Sets the bytes that the caller's own buffers count for backpressure, beside its requests. */
+/* Sets how many bytes of the caller's own buffers count for backpressure, besides its requests. */
 void caller_count(struct caller *caller, size_t size);
 
 /* Bytes that the request counts for backpressure until it is finished. */
@@ -136,22 +137,23 @@ void request_accept(const struct request *request);
  * `on_done`. */
 void request_release(const struct request *request);
 /* Returns a copy that replaces an accepted request. Neither the copy nor its caller's buffers count
- * for backpressure: a request that may wait for long must not keep the server from reading. */
+ * for backpressure: a request that may block for a long time must not stop the server from
+ * reading. */
 struct request request_park(const struct request *request);
 void request_finish(const struct request *request, const struct result *result);
 /* Ends the request with an error. `sentence` explains it; NULL: kvapp_err_sentence(err). */
 void request_fail(const struct request *request, int err, const char *sentence);
 
 /*
- * A timeline tells the caller what happened to its request. Most requests end without anybody who
- * asks, so they must cost nothing more. Only rare steps, such as forwarding, are noted when they
- * happen. The times of the others are known anyway, for whole batches (write_phases.h, reads.h).
+ * A timeline tells the caller what happened to its request. Few timelines are ever read, so they
+ * must add no cost to ordinary requests. Only rare steps, such as forwarding, are recorded as they
+ * happen. The times of the other steps are already kept per batch (write_phases.h, reads.h).
  */
 
 /* Notes a step of the request now, unless its caller has no timeline. */
 void request_note(const struct request *request, enum step_kind kind, uint64_t server);
-/* Adds what the batch of the request tells. Call it in `on_done`; later the batch is gone. `now_us`
- * is the present time. `timeline` may be that of another request, for which this one was made. */
+/* Adds the steps that were recorded for the request's batch. Call it in `on_done`, while the batch
+ * still exists. `timeline` may belong to another request, on whose behalf this one was made. */
 void request_look_up(const struct request *request, uint64_t now_us, struct timeline *timeline);
 
 /* Appends a record: the request, then the bytes of its command. */

@@ -7,7 +7,7 @@
 
 #include "node/request.h"
 
-/* A queue of zeros is empty. */
+/* A zeroed queue is empty. */
 struct request_queue {
     struct buf records;
     size_t first; /* offset of the first request that is still queued */
@@ -19,11 +19,11 @@ static inline size_t request_queue_size(const struct request_queue *queue)
     return queue->size;
 }
 
-/* `is_kept`: the command's bytes stay where they are until the request ends. */
+/* `is_kept`: the command's bytes remain valid until the request ends. */
 void request_queue_put(struct request_queue *queue, const struct request *request,
                        struct slice command, bool is_kept);
 
-/* Shows the first request; false: the queue is empty. */
+/* Returns the first request without removing it; false: the queue is empty. */
 bool request_queue_peek(const struct request_queue *queue, struct request *ret_request,
                         struct slice *ret_command);
 

@@ -8,8 +8,8 @@
 struct kvapp_node;
 struct request;
 
-/* Rejects the request and takes it from the queue if one of its commands, other than scripts, needs
- * disk space that is not there. */
+/* Rejects and dequeues the request if one of its non-script commands needs disk space that is not
+ * available. */
 bool script_commands_rejected(struct kvapp_node *node, const struct request *request,
                               struct slice bytes);
 

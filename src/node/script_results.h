@@ -22,7 +22,7 @@ void script_results_add(struct script_results *results, struct fork_result *resu
                         uint64_t first, uint64_t last);
 
 /* Call it before applying each entry, unless the queue is empty. Returns true if the state has
- * advanced by one or more entries, whose clients and observers the caller must then tell. */
+ * advanced by one or more entries, and the caller must then notify their clients and observers. */
 bool script_results_adopt(struct kvapp_node *node, struct script_results *results);
 
 void script_results_clear(struct script_results *results);

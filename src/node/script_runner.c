@@ -7,15 +7,15 @@
  *                                      │ so each sees the changes of those before it
  *     replies ◄── applied ◄── one entry for each script, the first ones of the write batch
  *
- * Until then, no other write is proposed, which takes as long as the current write batch. A script
- * that changes nothing gets an entry, too: once it is committed, this server certainly led when the
- * script read the state, so the state was not outdated.
+ * Other writes wait until the log is applied, which takes as long as the current write batch. A
+ * script that changes nothing also gets an entry. Its commit proves that this server was the leader
+ * when the script read the state, so the read was not stale.
  *
- * A script that takes long pauses every few milliseconds, even within a command, and goes on in the
- * next turn. Meanwhile the server sends heartbeats, answers reads and receives requests, but
- * proposes no other write. If an entry comes in between nevertheless, as at a change of members,
- * the script is cancelled, and begins again. The same holds while large changes are logged in
- * parts. Writes also wait while a large reply is sent to a follower (peers/replies_ahead.h).
+ * A script that takes long pauses every few milliseconds, even within a command, and continues in
+ * the next turn. Meanwhile the server sends heartbeats, answers reads and receives requests, but
+ * proposes no other write. If another entry is logged anyway, as in a membership change, the script
+ * is cancelled and restarted. The same holds while large changes are logged in parts. Writes also
+ * wait while a large reply is sent to a follower (peers/replies_ahead.h).
  *
  * Many short scripts pause between two requests instead, and continue in the next turn, while the
  * entries so far are replicated. So each write batch has a result to adopt (script_results.h).

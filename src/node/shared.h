@@ -1,4 +1,4 @@
-/* What all parts of a node use. */
+/* State that all parts of a node share. */
 #ifndef NODE_SHARED_H
 #define NODE_SHARED_H
 
@@ -16,12 +16,12 @@ struct shared {
     struct peers *peers; /* the connections to other servers */
     enum node_state state;
     size_t waiting_bytes; /* request_cost of all requests that are not finished */
-    bool more_work;       /* Another turn has to follow at once. */
+    bool more_work;       /* Another turn must follow immediately. */
     int stopped_err;      /* an error for which the next turn stops the node, 0: none */
     char stopped_by[512]; /* the sentence that explains stopped_err */
 };
 
-/* Lets the next turn stop the node because of an error, which the sentence explains to a person. */
+/* Makes the next turn stop the node with an error. `format` gives the explanation. */
 __attribute__((format(printf, 3, 4))) void shared_stop(struct shared *shared, int err,
                                                        const char *format, ...);
 

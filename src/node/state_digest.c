@@ -1,6 +1,6 @@
 /*
  * Checks that all members have the same state. The leader regularly sends the digest of its state
- * to every member. A follower with another digest at the same entry stops before it answers
+ * to every member. A follower whose digest differs at the same entry stops before it serves
  * anything from its state.
  *
  *     leader     applied ─► state_digest_send ─► sent after the append with the same commit index

@@ -1,16 +1,15 @@
 /*
- * Calls of the state machine. Each runs on a stack of its own, so that it can pause in the middle:
+ * Calls into the state machine. Each runs on a separate stack, so that it can pause midway:
  *
  *     this turn    state_machine_apply, state_machine_query ──► ended: true
  *                       │ paused: the turn has done enough, or no memory is left
  *     next turns        └──► state_machine_go_on ... state_machine_go_on ──► ended: true
  *
- * Between its turns the server answers peers and health checks. Until the call has ended, nothing
- * else may use the state, except for the figures that kv_keep_figures has stored.
+ * While a call is paused, the server replies to peers and health checks. Until the call has ended,
+ * nothing else may use the state, except for the statistics that kv_keep_figures has saved.
  *
- * Commands that saved their own position would need hundreds of such places, and a thread would
- * need locks. Frozen copies could answer reads meanwhile, but every write would then have to copy
- * nodes.
+ * Explicit resume points would be needed in hundreds of places, and a thread would need locks.
+ * Frozen copies could serve reads meanwhile, but every write would then have to copy tree nodes.
  */
 #ifndef NODE_STATE_MACHINE_H
 #define NODE_STATE_MACHINE_H
@@ -45,10 +44,10 @@ struct state_machine {
     uint64_t lent_index;     /* the last entry of a script whose reply has loans here */
     bool has_figures;        /* kv_keep_figures was called in this turn. */
     enum state_call present; /* the call that has paused */
-    bool has_returned;       /* It only waits for watchdog_end_alarm. */
+    bool has_returned;       /* The call has returned, and waits only for watchdog_end_alarm. */
     bool is_query;           /* The newest call is a query. */
     uint64_t turn_ms;        /* when the last turn began */
-    uint64_t busy_ms;        /* how long calls have taken more than a turn, or no turn came */
+    uint64_t busy_ms;        /* total time in multi-turn calls, or with the process frozen */
 
     size_t missing; /* bytes that could not be allocated, 0: there is enough memory */
     uint64_t missing_since_ms;
@@ -64,15 +63,15 @@ struct state_machine {
 };
 
 void state_machine_init(struct state_machine *machine, struct shared *shared);
-/* The node ends: ends the present call, if it does not take long. Otherwise the state machine stays
- * in the middle of it, and its memory is lost. */
+/* Finishes the paused call at shutdown, if that is quick. Otherwise the call is abandoned, and the
+ * state machine's memory is leaked. */
 void state_machine_end(struct state_machine *machine);
 void state_machine_done(struct state_machine *machine);
 
-/* A turn begins, which may do new work. */
+/* Resets the work budget at the start of a turn. */
 void state_machine_begin_turn(struct state_machine *machine);
 
-/* Whether this turn has done enough. */
+/* Whether this turn's work budget is used up. */
 static inline bool state_machine_has_worked_enough(const struct state_machine *machine)
 {
     return machine->pauser.budget <= 0;
@@ -89,12 +88,12 @@ bool state_machine_query(struct state_machine *machine, const struct command *co
                          size_t reply_size_max, bool may_lend, struct reply *ret_reply);
 bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply);
 
-/* No client gets the reply to the last call: ends its loans. */
+/* Ends the loans of the last call, whose reply no client will get. */
 void state_machine_end_loans(struct state_machine *machine);
 
-/* The time for deadlines of requests. It stands still while a command takes longer than a turn,
- * since the requests behind it wait for that command, and not for another server. It also
- * stands still while the process is frozen: its requests may well have been executed meanwhile. */
+/* Returns the clock for request deadlines. It stops while a command runs for more than a turn,
+ * because the queued requests are waiting for that command and not for another server. It also
+ * stops while the process is frozen, because its requests may have been executed meanwhile. */
 uint64_t state_machine_request_ms(const struct state_machine *machine);
 
 /* Whether the present call waits for memory, so that this server cannot lead. */

@@ -1,4 +1,4 @@
-/* Events go into the consensus core, and its effects come out: step.c. */
+/* Passes events to the Raft core, and carries out its effects: step.c. */
 #ifndef NODE_STEP_H
 #define NODE_STEP_H
 
@@ -25,12 +25,12 @@ struct core {
     struct raft_effects effects; /* of the last event */
     enum raft_role role;
     uint64_t leader;        /* the id of the present leader, 0: none is known */
-    uint64_t leaderless_ms; /* when this server last lost sight of a leader */
+    uint64_t leaderless_ms; /* when this server last lost its leader */
     uint64_t commit_index;
-    uint64_t wake_ms;             /* when the Raft core has to be told the time next */
-    uint64_t leader_term;         /* the newest term whose leader was known here */
-    uint64_t leader_change_count; /* how many terms with a known leader there were since the process
-                                     started */
+    uint64_t wake_ms;     /* when the Raft core has to be told the time next */
+    uint64_t leader_term; /* the newest term whose leader was known here */
+    /* number of terms with a known leader since the process started */
+    uint64_t leader_change_count;
 };
 
 /* Returns the role that the Raft core has at this moment. */
@@ -46,8 +46,8 @@ bool step_time(struct kvapp_node *node);
 /* Hands a message of another server to Raft, with the encoded entries if it is an append. Returns
  * an error if the entries are malformed. */
 int step_message(struct kvapp_node *node, const struct raft_message *message, struct slice entries);
-/* Hands an event that happens now to Raft, and carries out its effects. Returns the core's error.
- */
+/* Passes an event to Raft with the current time, and carries out its effects. Returns the core's
+ * error. */
 int step_event(struct kvapp_node *node, struct raft_event event);
 void step_flush(struct kvapp_node *node);
 /* Transfers leadership to a voter, 0: the most up-to-date one. Returns the core's error. */
@@ -59,8 +59,8 @@ void step_down(struct kvapp_node *node);
 /* Tells Raft that a newer snapshot is durable, and removes the log up to `index`, which the
  * snapshot covers. */
 void step_compacted(struct kvapp_node *node, uint64_t index);
-/* The same before the snapshot exists: snapshots/discard.h. Raft never asks for that snapshot,
- * because a server that lacks committed entries cannot become the leader. */
+/* As step_compacted, but before the snapshot exists (snapshots/discard.h). Raft never asks for that
+ * snapshot, because a server that lacks committed entries cannot become the leader. */
 void step_discarded(struct kvapp_node *node, uint64_t index);
 /* Tells Raft that a snapshot which this server received from the leader is durable. */
 void step_snapshot_received(struct kvapp_node *node, const struct storage_snapshot_meta *meta,

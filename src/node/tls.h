@@ -19,26 +19,26 @@ struct node_tls {
     char *certificate; /* the options tls_certificate, tls_key and tls_authorities; NULL: not set */
     char *key;
     char *authorities;
-    char refused[768];     /* why the server does not use the files as they are now; "": it does */
-    uint64_t retry_us;     /* when to read refused files again */
-    struct io_timer check; /* for the next look at the files */
-    uint64_t next_warning_ms; /* wall clock: when to warn again that the certificate ends */
+    char refused[768];        /* why the current files were rejected; "": they are in use */
+    uint64_t retry_us;        /* when to read refused files again */
+    struct io_timer check;    /* for the next check of the files */
+    uint64_t next_warning_ms; /* wall clock: when to warn again that the certificate is expiring */
     uint64_t version;         /* incremented whenever the options or the files may have changed */
 };
 
-/* Takes the options over, and reads the files if their names are new. Returns 0; or KV_ERR_INVALID
- * with a sentence in `error`, and nothing has changed. */
+/* Applies the options, and loads the files if their paths have changed. Returns 0, or
+ * KV_ERR_INVALID with a message in `error`; then nothing has changed. */
 int node_tls_change(struct node_tls *own, const struct kvapp_node_options *options, char *error,
                     size_t error_size);
-/* Reads the files again. If others would refuse them, warns and keeps what was read before. */
+/* Reloads the files. If peers would reject them, warns and keeps the previous ones. */
 void node_tls_reload(struct node_tls *own);
 void node_tls_done(struct node_tls *own);
 
-/* Returns how many seconds the certificate and the authorities above it are still valid; 0: one of
- * them has expired; UINT64_MAX: there is no certificate. */
+/* Returns the seconds until the certificate or a CA in its chain expires; 0: one has expired;
+ * UINT64_MAX: there is no certificate. */
 uint64_t node_tls_seconds_left(const struct node_tls *own);
-/* Writes what makes others refuse this server, now or soon, or why it does not use new files.
- * Returns false if all is well. */
+/* Writes why peers reject this server's certificate or soon will, or why new files are not in use.
+ * Returns false if there is no problem. */
 bool node_tls_explain(const struct node_tls *own, char *text, size_t size);
 
 #endif

@@ -1,12 +1,12 @@
 /*
- * A change of a user holds at every server as soon as it is answered. Each server checks the rights
- * of its own clients, against its own state. So the leader holds the reply until the followers have
- * applied the change:
+ * A change to a user is in effect on every server by the time that it is acknowledged. Each server
+ * checks its clients' permissions against its own state, so the leader holds the reply until the
+ * followers have applied the change:
  *
  *     leader     applies ACL SETUSER ──commit index──►  follower: applies it
  *     OK ◄────── all have it ◄──────── UsersApplied ──────┘
  *
- * The leader waits for a second at most, and not for servers that it does not hear. Such a server
+ * The leader waits for a second at most, and does not wait for unreachable servers. Such a server
  * still has the old users, but cannot use them for keys: its reads wait for the change, and the
  * leader refuses its writes (user_changes_are_known). Changes of etcd's users are held in the same
  * way.
@@ -23,7 +23,7 @@ struct user_changes {
     /* The users_digest by which the fronts check permissions; set by src/server. The leader refuses
      * forwarded requests with KV_ERR_BUSY if its users are newer. */
     const uint64_t *checked;
-    bool has_initial_admin; /* This server has that option; set by src/server. */
+    bool has_initial_admin; /* This server has --initial-admin; set by src/server. */
     bool lacks_admin;       /* No user can manage users; set by src/server. */
     struct held_replies held;
     /* Leader: the newest change that each follower has applied. */
@@ -36,7 +36,7 @@ struct user_changes {
 /* Call it after each entry. Returns whether the entry has changed a user. */
 bool user_changes_applied(struct kvapp_node *node, uint64_t index);
 
-/* Takes the UsersApplied of a follower. */
+/* Handles a follower's UsersApplied message. */
 int user_changes_received(struct kvapp_node *node, uint64_t from, struct slice payload);
 
 /* Leader: rejects a write that would change users before the initial administrator exists. The

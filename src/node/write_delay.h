@@ -4,14 +4,13 @@
  * A batch costs each server nearly the same for few writes as for many: messages, turns, one write
  * to the disk. So writes that arrive while a batch is under way wait for the next one.
  *
- * When a batch is done, clients that got their replies often write again at once. If the next batch
- * began without them, they would have to wait for its end, and half of the clients would take turns
- * with the other half. So the next batch waits for the clients of the last two batches, until
- * ENOUGH are there. It waits no longer than its predecessor took, because a longer wait would cost
- * more than a batch of their own; and a little longer for each missing client, because replies are
- * sent one after the other. If some clients do not return in that time, the wait was in vain, and
- * the next batch does not wait: then the next two, the next four, and so on. Each time that all
- * clients return halves that number.
+ * Clients often write again as soon as they get their replies. If the next batch began without
+ * them, they would have to wait for it to finish, and the clients would split into two alternating
+ * groups. So the next batch waits for the clients of the last two batches, up to ENOUGH of them. It
+ * waits no longer than the previous batch took, because a longer wait would cost more than an extra
+ * batch, plus a little for each missing client, because replies are sent one by one. If some
+ * clients do not return in time, the wait is skipped for the next batch, then for two, four, and so
+ * on. That number is halved whenever all clients return.
  *
  *     begun ──► under way ──done──► waits for clients ──they are back, or time is up──► begun
  *               BATCH_WAIT_US at most       RETURN_WAIT_US at most
@@ -26,10 +25,11 @@
 #include <stdint.h>
 
 enum {
-    BATCH_WAIT_US = 1000, /* the longest wait for the end of a batch; within one data center a batch
-                             takes a third of it */
+    /* the longest wait for the end of a batch; a batch within one data center takes a third as
+     * long */
+    BATCH_WAIT_US = 1000,
     RETURN_WAIT_US = 2000, /* the longest wait for clients to return, however many */
-    ENOUGH = 64,           /* clients; a larger batch costs hardly less for each of them */
+    ENOUGH = 64,           /* clients; larger batches barely lower the cost per client */
 };
 
 /* All zero: no batch yet. */
@@ -55,14 +55,14 @@ struct write_delay {
                           they do not wait */
 };
 
-/* A client has another write. `client_batch` belongs to the client and is zero at first: it is the
- * last batch that the client had writes for. */
+/* Records a write from a client. `client_batch` is the client's own field, initially zero: the last
+ * batch in which it had writes. */
 void write_delay_add_client(struct write_delay *delay, uint64_t *client_batch);
 
 /* A batch begins with all queued writes. Another one may still be under way. */
 void write_delay_batch_begun(struct write_delay *delay, uint64_t now_us);
 
-/* No batch is under way any more. Further calls do nothing until the next one begins. */
+/* Records that no batch is in flight. Further calls do nothing until the next batch begins. */
 void write_delay_batch_done(struct write_delay *delay, uint64_t now_us);
 
 /* Returns whether the queued writes should wait, and sets until_us. */

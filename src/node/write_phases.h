@@ -6,10 +6,9 @@
  *                                           │
  *                                           └──replication──► committed ──apply──► applied
  *
- * Batches go through each phase in their order. So all batches under way are one queue, with the
- * position of the first one that has not finished each phase. Nothing else depends on these
- * numbers. When the term ends, the batches under way are forgotten: another leader may replace
- * their entries.
+ * Batches pass through each phase in order, so one queue holds all batches in flight, with a cursor
+ * for each phase. Nothing else depends on these measurements. When the term ends, the batches in
+ * flight are dropped, because another leader may replace their entries.
  */
 #ifndef NODE_WRITE_PHASES_H
 #define NODE_WRITE_PHASES_H
@@ -21,7 +20,7 @@
 struct kvapp_node;
 struct timeline;
 
-/* An answer of another server: it has stored the log up to `index`. */
+/* An acknowledgement from a server that has stored the log up to `index`. */
 struct acknowledgement {
     uint64_t server;
     uint64_t index;
@@ -52,7 +51,7 @@ void write_phases_proposed(struct kvapp_node *node, uint64_t submitted_us, uint6
 /* Call it once a turn, when committed entries have been applied. */
 void write_phases_step(struct kvapp_node *node);
 
-/* Notes an answer. It is inline since each write has some. */
+/* Records an acknowledgement. Inline because it runs for every write. */
 static inline void write_phases_acknowledged(struct write_phases *phases,
                                              struct acknowledgement answer)
 {

@@ -1,17 +1,18 @@
 /*
- * What a server does whose data directory is empty (--replace-lost). It asks the other servers in
- * --cluster in turn, until one of these happens:
+ * Admission of a server whose data directory is empty (--replace-lost). It asks the other servers
+ * in --cluster in turn, until one of these happens:
  *
  *     all others are new, too     ─► it makes its directory, with its id in the list
  *     the leader admits it        ─► it makes one that joins, with the new id that it was given
- *     neither                     ─► it goes on asking, and says what a person must do
+ *     neither                     ─► it keeps asking, and logs what an operator must do
  *
- * A new cluster never begins beside lost data. Its first leader needs the vote of every server
- * (raft_config.first_leader_needs_all), so each of them then has a term on its disk. A server that
- * loses its data later finds at least one that is not new, unless all have lost their data.
+ * A new cluster is never founded while a server still has the old data. Its first leader needs the
+ * vote of every server (raft_config.first_leader_needs_all), so each of them then has a term on its
+ * disk. A server that loses its data later finds at least one that is not new, unless all have lost
+ * their data.
  *
- * The other half of this file answers such questions. A leader decides by replace_lost.c, and
- * answers when the new member is committed. So no id is given to two servers.
+ * The second half of this file handles these requests. The leader decides in replace_lost.c, and
+ * replies only once the new member is committed, so no id is given to two servers.
  */
 #include "peers/peers.h"
 

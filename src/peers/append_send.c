@@ -1,7 +1,7 @@
 /*
- * Sends log entries to a follower. Entries in the storage's cache are encoded at once. If a
- * follower is further behind, its entries are read from the disk first. Then the append waits, and
- * later ones wait behind it, so that they are sent in order.
+ * Sends log entries to a follower. Entries in the log cache are encoded immediately. If a follower
+ * is further behind, its entries are read from the disk first. The append then waits, and later
+ * appends queue after it, so that they are sent in order.
  *
  * If the disk cannot return an entry, the append is dropped, and the follower gets a snapshot
  * instead (compaction_bridge). The storage tries for two seconds before it gives up. The follower

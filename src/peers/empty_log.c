@@ -1,9 +1,9 @@
 /*
  * Elections while this server's log is empty. Such a server is new, or its disk was wiped or is not
- * mounted. A quorum of such servers could elect a leader and so begin a new cluster without a key,
- * while another server has all the data. Therefore a server with an empty log does not campaign,
- * and does not vote for another server with an empty log, while it knows of a server that has data,
- * or may have:
+ * mounted. A quorum of such servers could elect a leader and so start a new, empty cluster while
+ * another server has all the data. Therefore a server with an empty log does not campaign, and does
+ * not vote for another server with an empty log, while it knows of a server that has data, or may
+ * have:
  *
  *     a server with entries has connected, and was accepted      while it is connected
  *     a server with entries has connected, and was refused       until this process ends
@@ -15,8 +15,8 @@
  * missing in this server's list of members. Then this server knows it only from its hello.
  *
  * A candidate with entries gets this server's vote, whatever a server of another cluster says.
- * Otherwise that server could stop a healthy cluster. Only if this server may have lost its own
- * log, it votes for nobody. It always replies to a leader.
+ * Otherwise that server could stop a healthy cluster. The exception is a server that may have lost
+ * its own log: it votes for nobody. A leader always gets a reply.
  *
  * The wait for servers outside the list is short, because it delays the first start of every
  * cluster. So a new cluster does start if all listed servers are empty and those with data take

@@ -1,5 +1,5 @@
 /*
- * Forwards writes to the leader, since a Redis client may connect to any server. Reads are answered
+ * Forwards writes to the leader, since a Redis client may connect to any server. Reads are served
  * by the server itself (node/reads.c), unless its state is old (reads_need_leader).
  *
  *     follower   forward_send ──request──► leader: queued, logged and applied like its clients' own
@@ -19,16 +19,17 @@
  *     an entry of a later term is applied, and the request's was not ─► it never will be, so the
  *                                                                       command may be sent again
  *
- * If the connection breaks while the leader lives, this server sends a marker behind the request.
- * The marker's entry shows whether the leader has received the request (struct forward_marker).
+ * If the connection breaks but the leader is still up, this server sends a marker after the
+ * request. The marker's entry shows whether the leader has received the request (struct
+ * forward_marker).
  *
- * Only if nothing of that happens in time, or a snapshot has taken the place of these entries, is
- * the client told that the outcome is unknown.
+ * The client is told that the outcome is unknown only if none of this happens in time, or if a
+ * snapshot has replaced these entries.
  *
- * The entry may be applied here before the leader responds. Then the client mostly gets its reply
- * at once. But a leader may hold the reply to a write that has stored something for waiting clients
- * (node/waits/held_replies.h). So for such writes this server only keeps the reply, in case the
- * leader is lost.
+ * The entry may be applied here before the leader responds, and the client then usually gets its
+ * reply immediately. But the leader may hold the reply to a write that adds elements for blocked
+ * clients (node/waits/held_replies.h). For such writes, this server only saves its own reply, in
+ * case the leader is lost.
  */
 #include "peers/forward.h"
 

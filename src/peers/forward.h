@@ -15,15 +15,16 @@ struct admin_request;
 struct forwarded {
     uint64_t tag; /* 0: the slot is free */
     struct request client;
-    uint64_t to;            /* the leader at that time */
-    uint64_t term;          /* in which alone the leader may log it; 0: in any one */
-    uint64_t skips;         /* node->apply.skips at that time */
-    bool is_given_up;       /* The leader is unlikely to respond. */
-    bool is_applied;        /* The leader still has to answer. */
-    bool has_loans;         /* `reply` is the leader's, and this server prefers its own. */
-    uint64_t held_revision; /* not 0: the leader has answered, and this entry is not applied here */
-    struct buf
-        reply; /* of the log or of the leader, encoded; empty: this server does not know it */
+    uint64_t to;      /* the leader at that time */
+    uint64_t term;    /* the only term in which the leader may log it; 0: any term */
+    uint64_t skips;   /* node->apply.skips at that time */
+    bool is_given_up; /* The leader is unlikely to respond. */
+    bool is_applied;  /* Known to be applied, but the client has no reply yet. */
+    bool has_loans;   /* `reply` is the leader's, and this server prefers its own. */
+    /* The leader has responded, but the reply is held until this revision is applied here; 0: it is
+     * not held. */
+    uint64_t held_revision;
+    struct buf reply;          /* encoded, from the log or the leader; empty: not known yet */
     struct buf parts;          /* of the data of a response that is larger than a frame */
     struct reply_ahead *ahead; /* of a script; or NULL */
     uint64_t deadline_ms;
@@ -31,16 +32,16 @@ struct forwarded {
 };
 
 /*
- * Requests may be lost with the connection on which they were sent, while the leader lives. It
- * takes writes in the order in which this server sends them, and scripts, too. So this server
- * forwards a marker, which is a request without effect. When the marker is applied, an earlier
- * request that was not applied never reached the leader, and may be sent again.
+ * A broken connection may lose requests even though the leader is still up. The leader processes
+ * this server's writes in the order in which they were sent, and likewise its scripts. So this
+ * server forwards a marker, which is a no-op request. Once the marker is applied, any earlier
+ * request that was not applied never reached the leader, and may be resent.
  */
 struct forward_marker {
     uint64_t lost_tag; /* Requests with smaller tags may be lost; 0: none are. */
-    uint64_t tag;      /* the smallest that a request behind the newest marker can have */
+    uint64_t tag;      /* the smallest possible tag of a request after the newest marker */
     uint64_t term;     /* in which the marker was sent */
-    uint64_t revision; /* of the marker's entry; 0: there is no news of it */
+    uint64_t revision; /* of the marker's entry; 0: not known yet */
     bool is_sent;      /* It has no response yet. */
 };
 
@@ -48,14 +49,15 @@ enum { KEPT_SCRIPTS_MAX = 256 };
 
 struct forwards {
     struct caller caller;       /* of requests that other servers forward to this one */
-    struct caller admin_caller; /* the same for requests of operators */
+    struct caller admin_caller; /* the same for admin requests */
     struct forwarded *slots;
     size_t capacity;
     uint32_t *free_slots;
     size_t free_count;
-    uint64_t next_count; /* for the upper bits of tags. It starts at random, so that no response to
-                            a request of an earlier process fits. */
-    uint64_t check_ms;   /* when to check deadlines next */
+    /* for the upper bits of tags. It starts at a random value, so that a response to an earlier
+     * process cannot match. */
+    uint64_t next_count;
+    uint64_t check_ms;     /* when to check deadlines next */
     uint64_t keepalive_ms; /* when forward_keep_alive may send next */
     uint64_t term;         /* Requests for earlier terms have ended. */
     struct caller markers_caller;
@@ -74,7 +76,7 @@ bool forwards_none(const struct kvapp_node *node);
  * second, so that forwarded requests do not time out. */
 void forward_keep_alive(struct kvapp_node *node);
 
-/* Takes a keepalive. A request whose response may be lost, or has arrived, keeps its deadline. */
+/* Handles a keepalive. A request whose response may be lost, or has arrived, keeps its deadline. */
 void forward_extend(struct kvapp_node *node, uint64_t from, uint64_t deadline_ms);
 
 /* Whether the leader is connected in both directions, so that it can take requests and respond. */
@@ -84,8 +86,8 @@ bool forward_has_way(struct kvapp_node *node);
  * Forwards a client's request, which then ends like any other one. Returns false if it was not
  * sent, since there is no such leader or too many requests wait for a response.
  *
- * If this server has checked the client's rights, `users` is the users_digest at that time. The
- * leader answers KV_ERR_BUSY if that is outdated: node/user_changes.h.
+ * If this server has checked the client's permissions, `users` is the users_digest at that time.
+ * The leader responds with KV_ERR_BUSY if that is outdated: node/user_changes.h.
  */
 bool forward_send_checked(const struct request *client, struct slice command,
                           const uint64_t *users);
@@ -103,16 +105,16 @@ int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice p
 /* See has_forwarded in node/callbacks.h. */
 bool forward_is_pending(const struct kvapp_node *node, struct slice payload);
 
-/* An entry of kind ENTRY_FORWARDED is applied: answers its client if it is one of this server. See
- * on_forwarded_applied in node/callbacks.h. */
+/* Called when an ENTRY_FORWARDED is applied. Replies to the client if it is connected to this
+ * server. See on_forwarded_applied in node/callbacks.h. */
 const struct caller *forward_applied(struct kvapp_node *node, struct slice payload,
                                      const struct reply *reply);
 
-/* Answers the scripts that are applied here, and that only wait for a leader which may hold their
- * replies: see held_replies_release_scripts. */
+/* Replies to scripts that are applied here and are waiting only for the leader, which may be
+ * holding their replies: see held_replies_release_scripts. */
 void forward_release_scripts(struct kvapp_node *node);
 
-/* A connection from or to the peer is lost, and with it perhaps responses. */
+/* Called when a connection from or to the peer is lost, possibly along with responses. */
 void forward_lost(struct kvapp_node *node, uint64_t id);
 
 /* Ends requests that were certainly not logged, and those whose deadline has passed. */
@@ -143,19 +145,20 @@ void forward_take_own_reply(struct kvapp_node *node, struct forwarded *forwarded
 void forward_admin_start(struct kvapp_node *node);
 
 /*
- * Passes an operator's request to the leader, and returns false if there is no connection to one
- * that takes it. A result with status 0 has the payload of the admin_response as its data.
- * `request` must say is_read, because the log cannot tell its outcome: after KV_ERR_NOT_LEADER it
- * may have had its effect.
+ * Forwards an admin request to the leader. Returns false if no connected leader supports that. A
+ * result with status 0 has the payload of the admin_response as its data. `request` must have
+ * is_read set, because the log does not show its outcome: even after KV_ERR_NOT_LEADER it may have
+ * taken effect.
  */
 bool forward_admin(const struct request *request, const struct admin_request *admin);
 
-/* Takes such a request of another server. Returns an error if it is malformed. */
+/* Handles an admin request that another server has forwarded. Returns an error if it is
+ * malformed. */
 int forward_take_admin(struct kvapp_node *node, uint64_t from, uint64_t tag, struct slice command);
 
 /* ---- forward_replicas.c ---- */
 
-/* Answers the question with this tag of another server. */
+/* Responds to another server's ask_for_replicas request with this tag. */
 void forward_tell_replicas(struct kvapp_node *node, uint64_t to, uint64_t tag);
 
 #endif

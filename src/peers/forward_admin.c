@@ -1,5 +1,5 @@
-/* Followers pass requests of operators to the leader, for clients that know no leader. They go the
- * way of a forwarded command. */
+/* Followers forward admin requests to the leader, for clients that do not know the leader. The
+ * requests travel like forwarded commands. */
 #include "peers/forward.h"
 
 #include "node/node.h"

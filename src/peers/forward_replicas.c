@@ -1,5 +1,5 @@
-/* Followers ask the leader which entries all followers have: WAIT of Redis's clients. The question
- * goes the way of a forwarded command. */
+/* Implements Redis WAIT on a follower, which asks the leader how far each follower has replicated.
+ * The request travels like a forwarded command. */
 #include "peers/forward.h"
 
 #include "node/node.h"

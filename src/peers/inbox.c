@@ -1,5 +1,5 @@
 /*
- * The inbox holds received messages until the turn. Then each one goes to its part of the node.
+ * The inbox holds received messages until the next turn, which dispatches each one to its handler.
  */
 #include "peers/peers.h"
 

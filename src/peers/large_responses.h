@@ -14,7 +14,8 @@ struct large_responses {
     size_t size; /* bytes of their data */
 };
 
-/* Queues a response without a sentence. Takes over `data`, which holds the data of its reply. */
+/* Queues a response without a sentence. Takes ownership of `data`, which holds the data of its
+ * reply. */
 void large_responses_add(struct large_responses *responses, const struct forward_response *response,
                          struct buf *data);
 

@@ -15,9 +15,9 @@ enum {
     FORWARDED_MAX = 1 << 20,         /* requests without a reply, at a time */
 };
 
-/* What a front with messages of its own learns. */
+/* Callbacks for a front that exchanges its own peer messages. */
 struct peer_events {
-    /* This server has a connection to the peer, or has it no more. */
+    /* The connection from this server to the peer has come up, or gone down. */
     void (*on_connected)(struct front *front, uint64_t id);
     void (*on_disconnected)(struct front *front, uint64_t id);
     /* The last connection from the peer is closed. */
@@ -33,8 +33,8 @@ struct send_buffer *peers_send_buffer(struct peers *peers, uint64_t to);
 /* The same for a reply. It needs no limit, since the peer limits its requests. */
 struct send_buffer *peers_reply_buffer(struct peers *peers, uint64_t to);
 
-/* Accepts a question that changes nothing, and sends it to a server. The request ends as a
- * forwarded read does. Returns false if it was neither accepted nor sent. */
+/* Accepts a read-only request (request_accept), and sends it to a server. The request ends like a
+ * forwarded read. Returns false if it was neither accepted nor sent. */
 bool ask_server(const struct request *request, uint64_t to, struct slice question);
 
 /* The same for WAIT: asks the leader which entries its followers have stored. The result's data are

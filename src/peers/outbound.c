@@ -12,7 +12,7 @@
  * --cluster has named. A member may have moved before its new address was committed, or the new
  * address may be committed before it moves. Either way its vote may be needed to elect a leader.
  *
- * A snapshot has a connection of its own, which is made only once (snapshot_send.c).
+ * A snapshot transfer uses a separate connection, which does not reconnect (snapshot_send.c).
  */
 #include "peers/peers.h"
 

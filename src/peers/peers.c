@@ -1,7 +1,7 @@
 /*
  * The set of all connections on which this server sends: one to each member, and one to every other
- * server that connects here. A server without a membership, or with an old one, still replies to
- * the leader that way.
+ * server that connects here. The latter let a server with no membership, or an outdated one, reply
+ * to the leader.
  */
 #include "peers/peers.h"
 

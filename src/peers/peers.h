@@ -50,12 +50,12 @@ struct outbound {
     enum outbound_state state;
     uint64_t state_since_us; /* when it began to connect, or was connected, or was accepted */
     uint64_t backoff_us;
-    bool is_leaving;     /* The peer is no member any more: free the slot once this is closed. */
-    bool wants_tls;      /* The plain connection goes over to TLS before the next send. */
-    bool has_failed_tls; /* The last attempt did not get through the handshake of TLS. */
+    bool is_leaving;     /* The peer is no longer a member: free the slot once this is closed. */
+    bool wants_tls;      /* The plain connection switches to TLS before the next send. */
+    bool has_failed_tls; /* The last attempt failed in the TLS handshake. */
     char tls_error[400]; /* why; "" after TLS has worked */
 
-    /* The current address is one of the two others. */
+    /* `address` is either `member_address` or `reported_address`. */
     char address[ADDRESS_SIZE_MAX];
     char member_address[ADDRESS_SIZE_MAX];   /* from the newest membership */
     char reported_address[ADDRESS_SIZE_MAX]; /* from the peer or --cluster, if different; or "" */
@@ -72,7 +72,7 @@ struct outbound {
     uint64_t clock_sent_us;    /* when this server last sent its clock sample */
     uint64_t memory_sent_us;   /* when it made the memory report that it last sent */
 
-    struct io_timer retry; /* what it means depends on the state: on_timer */
+    struct io_timer retry; /* its meaning depends on the state: see on_timer */
     struct io_dial dial;
     struct io_stream *stream;
     struct io_receive receive;
@@ -88,7 +88,7 @@ struct outbound {
     uint64_t timed_us;
     struct histogram *round_trips; /* microseconds; NULL until there is one */
 
-    /* append_send.c: appends that wait in order, since the first one's entries are on disk. */
+    /* append_send.c: appends that are queued while the first one's entries are read from disk. */
     struct raft_message *pending; /* a ring */
     size_t pending_first;
     size_t pending_count;
@@ -113,7 +113,7 @@ void outbound_set_timeout(struct outbound *outbound, uint64_t us);
 
 /* ---- tls.c: TLS on both kinds of connections ---- */
 
-/* The connection is made: starts TLS on it if this server wants that. */
+/* Starts TLS on a new connection, if this server wants TLS. */
 void outbound_connected(struct outbound *outbound);
 /* TLS has failed: logs why, and closes the connection. */
 void outbound_close_failed_tls(struct outbound *outbound);
@@ -121,21 +121,20 @@ void outbound_close_failed_tls(struct outbound *outbound);
 void outbound_note_end(struct outbound *outbound);
 /* Call it if `wants_tls` is set. Starts TLS, unless bytes are still being sent. */
 void outbound_switch_to_tls(struct outbound *outbound);
-/* This server requires TLS now. Plain connections go over to it, or are closed after a while. */
+/* This server requires TLS now. Plain connections switch to it, or are closed after a while. */
 void peers_require_tls(struct kvapp_node *node);
 
 /* Whether the peer starts TLS in place of a frame. */
 bool inbound_wants_tls(const struct inbound *inbound);
-/* Whether this server has a certificate, and nothing plain is still being sent. */
+/* Whether this server has a certificate, and no plaintext is still being sent. */
 bool inbound_may_use_tls(const struct inbound *inbound);
 void inbound_accept_tls(struct inbound *inbound);
-/* An accepted peer uses TLS, so the connection to it can do so, too. */
+/* Called when an accepted peer uses TLS, so that the outbound connection can use TLS too. */
 void inbound_uses_tls(const struct inbound *inbound);
-/* Whether the peer may say that it is at this address: its certificate, if it has one, is valid for
- * the host. */
+/* Whether the peer may claim this address: its certificate, if any, is valid for the host. */
 bool inbound_is_at(const struct inbound *inbound, const char *address);
-/* Returns 0, or an error with its explanation if the peer has no certificate of a member's host
- * although it needs one. */
+/* Returns 0, or an error and its explanation if the peer lacks a required certificate for a
+ * member's host. */
 int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *hello,
                       char ret_text[REFUSAL_TEXT_SIZE]);
 
@@ -144,7 +143,7 @@ int inbound_check_tls(const struct inbound *inbound, const struct peer_hello *he
 void append_send_init(struct outbound *outbound);
 void append_send_done(struct outbound *outbound);
 void append_send(struct outbound *outbound, const struct raft_message *message);
-/* The follower has answered an append. */
+/* Handles the follower's response to an append. */
 void append_send_answered(struct outbound *outbound, const struct raft_message *response);
 /* The connection broke: drops all pending appends. */
 void append_send_drop(struct outbound *outbound);
@@ -164,7 +163,7 @@ struct snapshot_send {
     struct outbound outbound;
     enum snapshot_send_state state;
     uint64_t term;  /* in which this server leads */
-    uint64_t index; /* that Raft asked for; the snapshot may be newer */
+    uint64_t index; /* the index that Raft asked for; the snapshot may be newer */
     struct storage_snapshot_file file;
     bool is_reading;       /* or opening the file */
     uint64_t start_offset; /* where this transfer began, */
@@ -180,7 +179,8 @@ struct snapshot_send {
 
 void snapshot_send_init(struct snapshot_send *transfer);
 
-/* Starts a transfer that Raft asked for. If the member is not reachable, it fails at once. */
+/* Starts a transfer that Raft asked for. If the member is not reachable, the transfer fails
+ * immediately. */
 void snapshot_send_start(struct snapshot_send *transfer, const struct raft_message *message,
                          bool is_reachable);
 
@@ -218,18 +218,18 @@ struct inbound {
     struct frame_reader in;
     struct send_buffer out;   /* for replies to the handshake and to snapshot offers */
     struct io_timer deadline; /* of the handshake, or of a snapshot's next block */
-    bool is_answered;         /* The handshake has its reply. */
+    bool is_answered;         /* The handshake reply has been sent. */
     bool may_ask;             /* The peer has no data, and may ask to be admitted: admission.c. */
-    uint64_t received_us;     /* when bytes came last */
+    uint64_t received_us;     /* when bytes last arrived */
     bool paused;
     bool closing;
 
     /* From the handshake. */
     uint64_t from;             /* the peer's id; 0: not accepted yet, or refused */
     uint64_t incarnation;      /* of its data directory */
-    uint64_t membership_index; /* of the newest membership that has the peer, as it said */
+    uint64_t membership_index; /* of the newest membership with the peer, as the peer reports */
     uint64_t last_index;       /* of its log */
-    uint32_t priority;         /* for leading */
+    uint32_t priority;         /* the peer's --priority */
     enum peer_purpose purpose;
 
     struct buf protections; /* the payload of the newest Protections message; empty: none */
@@ -246,14 +246,14 @@ void inbound_resume(struct kvapp_node *node);
 /* Closes a peer's connections for one purpose. The peer then makes a new one. */
 void inbound_close(struct peers *peers, uint64_t from, enum peer_purpose purpose);
 
-/* The same for messages, after one that was malformed or not allowed. */
+/* Closes a peer's message connections after a malformed or disallowed message. */
 void inbound_reject(struct kvapp_node *node, uint64_t from, const char *reason);
 
 /* The membership has changed: closes connections that the handshake would refuse now. The peers
  * learn the reason when they connect again. */
 void inbound_recheck_members(struct kvapp_node *node);
 
-/* Closes connections on which nothing has come for a long time. */
+/* Closes connections that have been idle for a long time. */
 void inbound_expire(struct kvapp_node *node);
 void inbound_stop(struct peers *peers);
 
@@ -268,7 +268,7 @@ struct refusal {
     char address[ADDRESS_SIZE_MAX];
 };
 
-/* Answers the first frame of an inbound connection, and accepts or refuses the peer. */
+/* Replies to the first frame of an inbound connection, and accepts or refuses the peer. */
 int handshake_receive(struct inbound *inbound, const struct frame *frame);
 
 /* Checks that a peer is a member that was not removed, with the same data directory as before.
@@ -290,7 +290,7 @@ bool inbox_accepts(uint8_t type);
 void inbox_put(struct inbound *inbound, const struct frame *frame);
 /* Drops all messages. Keeps at most `capacity_max` bytes of memory. */
 void inbox_clear(struct peers *peers, size_t capacity_max);
-/* Gives all received messages to their parts of the node. */
+/* Dispatches all received messages to their handlers. */
 void inbox_step(struct kvapp_node *node);
 void inbox_drop_waits(struct kvapp_node *node, uint64_t from);
 
@@ -340,38 +340,38 @@ void snapshot_receive_stop(struct kvapp_node *node);
 
 /* Asks a member for the cluster's id, and then calls `on_joined`. */
 void join_start(struct kvapp_node *node, void (*on_joined)(struct kvapp_node *node));
-/* A server that is a cluster of its own in spite of --join asks which cluster it should be in. */
+/* If this server is its own cluster despite --join, asks the --join server for its cluster id. */
 void join_verify(struct kvapp_node *node);
 void join_welcomed(struct kvapp_node *node, const struct peer_welcome *welcome);
 
 /* ---- admission.c: a server with an empty data directory, with --replace-lost ---- */
 
-/* What another server has answered to this one. */
+/* Another server's reply to this server's admission request. */
 struct admission_answer {
-    uint64_t heard_us; /* 0: it has not answered, or not the last time */
+    uint64_t heard_us; /* 0: it has not replied to the latest request */
     enum admission_state state;
     uint64_t cluster_id;
-    char text[REFUSAL_TEXT_SIZE]; /* why it does not answer, or does not admit this server */
+    char text[REFUSAL_TEXT_SIZE]; /* why it does not reply, or does not admit this server */
 };
 
 struct admission {
     /* The side that asks. */
     bool is_asking;
-    size_t asked;  /* the server that is asked now: its place in --cluster */
-    bool is_plain; /* It is asked again without TLS, which has failed. */
-    struct admission_answer answers[MEMBERS_MAX]; /* by that place */
+    size_t asked;  /* the server that is asked now: its position in --cluster */
+    bool is_plain; /* TLS has failed, so the request is retried without it. */
+    struct admission_answer answers[MEMBERS_MAX]; /* by position in --cluster */
     uint64_t report_us;                           /* when to log what this server waits for */
 
     /* The side that is asked. A leader admits one server at a time. */
     struct inbound *inbound; /* the connection of that server; NULL: there is none */
     char address[ADDRESS_SIZE_MAX];
-    uint64_t id;                   /* the id that it gets; 0: that is not decided yet */
-    uint64_t index;                /* of the membership with this id */
-    uint64_t term;                 /* in which it was proposed */
-    uint64_t lost_us[MEMBERS_MAX]; /* when a member last said that it has no data; by its place in
-                                      the membership */
-    uint64_t replace_ms;  /* when to look whether a new server has caught up: replace_lost_step */
-    uint64_t warned_term; /* the term of the last warning that too many have none, plus 1 */
+    uint64_t id;    /* the id that it gets; 0: that is not decided yet */
+    uint64_t index; /* of the membership with this id */
+    uint64_t term;  /* in which it was proposed */
+    /* when each member last reported having no data; by position in the membership */
+    uint64_t lost_us[MEMBERS_MAX];
+    uint64_t replace_ms;  /* when to check whether a new server has caught up: replace_lost_step */
+    uint64_t warned_term; /* 1 + the term of the last warning that too many members have no data */
 };
 
 /* Asks the other servers, and calls `on_joined` when node->cluster_id and node->config.id are
@@ -388,7 +388,7 @@ int admission_answered(struct kvapp_node *node, struct slice payload);
 int admission_receive(struct inbound *inbound, const struct frame *frame);
 /* Its connection is being closed. */
 void admission_lost(struct kvapp_node *node, const struct inbound *inbound);
-/* Leader: decides, and answers when the change is committed. */
+/* Leader: decides, and replies when the change is committed. */
 void admission_step(struct kvapp_node *node);
 
 /* ---- empty_log.c: elections while this server's log is empty ---- */
@@ -404,7 +404,7 @@ bool empty_log_ignores(struct kvapp_node *node, const struct raft_message *messa
 
 struct peers {
     struct kvapp_node *node;
-    const struct peer_events *events; /* of src/state/redis */
+    const struct peer_events *events; /* pub/sub: src/front/redis/pubsub */
     /* Takes a message of protocol/peer/leases.h, as `events` takes those of pub/sub. */
     int (*on_lease_frame)(struct front *front, uint64_t from, const struct frame *frame);
     struct outbound outbounds[OUTBOUNDS_MAX];
@@ -428,7 +428,7 @@ struct peers {
     struct forwards forwards;
     struct reports reports;
     struct reports histories;
-    struct buf protections;       /* a frame with those of this server */
+    struct buf protections;       /* a frame with this server's protections */
     uint64_t protections_version; /* the `tls.version` that the frame describes */
 };
 
@@ -439,10 +439,10 @@ void peers_free(struct peers *peers);
 void peers_update(struct kvapp_node *node);
 
 /* A peer has connected to this server: it is reachable now. If the peer says that it has no
- * connection from this server, the connection to it is made anew. */
+ * connection from this server, this server reconnects to it. */
 void peers_note_hello(struct kvapp_node *node, const struct peer_hello *hello, const char *address);
 
-/* Reconnects to peers that have not connected to this server for so long. */
+/* Reconnects to peers that have not connected to this server within `timeout_us`. */
 void peers_reconnect_silent(struct peers *peers, uint64_t timeout_us);
 
 /* Connects again to every peer, so that it learns from the handshake what has changed here. */

@@ -4,8 +4,8 @@
  *
  *     2 of 1 2 3 is lost ─► 1 2 3, learner 1002 ─► it has caught up ─► one change: 1 3 1002
  *
- * The membership alone says how far this is, so a new leader goes on with it: no other change gives
- * two members the same address.
+ * The membership alone records the progress, because no other change gives two members the same
+ * address. So a new leader can continue the replacement.
  *
  * Each step needs all other voters, connected and caught up. So the lost server's copy of the log
  * is not needed: whatever it acknowledged is on every other voter.
@@ -19,8 +19,9 @@ struct kvapp_node;
 
 /*
  * Decides whether a server without data may take the place of the member with its address. Returns
- * 0, the membership with the new learner, and its id. The ids at one address only rise, by 1000, so
- * the id was never used. Otherwise returns KV_ERR_INVALID or KV_ERR_REFUSED, with a sentence.
+ * 0, the membership with the new learner, and its id. Each replacement at an address raises the id
+ * by 1000, so ids are never reused. Otherwise returns KV_ERR_INVALID or KV_ERR_REFUSED, with a
+ * sentence.
  *
  * `question` needs no edits.
  */

@@ -6,8 +6,8 @@
  *     leader     the script ends ─► chunks ─►        ─► all are confirmed ─► the effects are logged
  *     follower                      keeps and confirms each one              replies to its client
  *
- * So the client gets what the script has removed, whatever happens to the leader. The leader logs
- * nothing else meanwhile. If the follower stalls, the leader discards the script's effects.
+ * So the client receives any data that the script has removed, even if the leader fails. The leader
+ * logs nothing else meanwhile. If the follower stalls, the leader discards the script's effects.
  */
 #ifndef PEERS_REPLIES_AHEAD_H
 #define PEERS_REPLIES_AHEAD_H
@@ -49,9 +49,9 @@ int replies_ahead_take(struct kvapp_node *node, uint64_t from, uint64_t tag, str
 
 struct forwarded;
 
-/* The reply to a request without effect is not sent ahead, but in parts that the leader has sized
- * by its own memory. Returns whether this server lacks room for them, so that the request must fail
- * with reply_without_room. */
+/* The reply to a request without effects is not sent ahead. It is sent in parts, and only the
+ * leader's memory has limited its size. Returns true if this server has no room for it; the request
+ * must then fail with reply_without_room. */
 bool replies_ahead_refuses_parts(struct kvapp_node *node, const struct forwarded *forwarded);
 extern const struct result reply_without_room;
 

@@ -1,6 +1,6 @@
 /*
- * How the other servers are, for the web page of the cluster. They are asked only while somebody
- * looks at the page:
+ * Status reports from the other servers, for the cluster's web page. They are requested only while
+ * somebody is viewing the page:
  *
  *     IDLE ──a page asks──► ASKING ──all have answered, or a second is over──► READY
  *      ▲                                                                        │
@@ -26,7 +26,7 @@ enum report_kind { REPORT_STATUS, REPORT_HISTORY };
 /* The report of one member. */
 struct member_report {
     uint64_t id;     /* of the member */
-    bool is_missing; /* It was asked, and has not answered yet. */
+    bool is_missing; /* It was asked, and has not replied yet. */
     struct buf text; /* an object in JSON, or empty */
 };
 
@@ -38,7 +38,7 @@ struct reports {
     struct io_timer timer;
     struct member_report members[MEMBERS_MAX];
     size_t count;
-    /* Appends what this server says of itself. Set by src/server. */
+    /* Appends this server's own report. Set by src/server. */
     void (*write_own)(struct front *front, struct buf *out);
 };
 
@@ -47,11 +47,11 @@ void reports_stop(struct reports *reports);
 /* Frees the reports. */
 void reports_forget(struct reports *reports);
 
-/* Returns whether the reports of all members are there that answer. If not, asks for them; they are
- * there when the state is not REPORTS_ASKING any more. */
+/* Returns true if the reports of all responding members have arrived. Otherwise requests them; they
+ * are ready when the state leaves REPORTS_ASKING. */
 bool reports_collect(struct reports *reports);
 
-/* Returns the newest report of a member; empty if it did not answer or was not asked. */
+/* Returns the newest report of a member; empty if it did not reply or was not asked. */
 struct slice reports_of(const struct reports *reports, uint64_t id);
 
 /* These return an error if the message is malformed. */

@@ -1,7 +1,7 @@
 /*
  * Sends the newest snapshot to a member whose next entry is no longer in the log. It sends the
  * file's bytes as they are on disk, on a connection of their own, so that appends and heartbeats
- * never wait behind them.
+ * are never queued after them.
  *
  *     RAFT_SNAPSHOT_REQUEST ──► open the file ──► connect ──► offer ──► wanted from an offset on
  *         ──► one block after the other, no faster than snapshot_rate ──► installed

@@ -1,14 +1,14 @@
 /*
- * TLS between servers. Both sides show a certificate. That of the side that connects must name the
- * host of a member: one for a client, or for another server of the same authority, is not enough.
+ * TLS between servers. Both sides present a certificate. The connecting side's certificate must
+ * name a member's host: a client certificate, or another server's from the same CA, is not enough.
  *
- * The side that connects chooses. With --tls allow it tries TLS first, and a plain connection if
- * that fails. A plain connection goes over to TLS while it is in use, so that no message is lost:
+ * The connecting side decides whether to use TLS. With --tls allow it tries TLS first, and falls
+ * back to plaintext. A plain connection switches to TLS while in use, so that no message is lost:
  *
  *     frame ─► frame ─► TLS handshake ─► frames inside TLS
  *
- * It does so when this server requires TLS, or when the other one has connected with TLS. The side
- * that receives finds the first byte of TLS where a frame should begin.
+ * The switch happens when this server requires TLS, or when the peer has connected with TLS. The
+ * receiver detects it by finding the first byte of a TLS handshake where a frame should begin.
  */
 #include "peers/peers.h"
 

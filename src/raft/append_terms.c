@@ -1,6 +1,6 @@
 /*
  * An AppendEntries message describes the terms of its entries by runs, as the log does. This file
- * writes those runs and compares them with the own log.
+ * writes those runs and compares them with the local log.
  */
 #include "raft/internal.h"
 

@@ -4,10 +4,9 @@
  * without a working leader (thesis 6.2).
  *
  * A leader must not mistake its own pause for a lost quorum. On a busy machine the process may wait
- * for a processor longer than an election timeout, while the replies wait in its sockets. Replies
- * from before the pause prove nothing either, because another leader may have been elected since.
- * So the leader starts a new heartbeat round and accepts no writes until a quorum has replied to
- * it:
+ * for a CPU longer than an election timeout, while the replies wait in its sockets. Replies from
+ * before the pause prove nothing either, because another leader may have been elected since. So the
+ * leader starts a new heartbeat round and accepts no writes until a quorum has replied to it:
  *
  *     leads ──was paused for too long──► pause check ──a quorum replies──► leads
  *                                            └───────election timeout────► follower

@@ -6,13 +6,14 @@
  *     leader ◄─ a quorum voted ◄─ vote requests ◄─ new term with a durable vote for itself
  *
  * A server votes at most once in a term, and only for a candidate whose log is at least as complete
- * as its own (§5.4.1). Votes are sent when they are durable. So are a candidate's vote requests,
- * because they reveal its vote for itself. Refusals promise nothing and are sent at once.
+ * as its own (§5.4.1). A vote is sent only once it is durable. A candidate's vote requests wait
+ * likewise, because they reveal its vote for itself. Refusals promise nothing and are sent
+ * immediately.
  *
  * Leader stickiness (thesis 4.2.3): a server that heard from its leader within the shortest
  * election timeout neither votes nor adopts a candidate's term. A server that missed some
- * heartbeats, returns from a partition or was removed therefore cannot depose a leader that a
- * quorum hears. The exception is an election that the leader itself requested (leadership
+ * heartbeats, returns from a partition or was removed therefore cannot depose a leader that is in
+ * contact with a quorum. The exception is an election that the leader itself requested (leadership
  * transfer). A refused pre-vote carries the term of the server that refuses, so that a server with
  * an old term, whose vote may be needed, catches up.
  *

@@ -9,9 +9,9 @@
  * later leader (§5.4.3), so they are verified from the start. That includes compacted entries,
  * whose terms are not known any more.
  *
- * An acknowledgement waits until the entries are durable, and one acknowledgement answers all
- * appends that arrived meanwhile. The follower replies to a heartbeat at once, with the last index
- * that is durable by then. Refusals never wait.
+ * An acknowledgement waits until the entries are durable, and one acknowledgement covers all
+ * appends that arrived meanwhile. The follower replies to a heartbeat immediately, with the last
+ * index that is durable by then. Refusals never wait.
  */
 #include "raft/internal.h"
 

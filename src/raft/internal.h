@@ -1,6 +1,6 @@
 /*
- * The state of the core, and the functions that its files call in each other. raft.c passes each
- * event to the file that handles it.
+ * The state of the core, and the functions that its files share. raft.c passes each event to the
+ * file that handles it.
  */
 #ifndef RAFT_INTERNAL_H
 #define RAFT_INTERNAL_H
@@ -34,7 +34,7 @@ struct pending_ack {
     uint64_t match_sent; /* the largest match index that was acknowledged in this term */
 };
 
-enum { ROUNDS_KEPT = 8 }; /* the start times of so many heartbeat rounds are kept */
+enum { ROUNDS_KEPT = 8 }; /* the start times of this many heartbeat rounds are kept */
 
 /* A leader's pending reads (thesis 6.4). The driver numbers reads by rising tags; 0 means none. */
 struct reads {
@@ -106,8 +106,8 @@ struct raft {
     struct log_terms log;         /* the driver has the entries */
     struct log_position snapshot; /* the last entry in the newest durable snapshot */
     struct memberships memberships;
-    bool term_unstored; /* the term came from the last log entry at the start; the first step stores
-                           it */
+    /* The term was taken from the last log entry at startup. The first step stores it. */
+    bool term_unstored;
     struct lost lost;
 
     enum raft_role role;
@@ -231,11 +231,12 @@ void election_vote_response(struct raft *raft, const struct raft_message *messag
 /* Sends the vote or the vote requests that waited for the disk. */
 void election_stored(struct raft *raft);
 
-/* ---- check_quorum.c: when a leader must step down by itself ---- */
+/* ---- check_quorum.c: when a leader must step down ---- */
 
-/* Whether this server is leader and would still be at now_ms. */
+/* Whether this server is the leader, and check-quorum would still let it lead at now_ms. */
 bool check_quorum_leads_at(const struct raft *raft, uint64_t now_ms);
-/* Before each event: makes a leader step down that lost its quorum or whose disk is stalled. */
+/* Before each event: makes the leader step down if it has lost its quorum or its disk is
+ * stalled. */
 void check_quorum_step(struct raft *raft, const struct raft_event *event);
 /* Ends the pause check once a quorum has replied to its heartbeat round. Called when a peer has
  * replied. */
@@ -312,8 +313,8 @@ bool lease_holds(const struct raft *raft, uint64_t now_ms);
 /* Starts a heartbeat round. The next appends carry its number. */
 void read_index_next_round(struct raft *raft);
 /*
- * Returns the local time until which a voter that replied to this round withholds its vote, if it
- * promised that for promise_ms. 0: the start of the round is not known any more.
+ * Returns the local time until which a voter that replied to `round` withholds its vote, given a
+ * promise of `promise_ms`. Returns 0 if the start of the round is no longer known.
  */
 uint64_t lease_until(const struct raft *raft, uint64_t round, uint64_t promise_ms);
 /* Forgets all pending reads when leadership ends. The driver fails them. */
@@ -349,7 +350,7 @@ bool self_is_removed(const struct raft *raft);
 int membership_change_check(const struct raft *raft, const struct raft_membership *wanted);
 void membership_change_propose(struct raft *raft, const struct raft_membership *wanted);
 /*
- * Does the next step by itself: leaves a joint membership, promotes a learner that has caught up,
+ * Takes the next automatic step: leaves a joint membership, promotes a learner that has caught up,
  * or steps down if this server is not a voter any more.
  */
 void membership_change_continue(struct raft *raft);

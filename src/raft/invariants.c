@@ -1,7 +1,7 @@
 /*
- * All invariants of one core: those of its state, and those between its state now and at the last
- * check. The tests check what holds only for a whole cluster, such as one leader in a term and
- * equal committed logs.
+ * Checks the invariants of a single core: those of its current state, and those that relate it to
+ * the state at the last check. The tests check cluster-wide invariants, such as one leader per term
+ * and identical committed logs.
  */
 #include "raft/internal.h"
 

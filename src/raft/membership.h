@@ -30,7 +30,7 @@ bool membership_has_voter(const struct raft_membership *membership, uint64_t id)
 /* Sorts the members by id, as they are compared, logged and encoded. */
 void membership_sort(struct raft_membership *membership);
 
-/* Whether the membership is possible: ids rise strictly, each set of voters has at least one
+/* Whether the membership is valid: ids increase strictly, each set of voters has at least one
  * server, no voter of the new set is a permanent learner, and `joint` is set if there is an old
  * set. */
 bool membership_is_valid(const struct raft_membership *membership);
@@ -44,7 +44,8 @@ bool membership_enter(const struct raft_membership *present, const struct raft_m
                       struct raft_membership *ret_first);
 
 /* Finds the membership that follows a joint one. Servers that vote only in the old set are removed,
- * except voters that become permanent learners. Other learners would be promoted again at once. */
+ * except voters that become permanent learners. Other learners would be promoted again
+ * immediately. */
 void membership_leave(const struct raft_membership *joint, struct raft_membership *ret_left);
 
 /* Whether a leader may log `next` after `before`. */

@@ -23,10 +23,10 @@
  * disturbing the cluster. Only replies from servers outside the membership are ignored, because
  * they were not asked.
  *
- * A server that is no voter in its newest membership starts no elections once that membership is
- * committed. Until then it must (thesis 4.2.2): it may be the only server with that entry, and
- * refuse its vote to the servers that still need it. It does not count itself for the quorum, and
- * steps down when the entry is committed.
+ * A server that is not a voter in its newest membership starts no elections once that membership is
+ * committed. Until then it must campaign (thesis 4.2.2), because it may be the only server with
+ * that entry, and would refuse its vote to the servers that still need it. It does not count itself
+ * for the quorum, and steps down when the entry is committed.
  */
 #include "raft/internal.h"
 

@@ -45,10 +45,11 @@ struct progress {
     uint64_t match; /* match index: entries up to here are durable on the follower and equal to the
                        leader's */
     uint64_t next;  /* the first entry of the next append; in SNAPSHOT it may begin earlier */
-    uint64_t sending; /* the last entry in the snapshot that is being sent; 0: none. The transfer
-                         may continue after the log turned out to be enough. */
-    bool lost;        /* the follower lost acknowledged entries in this term */
-    bool repairing;   /* the follower's last reply said that it repairs its log and does not vote */
+    /* the last entry in the snapshot that is being sent; 0: none. The transfer may continue even
+     * after the follower can catch up from the log. */
+    uint64_t sending;
+    bool lost;      /* the follower lost acknowledged entries in this term */
+    bool repairing; /* the follower's last reply said that it repairs its log and does not vote */
     uint64_t repair_heartbeats; /* for how many heartbeats the follower has been repairing its log
                                    although it is up to date */
     uint64_t last_contact_ms;   /* when the follower last replied in this term */
@@ -61,7 +62,8 @@ struct progress {
     size_t window_count;
 };
 
-/* Starts for a new leader, which assumes that the follower's log ends before `next`. */
+/* Resets the progress for a new leader, which assumes that the follower's log ends before
+ * `next`. */
 void progress_reset(struct progress *progress, uint64_t next, uint64_t now_ms);
 
 /* Whether an append with entries may be sent now. */

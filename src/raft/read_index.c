@@ -2,11 +2,11 @@
  * Linearizable reads without log entries: ReadIndex (thesis 6.4) and leases (thesis 6.4.1).
  *
  * A read must see every write that was acknowledged before the read arrived. The leader's commit
- * index covers those writes on two conditions. An entry of the leader's own term is committed;
- * before that it may not know everything that is committed. And there was no newer leader when the
- * read arrived. A heartbeat round confirms the second one: a server that replies was still in this
- * term after the round started, so when a quorum has replied no newer leader can have been elected
- * before it started.
+ * index covers those writes on two conditions. First, an entry of the leader's own term is
+ * committed; until then the leader may not know everything that is committed. Second, there was no
+ * newer leader when the read arrived. A heartbeat round confirms the second condition: a server
+ * that replies was still in this term after the round started, so when a quorum has replied no
+ * newer leader can have been elected before it started.
  *
  *     read ─► waiting ─► read round, index = commit index ─► a quorum replied ─► released
  *                └─ reads that arrive during a round wait for the next one
@@ -15,9 +15,10 @@
  *
  * A follower that asks for the read index sends its term. If that is the leader's term, the request
  * proves what a reply to a round would: the follower was still in this term after the read arrived.
- * So it counts like one, by the leader's membership: a learner adds nothing, and a joint membership
- * needs both majorities. With three voters, the leader and the follower are a quorum, and no round
- * is needed. The proof holds only for the reads of that request, which may have been delayed.
+ * So it counts as such a reply, under the leader's membership: a learner adds nothing, and a joint
+ * membership needs both majorities. With three voters, the leader and the follower are a quorum,
+ * and no round is needed. The proof holds only for the reads of that request, which may have been
+ * delayed.
  *
  * A lease confirms the same by the clock. A voter that replies to a round votes for no other server
  * for a promised time from when it received the round. So when a quorum has replied to a round that

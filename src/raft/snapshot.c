@@ -12,9 +12,9 @@
  *
  * An installed snapshot raises the commit index to its last entry, because it holds only committed
  * ones. If the log has an entry with the same index and term, the entries after it stay, and the
- * entries before it leave with the next RAFT_COMPACTED. Otherwise the whole log is useless, because
- * it ends before that entry or contradicts it. The reply to the leader then waits until the reset
- * of the log is durable.
+ * entries before it are removed by the next RAFT_COMPACTED. Otherwise the whole log is useless,
+ * because it ends before that entry or contradicts it. The reply to the leader then waits until the
+ * reset of the log is durable.
  *
  * A snapshot is valid whoever sent it, and in whatever term. A candidate installs one too, and
  * gives up its election if its log is replaced, because its vote requests described that log. A

@@ -1,8 +1,8 @@
 /*
  * Leadership transfer (thesis 3.10). The leader accepts no more proposals, brings the target up to
  * date and commits what is in progress, since its clients would otherwise get no definite reply.
- * Then it sends TimeoutNow, and the target starts an election at once. Its vote requests say that
- * the leader requested this, so leader stickiness does not refuse them.
+ * Then it sends TimeoutNow, and the target starts an election immediately. Its vote requests say
+ * that the leader requested this, so leader stickiness does not refuse them.
  *
  *     requested ─► target lacks entries ─► match = commit = last ─► TimeoutNow ─► vote requests
  *                      └──── after an election timeout ───┴─► given up, accepts proposals again
@@ -11,7 +11,7 @@
  * After TimeoutNow it has none for the rest of the term, because the vote requests may arrive late.
  *
  * The target may have crashed, and may lose: the election is an ordinary one. A leader that must
- * step down does so at once, and first sends TimeoutNow to a voter that has its complete log.
+ * step down does so immediately, and first sends TimeoutNow to a voter that has its complete log.
  */
 #include "raft/internal.h"
 

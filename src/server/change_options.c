@@ -1,8 +1,7 @@
 /*
  * Changes options of a running node.
  *
- * The caller passes complete options, as at startup, so a value that would be refused then is
- * refused here too.
+ * The caller passes complete options, as at startup, so the same validation applies.
  */
 #include "config/option_table.h"
 #include "front/front.h"

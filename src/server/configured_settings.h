@@ -6,9 +6,9 @@
  *                    ▲                 │ error
  *                    └─────────────────┘
  *
- * The cluster ignores a value that it has applied before, so the newer change wins: that of the
- * options, or that of a client. Below feature level 8 the cluster cannot remember this, and the
- * server sends what a client would send. It never raises the feature level.
+ * The cluster ignores a value that it has applied before, so the most recent change wins, whether
+ * it came from the options or from a client. Below feature level 8 the cluster cannot remember
+ * this, and the server sends what a client would send. It never raises the feature level.
  *
  * The option `initial-admin` is submitted in the same way, as KV.INITADMIN, until the cluster has
  * users. The leader accepts no other change of users before it (node/user_changes.h).
@@ -39,12 +39,12 @@ struct configured_setting {
 struct configured_settings {
     struct caller caller;
     struct configured_setting settings[CONFIGURED_COUNT];
-    bool has_compared_admin; /* with the current users of the cluster */
+    bool has_compared_admin; /* `initial-admin` was compared with the cluster's users. */
     bool is_done;            /* Nothing is pending, and this server has applied `revision`. */
     bool has_settled;        /* Clients no longer wait for the settings. */
-    bool has_warned;         /* of a long delay */
+    bool has_warned;         /* A warning about a long delay was logged. */
     uint64_t revision;       /* of the newest entry that a request got */
-    uint64_t since_ms; /* since when a leader is known while settings are pending; 0: none is */
+    uint64_t since_ms; /* since when settings have been pending with a known leader; 0: no leader */
 };
 
 /* Returns 0, or KV_ERR_INVALID with a message about a wrong name or value. */

@@ -1,7 +1,7 @@
 /*
- * Notices when no user can manage users any more, whichever command or protocol has caused that.
- * The change itself succeeds, as in Redis. Every server logs and audits it, also after a restart,
- * and the leader reports the problem `no_admin`.
+ * Detects that no user can manage users any longer, whichever command or protocol caused it. The
+ * change itself succeeds, as in Redis. Every server logs and audits it, also after a restart, and
+ * the leader reports the problem `no_admin`.
  */
 #include "front/front.h"
 #include "front/users/login.h"

@@ -1,12 +1,13 @@
 /*
  * Debian's installer writes "127.0.1.1 db1" into /etc/hosts of the machine db1. A server whose
  * address is db1:8080 would then listen where only its own machine reaches it, and the other
- * members could not connect. So it listens at all addresses.
+ * members could not connect. So it listens on all addresses instead.
  *
  * That is impossible if another member on this machine uses the same port at another address. Then
  * the log names the cause and the remedy.
  *
- * Other programs take * for all addresses, and the resolver takes it for this machine alone.
+ * Also warns about `*` as the host: other programs read it as all addresses, but the resolver maps
+ * it to loopback.
  */
 #include "io/address.h"
 #include "node/node.h"

@@ -1,10 +1,10 @@
 /*
- * The ports of a server: for members, for clients, perhaps for etcd, and for HTTP. Without those
- * before HTTP it does not start. After a reboot the address of a VPN, a bridge or DHCP may come
- * later than the server, and so may the name server. Then the server waits for them. The HTTP port
- * is left out, with a warning, if the user did not choose it and another server of the same machine
- * has it or will need it. It is closed when such a server becomes a member. If browsers refuse the
- * HTTP port, as they do with the default 10080, a second port serves the same pages.
+ * The ports of a server: peer, client, optionally etcd, and HTTP. The server cannot start without
+ * the first three. After a reboot, DNS or an address from a VPN, a bridge or DHCP may not be
+ * available yet, and the server then waits for it. The default HTTP port is skipped, with a
+ * warning, if another server on the same machine uses it or will need it, and is closed when such a
+ * server becomes a member. If browsers block the HTTP port, as they do the default 10080, a second
+ * port serves the same pages.
  */
 #include "front/front.h"
 #include "front/web/http.h"

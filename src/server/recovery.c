@@ -1,6 +1,6 @@
 /*
- * From the start until a server serves: it opens its data directory, loads the newest snapshot, and
- * starts Raft with the log behind it. A new server with --join first asks which cluster it joins.
+ * Startup: the server opens its data directory, loads the newest snapshot, and starts Raft with the
+ * log after that snapshot. A new server with --join first asks which cluster it is joining.
  *
  *     storage_open ──► no directory yet ──► join_start ──► the cluster's id ──► storage_open
  *          └─► on_opened ──► snapshot_load_begin ──► on_loaded

@@ -1,5 +1,5 @@
 /*
- * A whole server: puts the parts of all directories together, and runs the event loop.
+ * A complete server: assembles the modules, and runs the event loop.
  */
 #ifndef SERVER_SERVER_H
 #define SERVER_SERVER_H
@@ -13,7 +13,7 @@
 
 struct kvapp_node_options;
 
-enum { HTTP_PORT_OFFSET = 2000 }; /* from the port for members to the default one for HTTP */
+enum { HTTP_PORT_OFFSET = 2000 }; /* default HTTP port minus the peer port */
 
 struct server_state {
     struct io_timer wake;
@@ -25,13 +25,12 @@ struct server_state {
     bool lacks_browser_port;      /* Browsers refuse the HTTP port, and no other port is free. */
     bool signal_started;
     bool owns_io;
-    bool in_step;      /* The program's callbacks are being called. */
+    bool in_step;      /* The application's callbacks are being called. */
     bool joining;      /* Storage is being closed; then the server asks which cluster to join. */
     bool drained_late; /* The time for draining is up, and the last replies are being sent. */
     uint64_t drain_until_us;
-    uint64_t next_turn_us;  /* the earliest time of the next turn; only for the timing modes for
-                               demonstrations */
-    struct caller embedder; /* the program that embeds this server: kvapp_node_propose */
+    uint64_t next_turn_us;  /* the earliest time of the next turn; demo timing modes only */
+    struct caller embedder; /* the application that embeds this server: kvapp_node_propose */
     struct configured_settings configured;
     struct admin_reset admin_reset;
     struct defragment defragment;
@@ -49,7 +48,7 @@ void last_admin_step(struct kvapp_node *node);
 /* ---- observers.c ---- */
 void observers_add_all(struct kvapp_node *node);
 
-/* ---- parts.c: each calls that function of all parts ---- */
+/* ---- parts.c: each function calls the matching hook of every part ---- */
 void parts_step(struct kvapp_node *node);
 uint64_t parts_wake_us(struct kvapp_node *node);
 bool parts_are_drained(const struct kvapp_node *node);
@@ -57,15 +56,15 @@ void parts_stop(struct kvapp_node *node);
 
 /* ---- ports.c ---- */
 /* Listens on all ports. Returns 0; or an error, with a sentence for the user. If an address does
- * not exist yet, `listen_again` is set, and opens the storage later. */
+ * not exist yet, the `listen_again` timer retries, and opens the storage afterwards. */
 int server_listen(struct kvapp_node *node, char *error, size_t error_size);
 /* Closes the default HTTP port, or moves the one for browsers, if a new member on this machine
  * needs it. */
 void server_check_http_port(struct kvapp_node *node);
 
 /* ---- own_name.c ---- */
-/* Finds out whether other members cannot reach the addresses to which this server's name resolves,
- * and says so in the log. */
+/* Logs a warning if this server's name resolves only to addresses that other members cannot reach,
+ * and sets `everywhere` if listening on all addresses fixes that. */
 void own_name_check(struct kvapp_node *node, const struct io_addresses *addresses);
 
 /* ---- recovery.c ---- */

@@ -1,5 +1,5 @@
 /*
- * The event loop. Completions of I/O only queue work, and a turn does it: parts.c.
+ * The event loop. I/O completions only queue work, which the next turn performs: see parts.c.
  *
  *     STARTING ──opened──► SERVING ──stop──► DRAINING ──drained──► CLOSING ──all closed──► ENDED
  *         └───────────────────┴──── failure ────┴──────────────────►┘

@@ -1,6 +1,6 @@
 /*
- * What is wrong with this server and its cluster, and what does not work because of it:
- * node/health.c. `client status` and `client health`, INFO and the metrics all show this list.
+ * The health problems of this server and its cluster, and their consequences: node/health.c.
+ * `client status` and `client health`, INFO and the metrics all show this list.
  */
 #ifndef NODE_INTERFACE_HEALTH_H
 #define NODE_INTERFACE_HEALTH_H
@@ -17,21 +17,21 @@ enum { HEALTH_FINDINGS_MAX = 32, HEALTH_SENTENCE_SIZE = 640 };
 struct health_finding {
     enum health_problem problem;
     uint64_t member;                     /* the id of the member that has the problem */
-    char sentence[HEALTH_SENTENCE_SIZE]; /* the cause and the cure */
+    char sentence[HEALTH_SENTENCE_SIZE]; /* the cause and the remedy */
 };
 
 /* The newest good backup, as this server knows it. */
 struct last_backup {
     char by[BACKUP_BY_SIZE]; /* who took it; empty: none is known */
-    uint64_t age_ms;   /* without a backup: for how long there should have been regular ones */
-    uint64_t every_ms; /* the interval of regular backups; 0: there are none */
-    bool is_overdue;   /* There was no good backup for two intervals. */
+    uint64_t age_ms;         /* if there is no backup: time since regular backups were expected */
+    uint64_t every_ms;       /* the interval of regular backups; 0: there are none */
+    bool is_overdue;         /* There was no good backup for two intervals. */
 };
 
 /* The most recent log archive, as this server knows it. */
 struct archive_view {
     struct archive_note note; /* chain 0: there is none */
-    uint64_t lag_ms;          /* Writes of this last period are not known to be archived. */
+    uint64_t lag_ms;          /* Writes younger than this may not be archived yet. */
     bool is_overdue;          /* The lag is longer than two intervals and three minutes. */
     bool is_retained;         /* This server has all entries after the note's position, */
     uint64_t pending_bytes;   /* and this is their size on the disk. */
@@ -44,7 +44,7 @@ struct health {
     bool serves_reads; /* This server leads, or can ask the leader, so linearizable reads are
                           answered. */
     bool serves_writes;
-    bool takes_clients;             /* Clients should connect, if only to read and to free space. */
+    bool takes_clients; /* Clients should connect, even if only to read or to free space. */
     bool has[HEALTH_PROBLEM_COUNT]; /* whether there is a finding with this problem */
     /* Why another voter must not be stopped now; empty: this server votes and has caught up. */
     char not_voting[HEALTH_SENTENCE_SIZE];

@@ -1,4 +1,4 @@
-/* Gives a front marks and committed log entries, for archivers (protocol/native/log.h). */
+/* Lets a front read log marks and committed entries for archivers (protocol/native/log.h). */
 #ifndef NODE_INTERFACE_LOG_READER_H
 #define NODE_INTERFACE_LOG_READER_H
 
@@ -9,7 +9,8 @@ struct kvapp_node;
 
 /*
  * Fills in the response to LOG_MARK from the present state, except for `asked_ms`. Call it when a
- * linearizable read has ended. Returns false if no mark can lie here: try again in a later turn.
+ * linearizable read has ended. Returns false if the applied index cannot be a mark: try again in a
+ * later turn.
  */
 bool log_reader_mark(struct kvapp_node *node, const struct log_request *request,
                      struct log_response *ret_response);

@@ -1,6 +1,6 @@
 /*
- * What applied entries have done. Every observer gets each entry once, in the order of the log,
- * unless a snapshot replaces it. src/server/observers.c has the table of a server's observers.
+ * Notifications about applied entries. Every observer gets each entry once, in log order, unless a
+ * snapshot replaces it. src/server/observers.c has the table of a server's observers.
  *
  *     the entry is applied ─► before_reply ─► its client gets the reply ─► after_reply
  */
@@ -24,9 +24,9 @@ struct applied_entry {
     struct effects *effects; /* commands for replicas, or NULL: see observe_effects */
     bool is_own;             /* This server has logged it, and still leads. */
     bool is_replayed;        /* This server had applied it before its restart. */
-    bool is_old; /* It was logged before this process heard of a leader, so before any client came.
-                  */
-    /* For after_reply: who made its request, only to be compared; NULL: not known */
+    /* Logged before this process heard from a leader, so before any client connected. */
+    bool is_old;
+    /* For after_reply: the request's caller, for comparison only; NULL: not known */
     const struct caller *writer;
 };
 

@@ -10,7 +10,7 @@ struct script_host {
     struct lua_interpreter *interpreter;
     /* A batch of scripts begins: sets the users, subscriptions and callbacks of the state. */
     void (*begin)(struct kvapp_node *node, struct script_state *state);
-    /* A script has ended. It does not count if it will run again. */
+    /* Called when a script has ended. `counts` is false if the script will run again. */
     void (*end)(struct kvapp_node *node, const struct script_state *state, bool counts);
     /* Returns the part of `messages` that the script's entry must have. May change the caller. */
     struct slice (*stage_messages)(struct kvapp_node *node, struct buf *messages,
@@ -21,7 +21,7 @@ struct script_host {
 void script_runner_start(struct kvapp_node *node, struct script_host host);
 void script_runner_stop(struct kvapp_node *node);
 
-/* Appends what FUNCTION STATS tells about the running function, or null. */
+/* Appends the running function's details for FUNCTION STATS, or null. */
 void script_runner_describe(const struct kvapp_node *node, const struct resp_writer *writer);
 
 #endif

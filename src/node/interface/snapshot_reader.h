@@ -1,5 +1,5 @@
 /*
- * Gives a front a snapshot file that has everything applied so far, as a backup.
+ * Lets a front read a snapshot of everything applied so far, for a backup.
  *
  *     begin ─► open, until it returns true ─► on_done ─► read ─► on_done ─► ... ─► close
  */
@@ -11,7 +11,8 @@
 struct kvapp_node;
 struct snapshot_reader;
 
-/* Gets the bytes of a read, or none when the file is open. KV_ERR_FULL: it could not be written. */
+/* Receives the bytes of a read, or no bytes once the file has been opened. KV_ERR_FULL: the
+ * snapshot could not be written. */
 typedef void snapshot_reader_done(struct snapshot_reader *reader, int err, struct slice bytes,
                                   const char *sentence);
 
@@ -33,7 +34,7 @@ bool snapshot_reader_open(struct snapshot_reader *reader);
 /* Reads at most `size` bytes. `offset` is below the size of the file. */
 void snapshot_reader_read(struct snapshot_reader *reader, uint64_t offset, size_t size);
 
-/* Works in every state. */
+/* May be called in any state. */
 void snapshot_reader_close(struct snapshot_reader *reader);
 
 #endif

@@ -1,5 +1,5 @@
 /*
- * How fronts hand requests to the replicated group, at any server.
+ * How fronts submit requests to the replicated group, on any server.
  *
  *     request_accept ─► submit_anywhere ─┬─ the leader, or a read ─► this server's queue
  *            ▲                           └─ otherwise ─────────────► forwarded to the leader
@@ -21,22 +21,22 @@ enum { NODE_WAITING_MAX = 64 * 1024 * 1024 /* bytes of all requests that are not
 /* Returns the client side of the server, for callbacks that get the node. */
 struct front *front_of(const struct kvapp_node *node);
 
-/* Lets another turn follow immediately. */
+/* Schedules another turn immediately. */
 void node_wake(struct kvapp_node *node);
 
-/* Whether the node holds as many bytes of requests as it may, or at most half of that. */
+/* Busy: unfinished requests exceed their limit in bytes. Has room: they use at most half of it. */
 bool node_is_busy(const struct kvapp_node *node);
 bool node_has_room(const struct kvapp_node *node);
-/* Whether it has also used up the margin that is reserved for clients which renew leases. */
+/* Whether they also exceed the margin that is reserved for clients which renew leases. */
 bool node_is_overloaded(const struct kvapp_node *node);
 
 /* ---- commands ---- */
 
 /* Submits a request at this server, or forwards it to the leader. It fails with KV_ERR_NO_LEADER if
- * it has to go there, and cannot. The reads of a caller see its earlier writes. */
+ * it needs the leader and cannot be forwarded. The reads of a caller see its earlier writes. */
 void submit_anywhere(struct request request, struct slice command);
 
-/* Whether submit_anywhere has a way for the request now. */
+/* Whether submit_anywhere can route the request now. */
 bool submit_has_route(const struct request *request);
 
 /* For clients that find the leader themselves: a follower fails writes with KV_ERR_NOT_LEADER. */
@@ -57,7 +57,8 @@ bool submit_now_has_room(const struct kvapp_node *node);
  * every entry that is committed now. */
 void submit_barrier(struct caller *caller, uint64_t id, bool fails_without_leader);
 
-/* The caller takes replies again, or is gone: answers or drops its held reads (reads_reply.c). */
+/* Serve a caller's held reads when it accepts replies again, or drop them when it has disconnected
+ * (reads_reply.c). */
 void reads_reply_held(struct caller *caller);
 void reads_drop_held(struct caller *caller);
 
@@ -89,19 +90,19 @@ enum retry_verdict retry_after(struct retry *retry, const struct request *reques
 
 /* ---- commands that block, such as BLPOP: node/waits/waits.c ---- */
 
-/* Takes a request whose command has ROW_BLOCKING. It ends when it has an element or after
- * `timeout_ms`, then with a null; 0: it waits for ever. Meanwhile it is parked: request_park. */
+/* Submits a request whose command has ROW_BLOCKING. It ends with an element, or with a null after
+ * `timeout_ms` (0: no timeout). It is parked while it waits: see request_park. */
 void waits_add(const struct request *accepted, struct slice command, uint64_t timeout_ms);
 
-/* The caller is gone: ends its wait in the next turn. */
+/* Ends the wait of a disconnected caller in the next turn. */
 void waits_give_up(const struct caller *caller);
 
-/* The caller may not have the element any more: ends its wait in the next turn with this error. A
- * command that is on the way delays the error, unless it brings an element. */
+/* Ends the caller's wait with `error` in the next turn, because it has lost permission. If its
+ * command is in flight, the caller gets the error afterwards, unless that returns an element. */
 void waits_forbid(const struct caller *caller, struct slice error);
 
-/* Ends the wait of a blocked caller with this error, or as if its time were up if `error` is empty.
- * Returns false if the caller is not blocked, or if its command is on the way despite the error. */
+/* Ends a blocked caller's wait with `error`, or as a timeout if `error` is empty. Returns false if
+ * the caller is not blocked, or if `error` cannot be delivered because its command is in flight. */
 bool waits_unblock(const struct caller *caller, struct slice error);
 
 /* Whether the caller's request has found nothing and waits. */
@@ -112,7 +113,7 @@ bool waits_is_blocked(const struct caller *caller);
 /* Whether the cluster is a cache, so that fronts must report the keys that clients read. */
 bool key_uses_are_noted(const struct kvapp_node *node);
 
-/* Notes a key of a client's command, while key_uses_are_noted. The log will count a write.
+/* Notes a key of a client's command, while key_uses_are_noted. Writes are counted from the log.
  * `caller` is NULL for a command of a script. */
 void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned database,
                    struct slice key, bool is_write);
@@ -122,11 +123,11 @@ void key_uses_note_command(struct caller *caller, struct slice bytes);
 
 /* ---- operators ---- */
 
-/* Submits the request of an operator. Its result is in result->admin. With `at_leader`, a follower
- * forwards it: see forward_admin in peers/forward.h. */
+/* Submits an admin request. Its result is in result->admin. With `at_leader`, a follower forwards
+ * it: see forward_admin in peers/forward.h. */
 void submit_admin(const struct request *request, const struct admin_request *admin, bool at_leader);
 
-/* Begins a snapshot. Returns the entry that it will contain at least. */
+/* Requests a snapshot. Returns an index that the snapshot will cover. */
 uint64_t submit_snapshot(struct kvapp_node *node);
 
 #endif

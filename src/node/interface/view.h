@@ -2,8 +2,8 @@
  * What fronts can see of the replicated group: this server's role, the members, the feature level
  * and the keys. Nothing here changes the group, and no type of Raft or storage appears.
  *
- * Each subject is a struct that one call fills. Only the facts that every request needs have
- * functions of their own.
+ * Each topic is a struct that one call fills in. Only values that every request needs have their
+ * own accessors.
  */
 #ifndef NODE_INTERFACE_VIEW_H
 #define NODE_INTERFACE_VIEW_H
@@ -30,7 +30,7 @@ enum node_state {
 struct group_view {
     enum node_state state;
     bool is_recovered; /* Until then, `role` is NULL, and terms and indexes are 0. */
-    bool has_keys;     /* They are loaded, and were not dropped for a snapshot. */
+    bool has_keys;     /* The keys are loaded, and have not been dropped for a snapshot. */
     const char *role;
     uint8_t role_code; /* as in a status response of the native protocol */
     uint64_t cluster_id;
@@ -38,13 +38,14 @@ struct group_view {
     uint64_t commit_index;
     uint64_t applied_index;
     uint64_t last_index;
-    uint64_t members_index; /* of the entry that has view_members */
+    uint64_t members_index; /* index of the membership that view_members returns */
     uint32_t logged_level;  /* the feature level in the log, which may not be committed yet */
-    bool is_new_cluster; /* This process helped to found it, so it gets the newest feature level. */
+    /* This process co-founded the cluster, which gets the newest feature level. */
+    bool is_new_cluster;
     uint64_t leader_changes;
     uint64_t leaderless_ms; /* when this server last lost its leader */
     uint64_t uptime_ms;
-    bool is_held;       /* It does not apply an entry that crashes servers. */
+    bool is_held;       /* This server is holding an entry that crashes servers. */
     bool drops_entries; /* Its disk is full, so it stores no new entries. */
     bool receives_snapshot;
     bool holds_replies; /* until blocked clients have their elements: waits/held_replies.h */
@@ -53,7 +54,7 @@ struct group_view {
 
 struct group_view view_of(const struct kvapp_node *node);
 
-/* Single facts, for the path of a request. */
+/* Cheap accessors for the request path. */
 bool view_is_serving(const struct kvapp_node *node);
 bool view_is_leader(const struct kvapp_node *node);
 uint64_t view_leader(const struct kvapp_node *node); /* its id; 0: none is known */
@@ -66,7 +67,7 @@ uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_m
 /* ---- the keys ---- */
 
 /*
- * Returns the state machine, or NULL before recovery. Fronts answer clients from it only after
+ * Returns the state machine, or NULL before recovery. Fronts serve clients from it only after
  * replay_is_done (node/replay.h), or after a linearizable read.
  */
 const struct kv *view_keys(const struct kvapp_node *node);
@@ -74,9 +75,9 @@ const struct kv *view_keys(const struct kvapp_node *node);
 /* Returns its map, or NULL while an entry has paused or a snapshot is being loaded. */
 const struct map *view_map(const struct kvapp_node *node);
 
-/* The same for reading only etcd's leases and revision, and its users unless the next entry changes
- * them. This also works while a command has paused, unless it waits for memory. The paused entry
- * may already have had a part of its effect. */
+/* As view_map, but only for reading etcd's leases and revision, and etcd's users unless the next
+ * entry changes them. It also works while a command is paused, unless that command is waiting for
+ * memory. The paused entry may be partly applied. */
 const struct map *view_lease_map(const struct kvapp_node *node);
 
 struct logged_entry {
@@ -92,13 +93,13 @@ bool view_logged_entry(const struct kvapp_node *node, uint64_t index,
 /* Executes a small read on the map, which must exist. The reply is valid until the next one. */
 void view_query(struct kvapp_node *node, const struct command *read, struct reply *ret_reply);
 
-/* How new the keys are. This is cheap enough for the path of a request. */
+/* How fresh the state is. Cheap enough for the request path. */
 struct freshness {
     bool is_replayed; /* replay_is_done */
     /* The server is replaying its own log, and started less than a second ago. Even status requests
      * wait for that long. */
     bool delays_status;
-    uint64_t fresh_ms; /* They were the newest at this time. UINT64_MAX: not known */
+    uint64_t fresh_ms; /* when the state was last known to be current; UINT64_MAX: not known */
 };
 
 struct freshness view_freshness(const struct kvapp_node *node);
@@ -107,8 +108,9 @@ extern const char replay_sentence[]; /* why a request is refused until `is_repla
 /* How far this server is behind the leader. */
 struct lag {
     bool is_replay_awaited; /* replay_is_awaited */
-    bool is_caught_up; /* It has made a linearizable read lately, and can answer the next one. */
-    /* When the oldest read that waits for an entry to be applied arrived; now, if none waits. */
+    bool is_caught_up;      /* A linearizable read succeeded recently, and the next one can too. */
+    /* Arrival time of the oldest read that is waiting for an entry to be applied; now, if none
+     * is. */
     uint64_t late_since_ms;
 };
 
@@ -120,7 +122,7 @@ bool view_has_suspects(const struct kvapp_node *node);
 /* Returns the sentence with which to refuse a request that has crashed a server, or NULL. */
 const char *view_refusal(struct kvapp_node *node, const struct raw_request *words);
 
-/* Leader: whether users with this users_digest have every change that was answered. */
+/* Leader: whether this users_digest reflects every acknowledged change to the users. */
 bool user_changes_are_known(const struct kvapp_node *node, uint64_t digest);
 
 /* ---- members ---- */
@@ -150,7 +152,7 @@ struct member_view {
     bool has_started;    /* The membership records its data directory. */
     bool is_voter;
     bool is_learner;      /* a permanent one, which is never promoted */
-    bool takes_part;      /* Both servers are connected to each other. */
+    bool takes_part;      /* This server and the member are connected in both directions. */
     bool is_reachable;    /* peer_is_reachable */
     uint32_t level;       /* the newest feature level that it understands; 0: not known */
     uint32_t speaks;      /* the level of the messages that can be sent to it now; 0: none can */
@@ -217,7 +219,7 @@ struct key_counts {
     uint64_t misses;         /* keys that a command wanted to read, but that do not exist */
     uint64_t expired;        /* expired keys that were removed. Every server removes them. */
     uint64_t expired_fields; /* the same for the fields of hashes */
-    uint64_t evicted;        /* keys that a full cache has lost */
+    uint64_t evicted;        /* keys evicted from a full cache */
 };
 
 /* Writes to the log on disk, counted since the process started. */
@@ -230,13 +232,13 @@ struct log_counts {
 };
 
 struct quarantine_counts {
-    uint64_t held_index; /* the entry that this server does not apply; 0: none */
-    uint64_t crashes;    /* that requests have caused since the machine booted */
+    uint64_t held_index; /* the held entry; 0: none */
+    uint64_t crashes;    /* crashes caused by requests since the machine booted */
     uint64_t voided;     /* writes */
     uint64_t refused;    /* requests */
 };
 
-/* node/write_phases.h explains them. */
+/* See node/write_phases.h. */
 enum write_phase {
     WRITE_PHASE_QUEUE,
     WRITE_PHASE_DISK,

@@ -1,7 +1,7 @@
 /*
- * The members of the cluster. The Raft core decides who votes. This file gives it the memberships
- * that were found at a start, and uses the address and the incarnation of each member, which the
- * core stores.
+ * The members of the cluster. The Raft core decides who votes. This file passes it the memberships
+ * recovered at startup, and uses the address and the incarnation of each member, which the core
+ * stores.
  *
  *     --cluster, at the first start ─► initial members in the data directory ─┐
  *     memberships in the snapshot and the log ────────────────────────────────┴─► Raft

@@ -19,7 +19,7 @@ struct membership_state {
     uint64_t told_removed_ms; /* when a member first said that this server was removed */
     bool removed;             /* This server was removed from the cluster and has to stop. */
     uint64_t refused_ms;      /* when another server last refused this one */
-    char refusal[300];        /* why it did */
+    char refusal[300];        /* the reason for that refusal */
 };
 
 /* What recovery found. */
@@ -41,18 +41,18 @@ int membership_restore(const struct node_config *config, const struct storage_re
                        size_t error_size);
 void membership_start(struct kvapp_node *node, const struct restored_memberships *memberships,
                       uint64_t snapshot_index);
-/* Warns when the log has another address for this server than it uses: clients would not find it
+/* Warns if this server's address differs from the one in the log, because clients could not find it
  * once it leads. Call it once the log is known to be as new as the leader's. */
 void membership_check_address(const struct kvapp_node *node);
 /* Adds the membership in a received entry to `received`. */
 int membership_note_received(struct kvapp_node *node, const struct entry *entry);
 void membership_changed(struct kvapp_node *node);
-/* Notes why a server ends that was removed from the cluster. */
+/* Sets the exit error of a server that was removed from the cluster, and logs it. */
 void membership_end(struct kvapp_node *node);
 /*
- * Another member rejects this server, which stops if its directory is an older copy, or if it was
- * removed. The member may not know yet that this server was added again. In that case a leader soon
- * contacts this server, which then continues to run.
+ * Handles a rejection by another member. This server stops if its data directory is an outdated
+ * copy, or if it was removed. The member may not know yet that this server was added again; in that
+ * case a leader soon contacts this server, which then keeps running.
  */
 void membership_refused(struct kvapp_node *node, const struct peer_welcome *welcome);
 /* Whether the server was removed after `its_index`, the newest membership that it knows of. */

@@ -1,6 +1,6 @@
 /*
- * Checks a change of the membership before it is proposed: which members it leads to, how large the
- * quorums during and after it are, and whether enough voters are ready. A pure function.
+ * Checks a membership change before it is proposed: the resulting members, the quorum sizes during
+ * and after the change, and whether enough voters are ready. A pure function.
  */
 #ifndef NODE_MEMBERSHIP_PLAN_H
 #define NODE_MEMBERSHIP_PLAN_H
@@ -13,8 +13,7 @@ enum { PLAN_SENTENCE_SIZE = 512 };
 struct plan_view {
     bool reachable;
     bool caught_up;
-    const char *address; /* the address at which the member is known to answer, if the leader knows;
-                            NULL: not known */
+    const char *address; /* where the member is known to respond; NULL: not known */
 };
 
 struct plan_question {

@@ -1,6 +1,6 @@
 /*
- * Two clusters by accident. A server that was tried or restored alone keeps its own cluster when it
- * is later started with a list of members or with --join.
+ * Detects two clusters that were meant to be one. A server that was first run or restored alone
+ * keeps its own cluster when it is later started with a list of members or with --join.
  *
  *     what this server knows                                        health   writes
  *     it is alone, and its options name others                      not OK   go on
@@ -8,9 +8,9 @@
  *         and a server of another cluster wants or answers it       not OK   refused
  *     a member or a server in --cluster belongs to another cluster  not OK   go on
  *
- * The first row is also a recovered server with its old options, or one whose other members were
- * removed before its last snapshot. Both must work. With --replace-lost the second row is a cluster
- * that grows, and the new servers begin no cluster of their own, so writes go on there, too.
+ * The first row also matches a recovered server that has its old options, and a server whose other
+ * members were removed before its last snapshot. Both must keep working. With --replace-lost, the
+ * second row is a growing cluster whose new servers do not start their own, so writes continue.
  */
 #include "node/members/other_cluster.h"
 

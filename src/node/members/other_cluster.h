@@ -1,6 +1,6 @@
 /*
- * Notices that servers which are meant to be one cluster are two: other_cluster.c. The log decides
- * who the members are, so --cluster and --join may be outdated. That alone is no problem.
+ * Detects servers that were meant to form one cluster but form two: other_cluster.c. The log
+ * decides who the members are, so --cluster and --join may be outdated. That alone is no problem.
  */
 #ifndef NODE_OTHER_CLUSTER_H
 #define NODE_OTHER_CLUSTER_H
@@ -14,14 +14,14 @@ struct other_cluster {
     bool is_alone;      /* The cluster began with this server alone, and no other one is known to
                            have been a member. */
     bool has_whole_log; /* No snapshot can hide an earlier member. */
-    /* The server of another cluster that was met last. */
+    /* The most recently seen server of another cluster. */
     uint64_t met_ms;
     uint64_t cluster_id; /* 0: none was met */
     char address[ADDRESS_SIZE_MAX];
 };
 
-/* Judges what recovery found, and warns if this server ignores the servers that its options name.
- */
+/* Checks the recovered memberships, and warns if this server ignores the servers that its options
+ * name. */
 void other_cluster_start(struct kvapp_node *node, const struct restored_memberships *memberships,
                          bool has_whole_log);
 
@@ -34,11 +34,11 @@ void other_cluster_note_server(struct kvapp_node *node, uint64_t cluster_id, con
 /* Whether this server is a cluster of its own, although its options name other servers. */
 bool other_cluster_ignores_options(const struct kvapp_node *node);
 
-/* Whether writes are refused, since their clients take this server for a member of another cluster.
- */
+/* Whether writes are refused because clients would mistake this server for a member of another
+ * cluster. */
 bool other_cluster_refuses_writes(const struct kvapp_node *node);
 
-/* Writes the cause and the cure. Returns false if there is no problem. */
+/* Writes the cause and the remedy. Returns false if there is no problem. */
 bool other_cluster_explain(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);
 
 #endif

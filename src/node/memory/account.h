@@ -1,6 +1,6 @@
 /*
- * A server's memory account. It reads the kernel's figures, and tells everything else how much it
- * may take. README.md explains the whole design.
+ * A server's memory account. It reads the kernel's statistics, and tells other modules how much
+ * they may allocate. README.md explains the whole design.
  *
  *     free memory   0 ─── critical ───┬─── short ───┬─── enough ───┬─── the data may grow ───►
  *                                 3/4 kept         kept         reserve
@@ -23,7 +23,7 @@ enum {
     CLIENT_MEMORY_MIN = 2 * 1024 * 1024, /* Clients may always hold this much. */
     MEMORY_INTERVAL_US = 1000 * 1000,    /* the longest time between two readings */
     RESERVE_PARTS = 10,                  /* of the smallest limit */
-    /* A reply is in the state machine's page, in the reply to its batch, and in the send buffer. */
+    /* A reply has copies in the state machine's page, the batch reply and the send buffer. */
     REPLY_COPIES = 3,
     /* A large request is in its batch as text and as commands, in the state as an upload, in the
      * command that joins the upload, and finally in its keys. */
@@ -37,7 +37,7 @@ enum {
 enum memory_pressure {
     PRESSURE_NONE,
     PRESSURE_SHORT,    /* Only small requests and replies proceed. */
-    PRESSURE_CRITICAL, /* No client is read. */
+    PRESSURE_CRITICAL, /* The server reads from no client. */
 };
 
 struct client_totals {
@@ -62,8 +62,8 @@ struct memory_account {
     struct io_memory system;
     struct client_totals clients;
     uint64_t limit; /* the smallest limit of the system */
-    uint64_t free;  /* what the system's limits leave; safe to add to */
-    uint64_t kept;  /* the part of it that clients must leave */
+    uint64_t free;  /* memory left under the system's limits; safe to add to */
+    uint64_t kept;  /* the part of `free` that clients must not use */
     int64_t spare;  /* what clients may still allocate; negative: they hold too much */
     enum memory_pressure pressure;
     uint64_t pressed_us; /* when the pressure began */
@@ -82,15 +82,15 @@ struct memory_account {
     uint64_t state;              /* its size, including `beside_state` */
     struct state_peak peak;
     struct state_peak ulimit_peaks[IO_MEMORY_LIMITS_MAX];
-    bool has_large_request; /* Its temporary memory is no part of `overhead`. */
+    bool has_large_request; /* A large request's temporary memory is not in `overhead`. */
     bool is_exhausted;      /* So little is left that not even scripts with allow-oom may grow. */
     uint64_t exhausted_weight; /* of the state when any member became exhausted; 0: none is */
     uint64_t report_us;        /* when the next report is due */
     struct memory_reports members;
 
-    /* Allowances, which follow from both: */
-    /* How large a request or transaction may be that this server holds as a whole. For a cache it
-     * does not matter how full it is, so the request must call memory_demand. */
+    /* Allowances, derived from the reading and the report: */
+    /* The largest request or transaction that this server may buffer whole. In a cache, the limit
+     * does not depend on how full the cache is, so the request must call memory_demand. */
     size_t request_limit;
     size_t request_max; /* the same for bytes that cannot wait for evictions, as in a script */
     bool is_tight;      /* So little is spare that connections should not read ahead. */
@@ -108,7 +108,7 @@ struct memory_account {
 
     /* Reactions to pressure: */
     uint64_t demand;         /* the free memory for which a request or a reply waits */
-    uint64_t demand_us;      /* when it lapses, unless that request asks again */
+    uint64_t demand_us;      /* when `demand` expires, unless that request asks again */
     uint64_t promised;       /* what accepted large requests will still allocate */
     uint64_t large_until_us; /* a second after the last large request or script */
     uint64_t freed;          /* bytes that large requests have freed since the last trim */
@@ -120,9 +120,9 @@ struct memory_account {
     bool is_outgrown; /* A running write needs the memory that clients hold, without delay. */
     uint64_t unmapped_trees; /* `trees` when unmapping last found too little; or UINT64_MAX */
     uint64_t lasting_holes;  /* the small holes that the last compaction has left */
-    bool needs_compaction;   /* It is due or under way: server/defragment.h. */
+    bool needs_compaction;   /* Heap compaction is due or running: server/defragment.h. */
     uint64_t large_reply_us; /* see memory_note_large_reply; 0: that was long ago */
-    bool waits_for_snapshot; /* A snapshot holds memory that is nearly short. */
+    bool waits_for_snapshot; /* Memory is nearly short, and a snapshot holds some. */
     uint64_t refused_us;     /* leader: when it last refused a write; 0: writes are accepted */
 };
 
@@ -190,7 +190,7 @@ struct memory_usage memory_usage_now(const struct kvapp_node *node);
 
 /* ---- capacity.c: what the data may take ---- */
 
-/* Returns the reserve of a server whose smallest limit of the system has this size. */
+/* Returns the reserve for a server whose smallest system limit is `size`. */
 uint64_t memory_reserve_of(uint64_t size);
 
 /* Measures the state, and takes a reading and reports it if that is due. Call it once a turn. */
@@ -212,8 +212,9 @@ bool memory_can_evict(const struct memory_account *memory);
 
 /* ---- holes.c: freed memory that the process still has ---- */
 
-/* Returns what the state has freed and the process, which uses `used`, still has for new keys. The
- * second function does that for any measure of `used`, and updates its peak. */
+/* Returns the memory that the state has freed and that the process, whose usage is `used`, can
+ * reuse for new keys. memory_track_holes does the same for any measure of `used`, and updates
+ * `peak`. */
 uint64_t memory_reusable(const struct memory_account *memory, uint64_t used, uint64_t state);
 uint64_t memory_track_holes(struct state_peak *peak, uint64_t used, uint64_t state);
 
@@ -260,13 +261,13 @@ size_t memory_script_limit(struct memory_account *memory, size_t held, size_t wa
 /* Whether a new connection of this fixed cost fits. If so, it is counted. */
 bool memory_admits(struct memory_account *memory, size_t cost);
 
-/* The size of a write's reply is only known once the write is applied, and then it cannot wait. So
- * under pressure, the next writes wait a moment after each reply above LARGE_REPLY_SIZE. */
+/* The size of a write's reply is only known once the write is applied, when it is too late to delay
+ * it. So under pressure, the next writes wait a moment after each reply above LARGE_REPLY_SIZE. */
 void memory_note_large_reply(struct memory_account *memory);
 bool memory_holds_writes(struct memory_account *memory);
 
-/* Whether committed entries must wait: for that reason, or because a cache's snapshot keeps evicted
- * keys in memory while a follower catches up. */
+/* Whether applying must wait, either after a large reply or because a cache's snapshot keeps
+ * evicted keys in memory while a follower catches up. */
 static inline bool memory_delays_apply(struct memory_account *memory)
 {
     return (memory->waits_for_snapshot && memory->is_cache) ||

@@ -1,8 +1,8 @@
 /*
  * How large the state may become on this server. The functions are declared in account.h.
  *
- * A cache's request limit follows the memory that would be free without the evictable keys.
- * Otherwise a request that works in a trial would fail once the cache is full.
+ * A cache's request limit is based on the memory that would be free without the evictable keys.
+ * Otherwise a request that works on an empty cache would fail once the cache is full.
  */
 #include "node/memory/account.h"
 

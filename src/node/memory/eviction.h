@@ -1,7 +1,7 @@
 /*
  * A cache makes room instead of refusing writes. The leader chooses keys (state/values/victims.h)
- * and logs their deletion, so all servers lose the same ones. Sizes are shares of what the member
- * with the least memory can hold (memory/account.h):
+ * and logs their deletion, so all servers evict the same keys. Sizes are fractions of what the
+ * member with the least memory can hold (memory/account.h):
  *
  *     0                                  95 %                           98 %     100 %
  *     ├── keys, and requests that wait ───┼── held by snapshots, and ────┼─────────┤
@@ -9,11 +9,12 @@
  *                            keys are evicted                  writes wait     writes are refused
  *                                                                              if nothing can go
  *
- * One entry of evictions is on its way at a time. It names each key with its revision, so a key
- * that is written meanwhile stays.
+ * Only one eviction entry is in flight at a time. It names each key with its revision, so a key
+ * that is written meanwhile is not evicted.
  *
  * Every write and every eviction lengthens the change stream, which is never evicted. So it is
- * trimmed first while it takes more than a quarter of the cache, and last if no key may go.
+ * trimmed first while it takes more than a quarter of the cache, and also when no key can be
+ * evicted.
  *
  * A snapshot keeps evicted keys in memory until it has written them. Evicting more would free
  * nothing, so writes wait for the snapshot. If it frees nothing for a second, keys that are newer
@@ -29,19 +30,19 @@ struct kvapp_node;
 struct request;
 
 struct eviction {
-    unsigned first_database; /* Keys before it stay. 0, except in the simulator. */
+    unsigned first_database; /* Lower databases are exempt. 0, except in the simulator. */
     bool is_active;          /* This server leads a cache. Else the following fields are 0. */
     struct prng chance;
     struct buf command;      /* evictions that are not staged yet */
     uint64_t index;          /* of the newest entry with evictions */
     uint64_t freeing;        /* bytes that the command or this entry will free */
-    bool found_nothing;      /* The last search found no key that may go. */
-    bool has_trimmed;        /* The change stream was trimmed, which the log says once. */
+    bool found_nothing;      /* The last search found no evictable key. */
+    bool has_trimmed;        /* The first trim of the change stream has been logged. */
     uint64_t seen_index;     /* the applied index at the last step */
-    uint64_t searched_index; /* and at the last search */
-    uint64_t unheld_index;   /* and when last no snapshot held memory */
-    uint64_t marked_index;   /* and at `marked_ms` */
-    uint64_t aged_index; /* and at the previous mark. Later keys are not evicted for a snapshot. */
+    uint64_t searched_index; /* the applied index at the last search */
+    uint64_t unheld_index;   /* the applied index when no snapshot last held memory */
+    uint64_t marked_index;   /* the applied index at `marked_ms` */
+    uint64_t aged_index; /* the previous marked_index; newer keys are not evicted for a snapshot */
     uint64_t marked_ms;
     bool takes_new_keys; /* Writes have waited too long for a snapshot. */
     uint64_t growth;     /* what the waiting write needs beyond its own bytes */
@@ -54,11 +55,12 @@ struct eviction {
 /* Call it once a turn, before writes are proposed. */
 void eviction_step(struct kvapp_node *node);
 
-/* Call it after entries were applied: asks for another turn if they have made work or room. */
+/* Call it after entries were applied: requests another turn if they have made room or require
+ * evictions. */
 void eviction_applied(struct kvapp_node *node);
 
-/* While `is_active`: whether the first queued write, or scripts of this size, may go on now, to be
- * logged or refused. Otherwise they wait for room. */
+/* While `is_active`: whether the first queued write, or scripts of this size, may proceed now, to
+ * be logged or refused. Otherwise they wait for room. */
 bool eviction_admits_write(struct kvapp_node *node, struct slice command);
 bool eviction_admits_scripts(struct kvapp_node *node, size_t size);
 

@@ -1,6 +1,6 @@
 /*
- * How the C library's heap differs from the simulator's: freed blocks leave holes. Small holes can
- * hold new tree nodes and short values, but a large block needs whole pages, or under `ulimit`
+ * Unlike the simulator's heap, the C library's heap has holes where blocks were freed. Small holes
+ * can hold new tree nodes and short values, but a large block needs whole pages, or under `ulimit`
  * contiguous address space. This file estimates the holes, and decides how to make them usable:
  *
  *     limit                 what makes small holes available

@@ -1,6 +1,6 @@
 /*
- * Keeps this server's table of used keys (state/values/usage.h) while the cluster is a cache. Every
- * server may lead next, so every server learns what is used anywhere:
+ * Maintains this server's key usage table (state/values/usage.h) while the cluster is a cache. Any
+ * server may become the leader, so each one tracks usage across the whole cluster:
  *
  *     writes                      from the log
  *     reads of its own clients    from the fronts
@@ -26,7 +26,7 @@ struct key_uses {
     struct key_uses_peer {
         uint64_t id;
         uint64_t table;
-        size_t place; /* of the next entries that its new table gets; SIZE_MAX: it has all */
+        size_t place; /* next entries to send for the peer's new table; SIZE_MAX: all sent */
     } peers[MEMBERS_MAX];
 };
 
@@ -42,7 +42,7 @@ const struct usage *key_uses_now(struct kvapp_node *node);
  * exist now. After a write it discards them, because the write itself may have created them. */
 void key_uses_note_missed(struct caller *caller, bool was_read);
 
-/* Takes the KeyUses of a peer. Returns 0 or KV_ERR_MALFORMED. */
+/* Handles a peer's KeyUses message. Returns 0 or KV_ERR_MALFORMED. */
 int key_uses_received(struct kvapp_node *node, uint64_t from, struct slice payload);
 
 #endif

@@ -28,14 +28,14 @@ enum memory_left {
 enum memory_left memory_look(const struct memory_account *account, uint64_t *ret_member, char *text,
                              size_t size);
 
-/* Leader: whether a write that needs space may go on although memory_is_full. That holds
- * for the entries of a large delete (OPTION_MAY_FREE), whose parts may use some of the reserve. */
+/* Leader: whether a write that needs space is allowed despite memory_is_full. That is true for the
+ * entries of a large delete (OPTION_MAY_FREE), whose parts may use some of the reserve. */
 bool memory_spares(const struct memory_account *account, struct slice write);
 
 /* Leader: returns the bytes by which the state may still grow. */
 uint64_t memory_growth_left(const struct memory_account *account);
 
-/* Leader: returns the part of that which snapshots of a cache still use for removed keys. */
+/* Leader: returns how much of memory_growth_left a cache's snapshots hold for removed keys. */
 uint64_t memory_held_by_snapshots(const struct memory_account *account);
 
 /* Leader: returns the least free memory of any member, without regard to `maxmemory`. An older

@@ -1,7 +1,7 @@
 /*
- * Each member reports to the leader how large the state may become there, and the smallest figure
- * decides. All members have the same state, so between two reports the size of the leader's state
- * tells how much the others have used.
+ * Each member reports to the leader how large a state it can hold, and the smallest value applies.
+ * All members have the same state, so between two reports the size of the leader's state tells how
+ * much the others have used.
  */
 #ifndef NODE_MEMORY_REPORTS_H
 #define NODE_MEMORY_REPORTS_H
@@ -24,15 +24,15 @@ struct memory_report {
 struct memory_reports {
     struct memory_report all[MEMBERS_MAX];
     struct memory_report nearest; /* the one with the smallest limit for the state */
-    uint64_t room;                /* how large a cache may be beside what members hold */
+    uint64_t room;                /* the maximum cache size, given what the members hold */
     uint64_t system_free; /* the least free memory that is reported, regardless of `maxmemory` */
 };
 
-/* Notes the report of a member, or of this server. It counts for ten seconds. */
+/* Notes the report of a member, or of this server. It is valid for ten seconds. */
 void memory_reports_hear(struct memory_reports *reports, uint64_t now_us, uint64_t id,
                          const struct peer_memory *memory);
 
-/* Notes what a member of a cache holds. That counts for a second. */
+/* Records `held` (struct memory_account) of a cache's member. It is valid for one second. */
 void memory_reports_hear_held(struct memory_reports *reports, uint64_t now_us, uint64_t id,
                               uint64_t held);
 

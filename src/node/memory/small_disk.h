@@ -1,6 +1,6 @@
 /*
- * Keeps a server within its disk. The log can only be compacted after a snapshot, so the log must
- * leave room for one.
+ * Keeps a server from outgrowing its disk. The log can only be compacted after a snapshot, so the
+ * log must leave room for one.
  *
  *     disk   │ previous snapshot │ next snapshot │ log since the previous one │ three segments │
  *
@@ -37,7 +37,7 @@ struct small_disk {
     bool is_known;         /* `free` has been read. */
     bool keeps_room;       /* There is room for a snapshot, and the log must leave it free. */
     bool is_short;         /* The next snapshot may not fit beside two older ones. */
-    bool needs_snapshot;   /* Soon it will not fit beside one. */
+    bool needs_snapshot;   /* Soon the next snapshot will not fit even beside one older one. */
     bool pauses_log;
     bool has_warned;
 };

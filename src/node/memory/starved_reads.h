@@ -21,14 +21,14 @@ struct starved_reads {
     struct request_queue queue;
     size_t failed_room; /* the room with which a read last failed */
     uint64_t retry_us;  /* when to try the first read again even without more room */
-    uint64_t refused;   /* reads that have got OOM since the start */
+    uint64_t refused;   /* reads that have failed with OOM since startup */
 };
 
 /* Whether `reply` to `command` is incomplete because it had only `room` bytes. */
 bool starved_reads_lacked_room(const struct command *command, const struct reply *reply,
                                size_t room);
 
-/* Takes a read that has lacked room: it waits, or ends with an error. */
+/* Queues a read whose reply did not fit, or fails it. */
 void starved_reads_add(struct kvapp_node *node, const struct request *request, struct slice command,
                        size_t room);
 

@@ -10,8 +10,9 @@
 
 struct differences {
     size_t count;
-    /* At most one for each protection. Its member is one that should be changed. Its sentence
-     * begins with "the members differ in OPTION:", by which clients merge the servers' reports. */
+    /* At most one finding per protection, naming a member whose option should be changed. Each
+     * sentence begins with "the members differ in OPTION:", which clients use to merge the servers'
+     * reports. */
     struct health_finding at[PROTECTION_COUNT];
 };
 

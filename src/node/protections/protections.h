@@ -1,6 +1,6 @@
 /*
- * A protection is a per-server option that decides who gets in, or what is audited. A cluster is
- * only as secure as its weakest member, so all members should have the same values. The table in
+ * A protection is a per-server option that controls access, or what is audited. A cluster is only
+ * as secure as its weakest member, so all members should have the same values. The table in
  * protections.c is the only list of them. Users and passwords are replicated, and cannot differ.
  *
  *     options ─► protections_encode ─► every other member ─► differences.h ─► health, the log

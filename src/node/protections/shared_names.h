@@ -1,6 +1,6 @@
 /*
- * Finds names that the certificates of all members but one have, such as that of a load balancer.
- * Each certificate also has names of its own host, which the others do not need.
+ * Finds names, such as a load balancer's, that are in every member's certificate except one. Each
+ * certificate also has names of its own host, which the others do not need.
  */
 #ifndef NODE_PROTECTIONS_SHARED_NAMES_H
 #define NODE_PROTECTIONS_SHARED_NAMES_H

@@ -2,14 +2,14 @@
  * Detects a leader that applies nothing although entries are committed: the disk does not return
  * them, the snapshot before them is still being loaded, or there is no memory for the next one. Its
  * log and heartbeats may continue, so clients would get no replies, and no other server could lead.
- * An entry that takes many turns does not count: every other server would need as long. Nor does
- * one that is held on a majority, because the cluster then needs a stable leader to void it.
+ * A slow entry is not a stall, because every other server would need as long. Nor is an entry that
+ * is held on a majority, because the cluster then needs a stable leader to void it.
  *
  *     nothing applied for limit_ms ─► transfers leadership
  *                                       └─ still leads after an election timeout ─► steps down
  *
- * The server may be elected again, because its log is as good as any other, and then the time
- * starts again. A cluster of one server cannot transfer leadership.
+ * The server may be elected again, because its log is as good as any other, and then the timer
+ * restarts. A cluster of one server cannot transfer leadership.
  */
 #include "node/node.h"
 

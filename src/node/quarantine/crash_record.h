@@ -1,7 +1,7 @@
 /*
- * The crash record: what this server is executing, and what its earlier processes died in. It is
- * an io_mapping of the file CRASHES in the data directory, so updating it costs a store and no
- * system call.
+ * The crash record: what this server is executing, and what its earlier processes were executing
+ * when they crashed. It is an io_mapping of the file CRASHES in the data directory, so updating it
+ * costs a store and no system call.
  *
  * The file is never synced. It is only trusted within one boot of the machine, and so it has the
  * machine's byte order and no checksum.
@@ -31,12 +31,12 @@ struct evidence {
     uint64_t index; /* of the entry; 0: a request that is not logged */
 };
 
-/* The deaths in one entry, or in one request that is not logged. */
+/* The crashes in one entry, or in one request that is not logged. */
 struct crash {
     struct evidence evidence;
     uint32_t cause;   /* of the last death: enum crash_cause */
     uint32_t deaths;  /* 0: there is no such crash */
-    uint32_t faults;  /* those with another cause than CRASH_KILLED */
+    uint32_t faults;  /* deaths with a cause other than CRASH_KILLED */
     uint32_t is_void; /* The entry was void when they were counted. */
 };
 
@@ -67,7 +67,7 @@ struct crash_record_start {
     uint64_t wall_ms;
 };
 
-/* Takes over the record of the previous process, and accounts for that one's death. Clears a record
+/* Takes over the record of the previous process, and counts that process's death. Clears a record
  * that cannot be trusted, and sets DOUBT_OWN in it. */
 void crash_record_open(struct crash_record *record, const struct crash_record_start *start);
 
@@ -81,7 +81,7 @@ void evidence_add_to(const struct evidence *evidence, struct suspects *suspects,
 /* Returns the entry that this server must not try again; 0: none. */
 uint64_t crash_record_held_index(const struct crash_record *record);
 
-/* Holds the entry of the last death, however often it has died there. */
+/* Holds the entry of the last crash, regardless of how many crashes it has caused. */
 void crash_record_hold(struct crash_record *record);
 /* Allows one more attempt at the held entry. */
 void crash_record_allow_retry(struct crash_record *record);

@@ -35,14 +35,14 @@ void decisions_done(struct decisions *decisions);
 
 /* Adds the payload of the newest ENTRY_DECISION. Returns 0 or KV_ERR_MALFORMED. */
 int decisions_add(struct decisions *decisions, uint64_t index, struct slice payload);
-/* Adds those that the recovery has found. Returns 0 or KV_ERR_MALFORMED. */
+/* Adds the decisions that recovery has found. Returns 0 or KV_ERR_MALFORMED. */
 int decisions_restore(struct decisions *decisions, const struct storage_recovered *recovered);
 /* These remove the decisions from an index on, and up to an index. */
 void decisions_truncate(struct decisions *decisions, uint64_t from);
 void decisions_compact(struct decisions *decisions, uint64_t index);
 
-/* Of the HOLDs after the entry `applied` that no decision up to `limit` ends, returns the one with
- * the lowest subject, or NULL. */
+/* Returns the open HOLD with the lowest subject, or NULL. A HOLD is open if its index is above
+ * `applied` and no decision up to index `limit` ends it. */
 const struct logged_decision *decisions_open_hold(const struct decisions *decisions,
                                                   uint64_t applied, uint64_t limit);
 
@@ -50,8 +50,8 @@ const struct logged_decision *decisions_open_hold(const struct decisions *decisi
 struct logged_decision *decisions_find_void(const struct decisions *decisions, uint64_t index,
                                             uint64_t limit);
 
-/* Returns a VOID up to `limit` that lies after the entry `applied` although its subject does not,
- * or NULL. A state at such an index does not show whether it has obeyed the VOID. */
+/* Returns a VOID with subject <= `applied` < its own index <= `limit`, or NULL. The state at such
+ * an applied index does not show whether the VOID was obeyed. */
 const struct logged_decision *decisions_pending_void(const struct decisions *decisions,
                                                      uint64_t applied, uint64_t limit);
 

@@ -12,7 +12,7 @@
 
 enum { LABEL_NAME_SIZE = 32, LABEL_KEY_SIZE = 64, LABEL_TEXT_SIZE = 112 };
 
-/* Names a request for people. A zeroed label names nothing. */
+/* A human-readable name for a request. A zeroed label is empty. */
 struct label {
     char name[LABEL_NAME_SIZE];
     char key[LABEL_KEY_SIZE]; /* truncated; unprintable bytes are '?' */
@@ -22,7 +22,7 @@ struct label {
 uint64_t fingerprint_command(const struct command *command);
 uint64_t fingerprint_words(const struct raw_request *words);
 
-/* A batch gets the label of its first command if it has no other. */
+/* A batch with a single command gets the label of that command. */
 struct label label_of_command(const struct command *command);
 struct label label_of_words(const struct raw_request *words);
 

@@ -16,9 +16,9 @@ struct kvapp_node;
 
 /* Collects the entries to void from consecutive entries, the first of which is the held one. */
 struct dependents {
-    struct decision decision; /* a VOID; without a range before the first entry */
-    uint64_t count;           /* of the entries in it */
-    uint64_t term;            /* of the last one */
+    struct decision decision; /* a VOID; it has no range until the first entry is added */
+    uint64_t count;           /* of the entries in `decision` */
+    uint64_t term;            /* of the last entry that was added */
     uint64_t time_ms;
 };
 

@@ -1,6 +1,6 @@
 /*
  * The reports that servers exchange. A held server sends its report to all members several times a
- * second, and they answer with theirs. Suspects are repeated once a second, so that servers which
+ * second, and they reply with theirs. Suspects are repeated once a second, so that servers which
  * restart or join learn them. A healthy cluster sends nothing.
  */
 #include "node/node.h"

@@ -27,7 +27,7 @@ struct quarantine {
     struct watchdog watchdog;
     bool knows_own_past;  /* finished_index covers all earlier processes of this server */
     uint64_t removal_ms;  /* when DOUBT_REMOVED was last set */
-    uint64_t starved_ms;  /* An entry is held after waiting for memory so long. */
+    uint64_t starved_ms;  /* An entry is held once it has waited this long for memory. */
     uint64_t periodic_ms; /* when the periodic work is due */
 
     struct decisions decisions;
@@ -44,7 +44,7 @@ struct quarantine {
     uint64_t maintenance;    /* the suspect that last blocked the server's own maintenance */
 
     uint64_t voided_count;  /* commands that this process has skipped for the first time */
-    uint64_t refused_count; /* requests that it has refused */
+    uint64_t refused_count; /* requests that this process has refused */
 };
 
 /* ---- quarantine.c ---- */
@@ -59,7 +59,7 @@ void quarantine_done(struct kvapp_node *node);
 /* Runs once in each turn, before entries are proposed and applied. */
 void quarantine_step(struct kvapp_node *node);
 
-/* If this is false, quarantine_admits is true. */
+/* While this is false, quarantine_admits always returns true. */
 static inline bool quarantine_is_active(const struct quarantine *quarantine)
 {
     return quarantine->decisions.count > 0 || quarantine->record->entry.deaths > 0;
@@ -99,8 +99,8 @@ static inline bool quarantine_has_suspects(const struct quarantine *quarantine)
     return quarantine->record->suspects.count > 0;
 }
 
-/* Whether an encoded command, or a request in its original words, has crashed a server. These count
- * a refusal. */
+/* Whether an encoded command, or a request in its original words, has crashed a server. A true
+ * result increments refused_count. */
 bool quarantine_refuses(struct quarantine *quarantine, struct slice command);
 bool quarantine_refuses_words(struct quarantine *quarantine, const struct raw_request *words);
 

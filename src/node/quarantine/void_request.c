@@ -1,5 +1,5 @@
-/* An operator's request to void the held entry (ADMIN_VOID). It only lifts the requirement of
- * proof; voiding.c logs the decisions. */
+/* An operator's request to void the held entry (ADMIN_VOID). It only waives the proof that no
+ * server has applied the entry; voiding.c logs the decisions. */
 #include "node/node.h"
 #include "node/quarantine/explain.h"
 

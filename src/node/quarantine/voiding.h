@@ -17,10 +17,10 @@
 /* What the witnesses of an entry report: all servers that were members at its index or later. The
  * fields that name a server have the id of one such server, or 0. */
 struct testimony {
-    uint64_t applied_by;  /* Its present state contains the entry. */
-    uint64_t finished_by; /* It has applied the entry at some time. */
+    uint64_t applied_by;  /* a witness whose current state contains the entry */
+    uint64_t finished_by; /* a witness that has applied the entry at some time */
     uint64_t absent;
-    uint64_t doubtful;   /* It has DOUBT_OWN. */
+    uint64_t doubtful;   /* a witness that has DOUBT_OWN */
     bool covers_removed; /* A witness proves that no removed server has applied the entry. */
     bool all_obey;       /* Every witness that reports obeys the HOLD. */
 };

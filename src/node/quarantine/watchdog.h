@@ -1,5 +1,5 @@
 /*
- * Writes down what was executing when this process dies, and aborts a command that does not finish.
+ * Records what was executing when this process dies, and aborts a command that does not finish.
  * Only a node with `handle_signals` has a watchdog. It runs in signal handlers (io/crash.h), and
  * learns the current command from base/pause.h.
  *
@@ -21,7 +21,7 @@ enum { WATCHDOG_TURN_SHARE = 6 };
 struct watchdog {
     struct io_guard guard;
     bool is_started;
-    bool is_strict; /* The operator has lowered it, so counted work gets no extra time. */
+    bool is_strict; /* --watchdog was lowered, so counted work gets no extra time. */
     volatile bool has_fired;
     volatile uint32_t turn_ms; /* time in commands during this turn */
     uint64_t resident_before;  /* memory of the process at the first tick of the present call */
@@ -33,7 +33,8 @@ void watchdog_start(struct kvapp_node *node);
 void watchdog_stop(struct watchdog *watchdog);
 
 /* Call it if `is_alarmed` when the call ends, and again in each turn until it returns true. Until
- * then the call's effect must stay invisible, because the sealed crash record denies it. */
+ * then the call's effect must stay invisible, because the sealed crash record says that the call
+ * has not finished. */
 bool watchdog_end_alarm(struct kvapp_node *node);
 
 /* Returns what the state machine is executing, or has paused in. */

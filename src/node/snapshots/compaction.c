@@ -16,11 +16,10 @@
  * after it (compaction_bridge). A snapshot holds no uncommitted entries. So if a leader cannot read
  * uncommitted entries, it steps down, and another leader replaces them.
  *
- * Three limits keep a member from filling the leader's disk. The log that is kept for it has at
- * most LIMIT_FACTOR times the size at which a snapshot is due. When the disk is nearly full
- * (retention.h), the leader keeps no segment just for members. It also keeps nothing for a member
- * that is away, or only for a while if the member went away during a snapshot transfer
- * (snapshot_send.c).
+ * Three limits keep a member from filling the leader's disk. The log retained for it is at most
+ * LIMIT_FACTOR times the size that triggers a snapshot. When the disk is nearly full (retention.h),
+ * the leader keeps no segment just for members. It retains nothing for a disconnected member,
+ * except briefly if the member disconnected during a snapshot transfer (snapshot_send.c).
  *
  * A server that lacks space for its own files (small_disk.h) removes the log up to its newest
  * snapshot if that frees a segment.

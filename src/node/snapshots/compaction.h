@@ -9,8 +9,7 @@ struct compaction {
     bool withheld;       /* Members or archives need more of the log than the snapshots do. */
     uint64_t retry_us;   /* when to check next whether they still need the withheld log */
     uint64_t unreadable; /* the last entry that cannot be read from the disk, 0: none */
-    uint64_t stuck_ms; /* when the unreadable entry began to keep this leader from committing, 0: it
-                          does not */
+    uint64_t stuck_ms;   /* since when the unreadable entry has blocked commits; 0: it does not */
 };
 
 /* Removes the log that neither this server nor a member needs, after a snapshot has become durable.
@@ -18,8 +17,8 @@ struct compaction {
 void compaction_run(struct kvapp_node *node);
 /* Replaces the log up to `index` by a snapshot, because it cannot be read. `sentence` says why. */
 void compaction_bridge(struct kvapp_node *node, uint64_t index, const char *sentence);
-/* Call it once a turn. Compacts again while log is kept for members that catch up, and lets a
- * leader step down that cannot commit because of an unreadable entry. */
+/* Call it once a turn. Compacts again while log is kept for members that catch up, and makes the
+ * leader step down if an unreadable entry blocks commits. */
 void compaction_step(struct kvapp_node *node);
 
 #endif

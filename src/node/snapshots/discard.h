@@ -15,9 +15,9 @@
  * counts on it later either. By the same rule, the followers that discard are never a majority: the
  * next one needs a commit for which the first ones do not count.
  *
- * If the followers of a majority are full, the leader refuses writes, and there would never be such
- * a proof. So from time to time a follower *stands aside*: it ignores entries for a moment, and has
- * the leader log an empty write, which the others may commit without it.
+ * If a majority of the disks is full, the leader refuses writes, so that proof would never come. So
+ * from time to time a follower *stands aside*: it ignores entries for a moment, and has the leader
+ * log an empty write, which the others may commit without it.
  *
  * Nothing is discarded unless the snapshot would fit afterwards.
  */
@@ -38,8 +38,8 @@ struct discard {
     uint64_t offer_term;
     uint64_t offer_us;   /* when it was last offered */
     uint64_t check_us;   /* when to consider discarding next */
-    uint64_t attempt_us; /* when the last own snapshot before the last discard began */
-    uint64_t needed;     /* bytes of a snapshot that would not fit even then; 0: there is none */
+    uint64_t attempt_us; /* snapshot.began_us at the last discard */
+    uint64_t needed;     /* size of a snapshot that would not fit even after a discard; 0: none */
     uint64_t room;       /* bytes that discarding would leave for it */
 };
 

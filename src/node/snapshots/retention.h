@@ -16,13 +16,14 @@ struct kvapp_node;
 
 struct retention {
     uint64_t dropped_count;    /* how often this server removed entries that an archive needed */
-    uint64_t dropped_position; /* the archive's position at the last time */
+    uint64_t dropped_position; /* the archive's position at the last such removal */
 };
 
 /* Whether the disk is too full to retain log for archives or for members that catch up. */
 bool retention_lacks_space(const struct kvapp_node *node);
 
-/* Returns the last entry that can be removed, if this server needs none up to `index`. */
+/* Returns the last entry that archives allow to be removed, given that this server itself needs no
+ * entry up to `index`. */
 uint64_t retention_limit(struct kvapp_node *node, uint64_t index);
 
 #endif

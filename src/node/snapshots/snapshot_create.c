@@ -1,7 +1,7 @@
 /*
  * Takes snapshots of this server's state, so that old log entries can be removed (Raft paper, 7;
  * thesis, 5.1). Freezing the state machine takes a moment. The frozen state is then written chunk
- * by chunk, with pauses, while the server goes on working.
+ * by chunk, with pauses, while the server keeps serving.
  *
  *     due ──► kv_freeze ──► begin ──► chunk ──► chunk ... ──► commit ──► RAFT_COMPACTED
  *

@@ -1,8 +1,8 @@
 /*
- * Loads the state machine from the newest snapshot: at a start, and when a snapshot of the leader
+ * Loads the state machine from the newest snapshot: at startup, and when a snapshot of the leader
  * has replaced entries that this server has not applied. In the second case the old state is freed
  * first, in steps, because there may be no memory for both. Until the new state is loaded nothing
- * can be read here; only counters remain of the old one (kv_drop_content).
+ * can be read here; only the old state's counters remain (kv_drop_content).
  */
 #include "node/node.h"
 

@@ -1,5 +1,5 @@
 /*
- * Snapshots of this server's state: how they are made, and loaded again.
+ * Snapshots of this server's state: creating and loading them.
  */
 #ifndef NODE_SNAPSHOTS_SNAPSHOTS_H
 #define NODE_SNAPSHOTS_SNAPSHOTS_H
@@ -46,9 +46,9 @@ struct snapshot {
     uint64_t taken_count; /* since the process started */
     uint64_t sent_count;  /* complete transfers since the process started */
     uint64_t received_count;
-    uint64_t taken_ms; /* wall clock when the newest snapshot since the start had everything, 0:
-                          there was none */
-    bool has_failed;   /* The newest attempt failed. */
+    /* Wall clock at which this process's newest snapshot was last up to date; 0: there was none. */
+    uint64_t taken_ms;
+    bool has_failed; /* The newest attempt failed. */
     struct discard discard;
 };
 
@@ -70,7 +70,7 @@ void snapshot_take(struct kvapp_node *node);
 /*
  * Requests a snapshot now, even if none is due. The snapshot is durable when
  * storage_snapshot_newest has reached the returned index, which is that of the last applied entry,
- * or 0. On a full disk, the node tries at once and then every ten seconds.
+ * or 0. On a full disk, the node tries immediately and then every ten seconds.
  */
 uint64_t snapshot_ask(struct kvapp_node *node);
 /* The newest snapshot seems to be damaged: requests another one. */

@@ -10,10 +10,11 @@
  * that write finds nothing, and the client keeps waiting.
  *
  * An entry is *opaque* if it may change a waited key in any other way, or change a user. Until it
- * is applied, later writes are not expected, so their elements are offered when they are applied.
- * Thus no client is sent to a key that is about to be deleted, or for which it is about to lose
- * permission. A wrong guess could also send a client with several keys to the wrong one, so only
- * unconditional pushes are expected for such clients: ZADD and XADD do not tell what they will add.
+ * is applied, the elements of later writes are not expected, and are offered only once those writes
+ * are applied. Thus no client is sent to a key that is about to be deleted, or for which it is
+ * about to lose permission. A wrong guess could also send a client with several keys to the wrong
+ * one, so only unconditional pushes are expected for such clients: ZADD and XADD do not tell what
+ * they will add.
  */
 #include "base/amounts.h"
 #include "node/node.h"

@@ -1,5 +1,5 @@
 /*
- * The waits of this server's clients: what the files of waits.h share.
+ * The waits of this server's clients: internals shared by the files that implement waits.h.
  */
 #ifndef NODE_WAITS_OWN_WAIT_H
 #define NODE_WAITS_OWN_WAIT_H
@@ -13,9 +13,9 @@
  */
 enum wait_state {
     WAIT_UNSENT,  /* Its command must be sent. */
-    WAIT_SENT,    /* The command is on its way. */
+    WAIT_SENT,    /* The command is in flight. */
     WAIT_QUEUED,  /* The leader knows of the wait, or is about to. */
-    WAIT_CHECKED, /* A linearizable read is on its way, after which the state tells what to do. */
+    WAIT_CHECKED, /* A linearizable read is in flight; then the state decides. */
 };
 
 struct own_wait {
@@ -31,17 +31,17 @@ struct own_wait {
     bool found_nothing;        /* The command has found nothing so far. */
     bool is_queued;            /* The leader has it in its queue. */
     bool is_timed_out;         /* Its time is up. */
-    bool is_final;             /* The client gets the answer to the command, whatever it is. */
+    bool is_final;             /* The client gets the command's reply, whatever it is. */
     bool is_ended;             /* It is in waits.ended. */
-    bool meets_wrong_type;     /* The command was refused, perhaps for its destination. */
-    bool has_wrong_source;     /* No: it was refused for its source. */
+    bool meets_wrong_type;     /* The command got WRONGTYPE, perhaps for its destination. */
+    bool has_wrong_source;     /* That error was for the source, not the destination. */
     uint32_t key;              /* which key of the command has an element, counted from 0 */
     uint64_t awaited_revision; /* Continue only when this entry is applied. */
     struct buf error;          /* what the client gets */
-    struct buf refusal;        /* what it gets unless the command on the way brings an element */
+    struct buf refusal; /* the error to send unless the in-flight command returns an element */
 };
 
-/* What a client of XREADGROUP gets, as from Redis. */
+/* The errors for a blocked XREADGROUP, as in Redis. */
 extern const char wait_lost_stream_text[];
 extern const char wait_lost_group_text[];
 
@@ -59,22 +59,22 @@ void own_wait_forget(struct kvapp_node *node, struct own_wait *wait);
 void own_wait_finish(struct waits *waits, struct own_wait *wait, const struct result *result);
 void own_wait_fail(struct kvapp_node *node, struct own_wait *wait, int status);
 void own_wait_finish_with_error(struct kvapp_node *node, struct own_wait *wait, struct slice text);
-/* Ends the wait in the next turn. Without a text, the client is gone. */
+/* Ends the wait in the next turn. An empty `text` means that the client has disconnected. */
 void own_wait_end(struct kvapp_node *node, struct own_wait *wait, struct slice text);
-/* Returns for how many keys it waits. */
+/* Returns the number of keys that the wait is blocked on. */
 uint32_t own_wait_keys(const struct own_wait *wait);
 
 /* ---- wait_command.c ---- */
 
 /* Sends the commands that must be sent, if a leader can take them. After an offer, a command is
  * only sent when this server has applied what was committed by then, because these entries may have
- * taken the client's right to the element. */
+ * revoked the client's permission for the element. */
 void waits_send_unsent(struct kvapp_node *node);
-/* The client's time is up. It waits for a leader's answer, but not for long. */
+/* Marks the wait as timed out, and allows a short time for the leader's reply. */
 void own_wait_time_out(struct kvapp_node *node, struct own_wait *wait);
-/* The same, and asks for the present state before it gets its answer. */
+/* As own_wait_time_out, but also checks the current state before the client gets its reply. */
 void own_wait_check_at_end(struct kvapp_node *node, struct own_wait *wait);
-/* The entry with the wait's command was applied just now, and has refused it. */
+/* Called right after the entry with the wait's command was applied and returned an error. */
 void own_wait_refused(struct kvapp_node *node, struct own_wait *wait);
 /* The command or the read of a wait has ended. */
 void waits_on_answer(struct caller *caller, const struct request *request,

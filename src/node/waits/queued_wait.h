@@ -1,5 +1,6 @@
 /*
- * The waits and their keys in the leader's queue: what the files of wait_queue.h share.
+ * The waits and their keys in the leader's queue: internals shared by the files that implement
+ * wait_queue.h.
  */
 #ifndef NODE_WAITS_QUEUED_WAIT_H
 #define NODE_WAITS_QUEUED_WAIT_H
@@ -15,14 +16,15 @@ enum { TYPE_DESTINATION = UINT8_MAX };
 /* How far the waits of a key have been served. It is kept while another key is served first. */
 struct key_cursor {
     struct list *at; /* in waited_key.waits; NULL: begin with the longest wait */
-    uint64_t left;   /* elements that the waits before `at` leave */
+    uint64_t left;   /* elements left over by the waits before `at` */
     bool is_other;   /* The key has another type. */
     bool is_next;    /* All waits before `at` have sent their commands. */
 };
 
 /*
  * A key for which clients wait. A stream has no waits itself, but a child for each kind of reader
- * (struct group_reader). All waits of a child find the same, so serving it takes constant time.
+ * (struct group_reader). All waits of a child get the same result, so serving it takes constant
+ * time.
  */
 struct waited_key {
     struct hash_node node;
@@ -41,7 +43,7 @@ struct waited_key {
     size_t count;     /* of `waits`; for a destination, of its moves */
     size_t shared;    /* waits that have other keys, too; a stream counts those of its children */
     uint64_t wanted;  /* elements that all waits together would take */
-    size_t older;     /* waits of servers that take no offers */
+    size_t older;     /* waits from older servers, which do not support offers */
     size_t parked;    /* waits whose commands are parked */
     struct buf expected;     /* writes that will add elements: expected_elements.c */
     uint64_t expected_count; /* of their elements */
@@ -73,15 +75,15 @@ struct queued_wait {
     uint64_t late_ms;               /* when the offer will be late */
     struct waited_key *served_key;  /* the key that has an element for this wait */
     bool takes_offers;              /* Its server understands offers. */
-    bool is_served;                 /* An offer or a log entry is on the way. */
+    bool is_served;                 /* An offer or a log entry is in flight. */
     bool is_late;                   /* The offer was not answered in time. */
     bool is_parked;                 /* The command has arrived, but longer waits come first. */
     struct request request;         /* of the parked command */
     struct buf parked;              /* the bytes of the parked command */
     /* for servers of earlier versions: */
     bool is_new;       /* No log entry has tried to serve it yet. */
-    bool has_given_up; /* The client gave up while a log entry was on the way. */
-    bool is_lost;      /* The connection to its server was lost while a log entry was on the way. */
+    bool has_given_up; /* The client gave up while a log entry was in flight. */
+    bool is_lost;      /* The connection to its server was lost while a log entry was in flight. */
     size_t key_count;
     struct key_link keys[];
 };
@@ -101,7 +103,7 @@ void queued_wait_mark(struct wait_queue *queue, struct queued_wait *wait, uint64
 struct queued_wait *queued_wait_find(const struct wait_queue *queue, uint64_t id);
 struct queued_wait *queued_wait_new(struct kvapp_node *node, uint64_t from,
                                     const struct wait_message *message);
-/* Removes the wait. The waits behind it may get its elements. */
+/* Removes the wait. The waits after it may get its elements. */
 void queued_wait_remove(struct wait_queue *queue, struct queued_wait *wait);
 
 /* The wait is being served from the key, until queued_wait_end. */
@@ -109,8 +111,8 @@ void queued_wait_begin(struct wait_queue *queue, struct queued_wait *wait, struc
 void queued_wait_end(struct queued_wait *wait);
 
 /* Keeps the command of a waiting client until the clients that have waited longer have their
- * elements. So elements go out in the order of the waits, even if some servers answer their offers
- * slowly. */
+ * elements. So elements go out in the order of the waits, even if some servers respond to their
+ * offers slowly. */
 void queued_wait_park(struct queued_wait *wait, const struct request *request,
                       struct slice command);
 void queued_wait_unpark(struct queued_wait *wait);
@@ -132,7 +134,7 @@ bool wait_order_follows_stream(const struct key_link *link);
 
 /* ---- wait_queue.c and wait_serve.c ---- */
 
-/* Tells the server of an earlier version about its wait. */
+/* Tells a server that runs an earlier version why its wait has ended. */
 void wait_queue_tell_end(struct kvapp_node *node, uint64_t to, uint64_t id,
                          enum wait_end_reason reason);
 

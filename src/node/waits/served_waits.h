@@ -1,6 +1,6 @@
 /*
- * The waits that were served last. A wait may have been served by an entry that the asking server
- * has not applied yet. So every server remembers them, in case it becomes the leader.
+ * The most recently served waits. A server may ask about a wait that was served by an entry which
+ * it has not applied yet. Every server keeps this list, in case it becomes the leader.
  */
 #ifndef NODE_WAITS_SERVED_WAITS_H
 #define NODE_WAITS_SERVED_WAITS_H

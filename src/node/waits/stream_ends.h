@@ -14,8 +14,8 @@ bool stream_ends_ask(struct slice xread, struct buf *ret_read);
 /* Whether that read is small enough to be forwarded. */
 bool stream_ends_fit_request(struct slice read);
 
-/* Replaces each "$" of the XREAD by the id in `replies`, the data of the reply to that read. It
- * stays where the key has another type. */
+/* Replaces each "$" of the XREAD by the id in `replies`, the data of the reply to that read. A "$"
+ * is left unchanged if its key has another type. */
 void stream_ends_fix(struct buf *xread, struct slice replies);
 
 #endif

@@ -1,6 +1,6 @@
 /*
- * Requests that wait for an entry of a stream and take nothing away: XREAD with BLOCK. So each
- * server answers its own clients from its state machine, and nothing is logged.
+ * Blocking stream reads that consume nothing: XREAD with BLOCK. Each server serves its own clients
+ * from its state machine, and nothing is logged.
  *
  *     linearizable read ──► has entries: answer
  *                      └──► none: wait until a stream is written ──► read it again
@@ -20,7 +20,8 @@
 
 struct kvapp_node;
 
-/* Each loop over blocked clients handles so many in one turn, so that heartbeats continue. */
+/* Each loop over blocked clients handles at most this many per turn, so that heartbeats
+ * continue. */
 enum { TURN_WAITS_MAX = 1024 };
 
 struct stream_waits {
@@ -28,7 +29,7 @@ struct stream_waits {
     struct hash_table waits; /* struct stream_wait by id */
     size_t blocked_count;    /* waits that have found nothing */
     struct hash_table keys;  /* struct waited_stream by database and key */
-    struct heap deadlines;   /* struct stream_wait: when it goes on, even without an entry */
+    struct heap deadlines;   /* struct stream_wait: when it resumes, even without an entry */
     struct list all;         /* struct stream_wait */
     struct list ready;       /* the same: to be read again, or to be ended */
     const struct kv *kv;     /* the state machine at the last turn */
@@ -45,22 +46,22 @@ void stream_waits_done(struct stream_waits *waits);
 void stream_waits_add(struct kvapp_node *node, const struct request *request, struct slice command,
                       uint64_t timeout_ms, uint64_t id);
 
-/* The caller is gone. Returns false if it has no such wait. */
+/* Ends the wait of a disconnected caller. Returns false if it has no such wait. */
 bool stream_waits_give_up(struct kvapp_node *node, const struct caller *caller);
 
 /* Ends the wait with an error. Returns false if the caller has no such wait. */
 bool stream_waits_refuse(struct kvapp_node *node, const struct caller *caller, struct slice error);
 
-/* Ends it as if its time were up. Returns false if the caller has no such wait. */
+/* Ends the wait as a timeout. Returns false if the caller has no such wait. */
 bool stream_waits_time_out(struct kvapp_node *node, const struct caller *caller);
 
 /* As waits_is_blocked. */
 bool stream_waits_is_blocked(const struct stream_waits *waits, const struct caller *caller);
 
-/* Answers those whose streams have new entries, or whose time is up. */
+/* Replies to waits whose streams have new entries, or which have timed out. */
 void stream_waits_step(struct kvapp_node *node);
 
-/* Returns when the next wait goes on, in milliseconds, or UINT64_MAX. */
+/* Returns when the next wait resumes, in milliseconds, or UINT64_MAX. */
 uint64_t stream_waits_next_ms(const struct stream_waits *waits);
 
 void stream_waits_stop(struct stream_waits *waits);

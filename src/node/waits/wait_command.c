@@ -1,4 +1,4 @@
-/* The commands of waiting clients, and what follows from their answers: see waits.h. */
+/* Sends the commands of blocked clients, and handles their results: see waits.h. */
 #include "node/node.h"
 #include "node/waits/own_wait.h"
 #include "state/commands/call.h"

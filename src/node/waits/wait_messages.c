@@ -1,4 +1,4 @@
-/* What servers tell each other about waits: see waits.h. */
+/* Messages between servers about waits: see waits.h. */
 #include "base/mutation.h"
 #include "node/node.h"
 #include "node/waits/own_wait.h"

@@ -8,14 +8,14 @@
  *
  * A key's elements are offered to its first waits, as many to each as its command takes. A wait
  * with several keys gets the first one that has elements left for it (wait_order.c). A wait whose
- * server does not answer an offer in time keeps its place, but the next one is offered the element,
- * too. Elements count as soon as the write that adds them is in the leader's log
+ * server does not respond to an offer in time keeps its place, but the element is also offered to
+ * the next wait. Elements count as soon as the write that adds them is in the leader's log
  * (expected_elements.c).
  *
- * Servers of earlier versions take no offers. For their waits the leader logs the command itself,
- * and they learn of it from the log. So such a wait ends without an element only when the leader
- * has confirmed that it left the queue. And since it may have been served by an entry that its
- * server has not applied yet, every server remembers which waits were served last.
+ * Servers of earlier versions do not support offers. For their waits the leader logs the command
+ * itself, and they learn of it from the log. So such a wait ends without an element only when the
+ * leader has confirmed that it left the queue. And since it may have been served by an entry that
+ * its server has not applied yet, every server remembers which waits were served last.
  */
 #ifndef NODE_WAITS_WAIT_QUEUE_H
 #define NODE_WAITS_WAIT_QUEUE_H
@@ -34,7 +34,7 @@ struct wait_queue {
     struct hash_table keys;  /* struct waited_key */
     struct list order;       /* struct queued_wait, the longest wait first */
     struct list ready;    /* struct waited_key: keys that may have elements for waiting clients */
-    struct list offered;  /* struct queued_wait: offers without an answer, the oldest first */
+    struct list offered;  /* struct queued_wait: offers without a response, the oldest first */
     struct list logged;   /* the same: its command is on the way to the log, or in it */
     struct buf unsent;    /* struct unsent_end: for servers that cannot get messages now */
     uint64_t claim_ms;    /* when waits with CLAIM may find an idle entry; 0: there are none */
@@ -65,8 +65,8 @@ void wait_queue_give_up(struct kvapp_node *node, uint64_t from,
                         const struct wait_end_message *message);
 
 /*
- * Leader: takes the command of a client that waits, before it is logged. If the command would find
- * nothing, answers it and returns true: an idle wait costs no log entry. `command` is any write.
+ * Leader: checks a blocked client's command before it is logged. If the command would find nothing,
+ * replies and returns true, so that an idle wait costs no log entry. `command` is any write.
  */
 bool wait_queue_answers(struct kvapp_node *node, const struct request *request,
                         struct slice command);
@@ -92,10 +92,10 @@ bool wait_queue_has_key(const struct wait_queue *queue, uint8_t database, struct
 /* Whether a client waits for a key that the command may write. */
 bool wait_queue_is_written_by(const struct wait_queue *queue, const struct command *command);
 
-/* A connection with the server is lost, and with it perhaps messages. */
+/* Called when a connection with server `from` is lost, possibly along with messages. */
 void wait_queue_lost(struct kvapp_node *node, uint64_t from);
 
-/* Notices when this server begins or ceases to lead, or has another state machine. */
+/* Detects that this server has gained or lost leadership, or has replaced its state machine. */
 void wait_queue_update(struct kvapp_node *node);
 /* Sends the messages that had to wait. */
 void wait_queue_flush(struct kvapp_node *node);

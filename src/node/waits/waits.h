@@ -8,14 +8,14 @@
  *                  ┌── WaitOffer ──┘
  *                  └─► sends the command again, for the key that has the element
  *
- * Only the client's own server sends the command. So a server that hangs takes no element, and one
- * that stops takes none any more and first answers the commands that are on their way. An element
- * that was taken for a client which is gone is lost, as in Redis.
+ * Only the client's own server sends the command, so a hung server takes no element. A stopping
+ * server sends no more commands, and first replies to those in flight. As in Redis, an element that
+ * was taken for a disconnected client is lost.
  *
- * The command is a write like LPOP, with the same errors and the same care when leaders die
- * (pending_writes.h, peers/forward.c). An idle wait costs no log entry: the leader answers a
- * command that would find nothing before it is logged. When the client's time is up, a linearizable
- * read makes sure that there is nothing for it.
+ * The command is a write like LPOP, with the same errors and the same failover handling
+ * (pending_writes.h, peers/forward.c). An idle wait costs no log entry: if a command would find
+ * nothing, the leader replies without logging it. At the client's timeout, a linearizable read
+ * confirms that there is no element.
  *
  * If the leader has an earlier version, which offers nothing, a server looks for elements in its
  * own state.
@@ -46,14 +46,13 @@ struct waits {
     uint64_t next_id;
     uint64_t told; /* the server whose queue has the waits that are not in `untold`; 0: none */
     uint64_t told_term;
-    bool
-        must_tell_again; /* The connection to that server was lost, and with it perhaps messages. */
+    bool must_tell_again; /* The connection to `told` was lost, possibly along with messages. */
     struct wait_queue queue;
     struct stream_waits streams; /* XREAD */
 };
 
 void waits_init(struct waits *waits, struct kvapp_node *node);
-/* `random` keeps the numbers of waits apart from those of other servers and earlier processes. */
+/* `random` keeps wait ids distinct from those of other servers and earlier processes. */
 void waits_start(struct waits *waits, uint64_t random);
 void waits_done(struct waits *waits);
 
@@ -63,7 +62,7 @@ uint64_t waits_applied(struct kvapp_node *node, uint64_t index, const struct rep
 /* A connection from or to the server is lost. */
 void waits_lost(struct kvapp_node *node, uint64_t id);
 int waits_received(struct kvapp_node *node, uint64_t from, const struct frame *frame);
-/* Takes an offer of the leader, which may be this server. */
+/* Handles an offer from the leader, which may be this server. */
 void waits_offered(struct kvapp_node *node, const struct wait_offer *offer);
 
 /* Sends commands, tells the leader of new waits, and ends those whose time is up. */
@@ -73,7 +72,7 @@ void waits_step(struct kvapp_node *node);
 void waits_offer_expected(struct kvapp_node *node);
 /* Returns when the next wait needs a turn; UINT64_MAX: never. */
 uint64_t waits_next_us(struct kvapp_node *node);
-/* Whether no client's command is on its way. Otherwise a server that stops gives it a moment. */
+/* Whether no client's command is in flight. A stopping server waits briefly for that. */
 bool waits_is_drained(const struct kvapp_node *node);
 void waits_stop(struct kvapp_node *node);
 

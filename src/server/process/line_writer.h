@@ -1,7 +1,7 @@
 /*
- * Writes lines to something that may not take them: a pipe or socket without a reader, a terminal
- * after Ctrl-S, a file on a full disk or on a disk that hangs. A thread waits until it can write,
- * so the server never does.
+ * Writes lines to a target that may block or fail: a pipe or socket without a reader, a terminal
+ * after Ctrl-S, or a file on a full or hung disk. A separate thread does the writing, so the server
+ * never blocks.
  *
  *     line_writer_put ──► queue in memory ──► thread ──► write
  *                  └─no room─► counted ────────► a line that says how many are missing
@@ -20,8 +20,8 @@ struct line_writer;
 
 /* Where the lines go. The thread calls these functions, and `write` may block. */
 struct line_target {
-    /* Writes a line, which has no newline. Returns 0, or an errno: then it gets the same line again
-     * after a while. */
+    /* Writes a line, which has no newline. Returns 0 or an errno. After an error, the same line is
+     * retried later. */
     int (*write)(void *context, const char *line);
     /* Returns the line that stands for `count` missing ones; the caller frees it. */
     char *(*describe_gap)(void *context, uint64_t count);
@@ -29,22 +29,22 @@ struct line_target {
     void *context;
 };
 
-/* Returns NULL if the system starts no thread. Otherwise the writer frees the context in the
- * end, unless its thread still waits for the target. */
+/* Returns NULL if the thread cannot be started. Otherwise the writer eventually frees the context,
+ * unless its thread is still blocked on the target. */
 struct line_writer *line_writer_new(const struct line_target *target);
 
 /* Adds a line, or counts it as missing. Never waits for the target. Any thread may call it. */
 void line_writer_put(struct line_writer *writer, const char *line);
 
-/* Waits for a moment until everything is written, so that a crash right after this line does not
- * swallow it. Does not wait again while the target is still late. */
+/* Waits up to `wait_ms` for all lines to be written, so that a crash right afterwards does not lose
+ * them. Does not wait if the target is still behind after an earlier timeout. */
 void line_writer_settle(struct line_writer *writer, uint32_t wait_ms);
 
-/* Says how many lines are missing, and for how long the target has taken none. */
+/* Reports how many lines are missing, and how long the target has been stalled. */
 void line_writer_look(struct line_writer *writer, struct kvapp_unwritten *ret_unwritten);
 
-/* Waits until everything is written, but only for two seconds if the target takes nothing. Returns
- * the number of lines that were not written. */
+/* Waits until everything is written, for at most two seconds. Returns the number of lines that were
+ * not written. */
 uint64_t line_writer_free(struct line_writer *writer);
 
 /* ---- files ---- */

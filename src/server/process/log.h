@@ -27,16 +27,16 @@ bool log_wants_colour(int file);
 /* Returns a line of the log as it is written, without a newline. The caller frees it. */
 char *log_format(const struct log_style *style, enum kvapp_log_level level, const char *line);
 
-/* Begins to write to an open file. */
+/* Starts logging to an open file. */
 void log_begin(struct log_style *style, int file);
-/* Writes what is left, for two seconds at most. */
+/* Flushes the remaining lines, for at most two seconds. */
 void log_end(struct log_style *style);
 
 /* The callbacks for kvapp_node_options; `context` is a struct log_style. */
 void log_line(void *context, enum kvapp_log_level level, const char *line);
 void log_unwritten(void *context, struct kvapp_unwritten *ret_unwritten);
 
-/* Writes a sentence for the user who started the server: as it is, or as a line of JSON. */
+/* Writes a message for the user who started the server, verbatim or as a JSON line. */
 void log_sentence(struct log_style *style, const char *sentence);
 
 #endif

@@ -1,9 +1,9 @@
 /*
- * A file may be checked on another machine than its server's, or by another user. So a path that
- * fails is only a note
+ * A configuration file may be checked on a different machine from its server, or by a different
+ * user. So an unusable path is only a note, not an error:
  *
- *   - if its folder is missing, and so is the data directory, which has an absolute path
- *   - if the data directory belongs to another user, whose rights this process does not have
+ *   - if its parent directory is missing, and the data directory is absolute and also missing
+ *   - if the data directory belongs to another user, whose permissions this process lacks
  */
 #include "server/process/machine_check.h"
 

@@ -1,7 +1,7 @@
 /*
- * Finds what would stop a server on this machine although its options are right: certificates, the
- * data directory, the audit log and the kind of I/O. It changes nothing. Ports are left out, since
- * the server may be running.
+ * Finds problems on this machine that would stop a server with valid options: certificates, the
+ * data directory, the audit log and the I/O backend. It changes nothing. Ports are not checked,
+ * since the server may be running.
  */
 #ifndef SERVER_PROCESS_MACHINE_CHECK_H
 #define SERVER_PROCESS_MACHINE_CHECK_H
@@ -9,9 +9,9 @@
 #include "config/options.h"
 
 /*
- * Prints each mistake with its line in options->file, and returns their number. What cannot be
- * judged here is only a note. A process of root becomes the owner of the data directory, for good.
- * `is_shared`: the options do not say which member the server is.
+ * Prints each error with its line in options->file, and returns their number. Anything that cannot
+ * be verified here is only a note. When run as root, the process permanently switches to the user
+ * that owns the data directory. `is_shared`: the options do not say which member the server is.
  */
 size_t machine_check(const struct options *options, bool is_shared);
 

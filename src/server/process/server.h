@@ -22,7 +22,7 @@ int server_options_fill(const struct options *options, struct kvapp_node_options
 void server_options_fill_field(const struct options *options, enum option_id id,
                                struct kvapp_node_options *node_options);
 
-/* Receives what is wrong with several options together. The sentence names them as on the command
+/* Receives an error about a combination of options. The sentence names them as on the command
  * line. */
 typedef void (*server_sentence_fn)(void *context, const char *sentence);
 

@@ -1,7 +1,6 @@
 /*
- * Judges the options of a server together, for a server that starts, a server that reads its
- * configuration file again, and `kvapp config check`. It looks at nothing but the options: not at
- * files, addresses or names.
+ * Validates a server's options as a whole: at startup, on reload, and for `kvapp config check`. It
+ * examines only the options, and does not open files or resolve addresses or names.
  */
 #ifndef SERVER_PROCESS_SERVER_CHECK_H
 #define SERVER_PROCESS_SERVER_CHECK_H
@@ -22,17 +21,17 @@ typedef void (*server_mistake_fn)(void *context, const struct server_mistake *mi
 size_t server_check_options(const struct options *options, server_mistake_fn mistake,
                             void *context);
 
-/* Returns whether the options are right. Otherwise `error` has the first mistake, and where the
- * options come from that it is about. */
+/* Returns whether the options are valid. If not, `error` has the first mistake, and the source of
+ * the options involved. */
 bool server_check_first(const struct options *options, char *error, size_t error_size);
 
-/* Adds to an error which of these options come from variables, since the user may have forgotten a
- * variable. */
+/* Appends to `error` which of these options come from environment variables, which the user may
+ * have forgotten about. */
 void server_check_name_variables(const struct options *options, const bool concerns[OPTION_COUNT],
                                  char *error, size_t error_size);
 
-/* Whether --tls is allow without a certificate. That opens no port which the options do not open,
- * so it only deserves a warning. */
+/* Whether `--tls allow` is given without a certificate. That exposes nothing beyond what the
+ * options already allow, so it is only a warning. */
 bool server_allows_tls_in_vain(const struct options *options);
 
 /* Whether messages must not show the option's value. */

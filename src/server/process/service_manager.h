@@ -1,7 +1,7 @@
 /*
- * Tells systemd what the server does: sd_notify(3). A unit with Type=notify becomes active when the
- * server serves, and `systemctl status` shows whether it leads. With WatchdogSec=, systemd restarts
- * a server whose event loop hangs.
+ * Reports the server's state to systemd: sd_notify(3). A unit with Type=notify becomes active when
+ * the server serves, and `systemctl status` shows whether it leads. With WatchdogSec=, systemd
+ * restarts a server whose event loop hangs.
  *
  * The protocol is one datagram to the socket in $NOTIFY_SOCKET. libsystemd would do the same, but
  * it loads four more libraries. Without $NOTIFY_SOCKET, these functions do nothing.
@@ -14,9 +14,9 @@
 /* Does the same as kvapp_node_run and reports each change. */
 int service_run(struct kvapp_node *node);
 
-/* The server reads its configuration file again. service_reloaded must follow. One that does not
- * serve yet says nothing, since it would count as ready afterwards. `mistake` says why nothing
- * was applied, or is "". */
+/* Reports that the configuration file is being reloaded; service_reloaded must follow. Does nothing
+ * during startup, or systemd would consider the server ready. `mistake` says why nothing was
+ * applied, or is "". */
 void service_reloading(const struct kvapp_node *node);
 void service_reloaded(const struct kvapp_node *node, const char *mistake);
 

@@ -5,7 +5,7 @@
  *     configuration file, also after SIGHUP ──────┼─► struct options ─► kvapp_node_change_options
  *     changes of clients (CONFIG SET) ────────────┘
  *
- * A client's change overrides everything else until the server ends, or until somebody changes the
+ * A client's change overrides everything else until the server exits, or until somebody changes the
  * same option in the configuration file and sends SIGHUP. `save` writes these changes to the file.
  * Clients read and change cluster-wide settings in the store, so these are not listed here.
  */
@@ -17,7 +17,7 @@
 
 struct settings;
 
-/* Borrows both; `options` are those with which the server starts. */
+/* Borrows `options` and `style`; `options` are those with which the server starts. */
 struct settings *settings_new(const struct options *options, enum kvapp_log_level log_level,
                               struct log_style *style);
 void settings_free(struct settings *settings);
