@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 from tap import case, expect, expect_equal, run
 
 STRING = r'"((?:[^"\\]|\\.)*)"'
+TRACE_CALL = r"TRACE(?:_STEP|_EVENT)\(\s*raft,\s*|TRACE\(raft->config.trace, level,\s*"
 FUNCTION = re.compile(r"^(?!struct|enum|const|static const)\w[^;={}]*?\b(\w+)\([^;{]*\)\s*\{", re.M)
 
 
@@ -31,7 +32,7 @@ def trace_events():
     for path in sorted(glob.glob(os.path.join(ROOT, "src/raft/*.c"))):
         name = os.path.relpath(path, ROOT)
         text = read(name)
-        for match in re.finditer(r"TRACE_(?:STEP|EVENT)\(\s*raft,\s*", text):
+        for match in re.finditer(TRACE_CALL, text):
             function = FUNCTION.findall(text[:match.start()])[-1]
             event = format_at(text[match.end():]).replace("%s", "vote").replace("%", "7")
             yield event, function, name
