@@ -127,7 +127,10 @@ static void failed(struct kvapp_node *node, int err, const char *sentence)
 {
     release(node, SNAPSHOT_IDLE);
     const uint64_t now_us = io_now_us(node->io);
-    uint64_t pause_us = (now_us - node->snapshot.began_us) * RETRY_FACTOR;
+    /* A server that has discarded its snapshots takes no entries until it has a new one. */
+    uint64_t pause_us = storage_snapshot_is_missing(node->core.storage)
+                            ? 0
+                            : (now_us - node->snapshot.began_us) * RETRY_FACTOR;
     pause_us = pause_us < RETRY_US_MIN ? RETRY_US_MIN : pause_us;
     node->snapshot.retry_us = now_us + (pause_us < RETRY_US_MAX ? pause_us : RETRY_US_MAX);
     node->snapshot.has_failed = true;
