@@ -13,7 +13,7 @@
  */
 #include "node/admin.h"
 
-#include "node/health.h"
+#include "node/health/health.h"
 #include "node/members/membership_plan.h"
 #include "node/node.h"
 

@@ -15,7 +15,7 @@
 #include "base/list.h"
 #include "kvapp/err.h"
 #include "kvapp/reads.h"
-#include "node/read_delay.h"
+#include "node/reads/read_delay.h"
 #include "protocol/native/timeline.h"
 #include "state/commands/command.h"
 

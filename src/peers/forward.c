@@ -1,6 +1,6 @@
 /*
  * Forwards writes to the leader, since a Redis client may connect to any server. Reads are served
- * by the server itself (node/reads.c), unless its state is old (reads_need_leader).
+ * by the server itself (node/reads/reads.c), unless its state is old (reads_need_leader).
  *
  *     follower   forward_send ──request──► leader: queued, logged and applied like its clients' own
  *                the client's reply ◄──response── forward_respond

@@ -1,6 +1,6 @@
 #include "peers/reports.h"
 
-#include "node/health.h"
+#include "node/health/health.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "protocol/peer/report.h"

@@ -2,7 +2,7 @@
 #include "base/memory.h"
 #include "config/option_table.h"
 #include "node/node.h"
-#include "node/pending_writes.h"
+#include "node/writes/pending_writes.h"
 #include "server/options.h"
 
 #include <setjmp.h>

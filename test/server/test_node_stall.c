@@ -2,7 +2,7 @@
  * leadership, cannot read their log, execute a long command, or have no memory. */
 #include "front/front.h"
 #include "io/sim.h"
-#include "node/health.h"
+#include "node/health/health.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "server/server.h"

@@ -3,7 +3,7 @@
  * begin a cluster, and who replaces whom. src/peers/admission.c, src/node/replace_lost.c.
  */
 #include "base/prng.h"
-#include "node/health.h"
+#include "node/health/health.h"
 #include "peers/peers.h"
 #include "server_cluster.h"
 

@@ -3,7 +3,7 @@
  */
 #include "front/web/history.h"
 #include "front/web/http_cluster.h"
-#include "node/health.h"
+#include "node/health/health.h"
 #include "peers/peers.h"
 #include "server_cluster.h"
 

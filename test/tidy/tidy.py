@@ -24,7 +24,7 @@ FUNCTION_LINES_MAX = 80
 FOR_FRONTS = ["node/interface/%s.h" % name
               for name in ("submit", "view", "health", "observe", "snapshot_reader", "script_host",
                            "migration", "feature_level", "log_reader")] + [
-    "node/request.h", "node/config.h", "node/latency_monitor.h", "node/tls.h",
+    "node/request.h", "node/config.h", "node/health/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 
 STATE = ["state/" + name for name in "access tree values rdb etcd commands machine".split()]

@@ -1,6 +1,6 @@
 /*
- * LATENCY: latency spikes (node/latency_monitor.h), and how long each command takes. The replies
- * have the form of redis-server 7.0.15; DOCTOR's advice is about kvapp.
+ * LATENCY: latency spikes (node/health/latency_monitor.h), and how long each command takes. The
+ * replies have the form of redis-server 7.0.15; DOCTOR's advice is about kvapp.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

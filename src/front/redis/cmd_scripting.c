@@ -1,7 +1,7 @@
 /*
  * Redis's "scripting" commands, on the server that the client is connected to. EVAL and its
- * variants become script requests, which the leader runs (node/script_runner.c). SCRIPT manages
- * this server's cache.
+ * variants become script requests, which the leader runs (node/scripts/script_runner.c). SCRIPT
+ * manages this server's cache.
  */
 #include "front/front.h"
 #include "front/redis/execute.h"

@@ -199,7 +199,7 @@ static size_t reject_forbidden(struct client_connection *connection)
 }
 
 /* The store executes only what the present users allow. A read has waited for them, so it is
- * checked again before its reply. node/user_changes.h has the rest. */
+ * checked again before its reply. node/writes/user_changes.h has the rest. */
 static bool may_use_batch(struct client_connection *connection)
 {
     struct front *front = connection->front;

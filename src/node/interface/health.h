@@ -1,5 +1,5 @@
 /*
- * The health problems of this server and its cluster, and their consequences: node/health.c.
+ * The health problems of this server and its cluster, and their consequences: node/health/health.c.
  * `client status` and `client health`, INFO and the metrics all show this list.
  */
 #ifndef NODE_INTERFACE_HEALTH_H

@@ -1,4 +1,5 @@
-/* What the leader's script runner (node/script_runner.c) needs from the front of Redis clients. */
+/* What the leader's script runner (node/scripts/script_runner.c) needs from the front of Redis
+ * clients. */
 #ifndef NODE_INTERFACE_SCRIPT_HOST_H
 #define NODE_INTERFACE_SCRIPT_HOST_H
 

@@ -1,6 +1,6 @@
 #include "node/interface/view.h"
 
-#include "node/health.h"
+#include "node/health/health.h"
 #include "node/node.h"
 
 struct group_view view_of(const struct kvapp_node *node)

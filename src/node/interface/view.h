@@ -68,7 +68,7 @@ uint64_t view_leader_deadline_ms(const struct kvapp_node *node, uint64_t asked_m
 
 /*
  * Returns the state machine, or NULL before recovery. Fronts serve clients from it only after
- * replay_is_done (node/replay.h), or after a linearizable read.
+ * replay_is_done (node/apply/replay.h), or after a linearizable read.
  */
 const struct kv *view_keys(const struct kvapp_node *node);
 
@@ -238,7 +238,7 @@ struct quarantine_counts {
     uint64_t refused;    /* requests */
 };
 
-/* See node/write_phases.h. */
+/* See node/writes/write_phases.h. */
 enum write_phase {
     WRITE_PHASE_QUEUE,
     WRITE_PHASE_DISK,

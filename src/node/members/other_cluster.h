@@ -5,7 +5,7 @@
 #ifndef NODE_OTHER_CLUSTER_H
 #define NODE_OTHER_CLUSTER_H
 
-#include "node/health.h"
+#include "node/health/health.h"
 
 struct kvapp_node;
 struct restored_memberships;

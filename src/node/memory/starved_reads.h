@@ -12,7 +12,7 @@
 #ifndef NODE_MEMORY_STARVED_READS_H
 #define NODE_MEMORY_STARVED_READS_H
 
-#include "node/request_queue.h"
+#include "node/writes/request_queue.h"
 
 struct kvapp_node;
 struct reads;

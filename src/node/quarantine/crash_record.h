@@ -9,8 +9,8 @@
 #ifndef NODE_QUARANTINE_CRASH_RECORD_H
 #define NODE_QUARANTINE_CRASH_RECORD_H
 
+#include "node/apply/replay.h"
 #include "node/quarantine/suspects.h"
-#include "node/replay.h"
 
 enum crash_cause {
     CRASH_NONE,

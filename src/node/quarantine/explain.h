@@ -2,7 +2,7 @@
 #ifndef NODE_QUARANTINE_EXPLAIN_H
 #define NODE_QUARANTINE_EXPLAIN_H
 
-#include "node/health.h"
+#include "node/health/health.h"
 #include "node/quarantine/quarantine.h"
 
 enum { ENTRY_TEXT_SIZE = LABEL_TEXT_SIZE + 80 };

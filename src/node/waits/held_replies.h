@@ -19,7 +19,8 @@ struct held_replies {
     struct list all; /* struct held_reply */
 };
 
-/* Holds the reply to a write on account of the entry `cause`. Also used by node/user_changes.h. */
+/* Holds the reply to a write on account of the entry `cause`. Also used by
+ * node/writes/user_changes.h. */
 void held_replies_hold(struct held_replies *replies, uint64_t cause, const struct request *request,
                        const struct reply *reply);
 

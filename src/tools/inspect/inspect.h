@@ -21,8 +21,8 @@
 #define TOOLS_INSPECT_INSPECT_H
 
 #include "config/options.h"
+#include "node/apply/replay.h"
 #include "node/quarantine/decisions.h"
-#include "node/replay.h"
 #include "storage/batch.h"
 #include "storage/data_dir.h"
 #include "storage/entry.h"

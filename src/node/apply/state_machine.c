@@ -1,0 +1,276 @@
+#include "node/apply/state_machine.h"
+
+#include "io/fiber.h"
+#include "node/node.h"
+#include "state/commands/store.h"
+
+#include <inttypes.h>
+
+enum {
+    TURN_BUDGET = 3 * 1000 * 1000,          /* takes up to 5 ms */
+    READ_ALLOCATION_MAX = 16 * 1024 * 1024, /* largest allocation from the reserve */
+    READ_REPLY_MAX = 4 * 1024 * 1024,       /* and the most by which a reply grows then */
+    READ_WAIT_MS = 10 * 1000,               /* how long another read may wait for memory */
+    FROZEN_MS = 1000,                       /* by which a turn is later than any timer */
+    LAST_BUDGET = 1000 * 1000 * 1000,       /* when the server ends: up to two seconds */
+};
+
+static struct state_machine *machine_of(struct pauser *pauser)
+{
+    return CONTAINER_OF(pauser, struct state_machine, pauser);
+}
+
+static void pause(struct pauser *pauser)
+{
+    fiber_pause(machine_of(pauser)->fiber);
+}
+
+/* There is no memory. A read goes on with the reserve, which is free again when the read ends, and
+ * its reply may grow only a little. An entry waits, because what it allocates stays allocated. */
+static bool use_reserve(struct state_machine *machine, size_t size)
+{
+    if (!machine->is_query || machine->reserve.bytes == NULL || size > READ_ALLOCATION_MAX) {
+        return false;
+    }
+    memory_reserve_done(&machine->reserve);
+    kv_limit_reply(machine->kv, READ_REPLY_MAX);
+    pausing.allocations = INT64_MAX;
+    return true;
+}
+
+static void wait_for_memory(struct pauser *pauser, size_t size)
+{
+    struct state_machine *machine = machine_of(pauser);
+    if (!use_reserve(machine, size)) {
+        machine->missing = size;
+        fiber_pause(machine->fiber);
+    }
+}
+
+void state_machine_init(struct state_machine *machine, struct shared *shared)
+{
+    *machine = (struct state_machine){
+        .shared = shared,
+        .pauser = {.pause = pause, .wait_for_memory = wait_for_memory, .allocations = INT64_MAX},
+        .turn_budget = TURN_BUDGET,
+        .fiber = fiber_new(),
+    };
+    loans_init(&machine->loans);
+    (void)memory_reserve_fill(&machine->reserve);
+}
+
+void state_machine_done(struct state_machine *machine)
+{
+    fiber_free(machine->fiber);
+    loans_done(&machine->loans);
+    memory_reserve_done(&machine->reserve);
+}
+
+void state_machine_begin_turn(struct state_machine *machine)
+{
+    /* In the timing modes for demonstrations, a turn comes only once a period. */
+    machine->pauser.budget =
+        machine->shared->config->timing.paced ? INT64_MAX : machine->turn_budget;
+    machine->has_figures = false;
+    const uint64_t passed_ms = shared_now_ms(machine->shared) - machine->turn_ms;
+    const bool was_frozen = machine->turn_ms != 0 &&
+                            passed_ms > FROZEN_MS + machine->shared->config->timing.election_max_ms;
+    if (was_frozen || (machine->present != STATE_CALL_NONE && machine->missing == 0)) {
+        machine->busy_ms += passed_ms;
+    }
+    machine->turn_ms = shared_now_ms(machine->shared);
+    if (machine->loans.server == 0) {
+        /* Another server may still ask for a loan of the process before this one. */
+        machine->loans.server = machine->shared->config->id;
+        machine->loans.next_number = io_wall_ms(machine->shared->io) << 20;
+    }
+    if (machine->present != STATE_CALL_NONE) {
+        /* The loans of a paused call have no reader yet. */
+        loans_renew(&machine->loans, machine->loans.first_number, UINT64_MAX);
+    }
+    machine->loans.awaits_commit =
+        machine->lent_index != 0 && kv_applied_index(machine->kv) < machine->lent_index;
+    if (!loans_step(&machine->loans, machine->turn_ms)) {
+        machine->shared->more_work = true;
+    }
+}
+
+/* ---- on the fiber ---- */
+
+static void apply(void *context)
+{
+    struct state_machine *machine = context;
+    if (machine->trap != NULL) {
+        machine->trap(machine, machine->trap_context);
+    }
+    kv_apply(machine->kv, machine->index, machine->time_ms, machine->entry_command,
+             &machine->reply);
+    /* This precedes everything that could show the entry's effect to a client. */
+    if (machine->index > machine->record->finished_index) {
+        machine->record->finished_index = machine->index;
+    }
+}
+
+static void query(void *context)
+{
+    struct state_machine *machine = context;
+    kv_limit_time(machine->kv, machine->shared->options->command_time_limit_ms);
+    kv_query_lending(machine->kv, &machine->command, machine->reply_size_max, machine->may_lend,
+                     &machine->reply);
+}
+
+/* ---- beside it ---- */
+
+/* Stops the server if a read needs too much memory: after a restart the read is gone. That would
+ * not help with an entry, which would be applied again. */
+static void give_up_read(struct state_machine *machine)
+{
+    if (machine->present == STATE_CALL_QUERY && machine->missing != 0 &&
+        shared_now_ms(machine->shared) - machine->missing_since_ms >= READ_WAIT_MS &&
+        machine->shared->stopped_err == 0) {
+        struct kvapp_node *node = CONTAINER_OF(machine, struct kvapp_node, machine);
+        const struct evidence evidence = watchdog_paused_evidence(node);
+        quarantine_on_death(node, CRASH_MEMORY, &evidence);
+        shared_stop(machine->shared, KV_ERR_NO_MEMORY,
+                    "a read needs more memory than this server can allocate: the server is "
+                    "shutting down, and can be restarted immediately");
+    }
+}
+
+static void note_memory(struct state_machine *machine)
+{
+    if (machine->missing != 0 && machine->missing_since_ms == 0) {
+        machine->missing_since_ms = shared_now_ms(machine->shared);
+        if (machine->present == STATE_CALL_APPLY) {
+            TRACE(machine->shared->trace, TRACE_WARN,
+                  "not enough memory to apply entry %" PRIu64
+                  ": this server waits for memory, and cannot be the leader meanwhile",
+                  kv_applied_index(machine->kv) + 1);
+        } else {
+            TRACE(machine->shared->trace, TRACE_WARN,
+                  "not enough memory for a read: waiting for memory");
+        }
+    } else if (machine->missing == 0 && machine->missing_since_ms != 0) {
+        TRACE(machine->shared->trace, TRACE_INFO, "memory is available again after %" PRIu64 " ms",
+              shared_now_ms(machine->shared) - machine->missing_since_ms);
+        machine->missing_since_ms = 0;
+    }
+}
+
+/* A call that has returned counts as paused until the watchdog's alarm about it has ended. */
+static bool may_end(struct state_machine *machine)
+{
+    struct kvapp_node *node = CONTAINER_OF(machine, struct kvapp_node, machine);
+    machine->has_returned = node->quarantine.watchdog.is_alarmed && !watchdog_end_alarm(node);
+    return !machine->has_returned;
+}
+
+/* Runs the present call until it pauses or ends. `function` is NULL if the call has begun. The call
+ * gets no memory while the reserve is not full, because the rest of the server needs the reserve.
+ */
+static bool run(struct state_machine *machine, void (*function)(void *context))
+{
+    const int64_t allocations = machine->pauser.allocations;
+    const bool has_reserve = memory_reserve_fill(&machine->reserve);
+    machine->missing = 0;
+    machine->pauser.allocations = has_reserve ? allocations : 0;
+    const bool is_entry = !machine->is_query;
+    if (is_entry) {
+        machine->record->running_index = machine->index;
+    }
+    pause_begin(&machine->pauser);
+    const bool has_ended = function == NULL ? fiber_resume(machine->fiber)
+                                            : fiber_start(machine->fiber, function, machine);
+    pause_end();
+    if (is_entry) {
+        machine->record->running_index = 0;
+    }
+    machine->pauser.allocations = has_reserve ? machine->pauser.allocations : allocations;
+    return has_ended && may_end(machine);
+}
+
+static bool start(struct state_machine *machine, enum state_call call,
+                  void (*function)(void *context), struct reply *ret_reply)
+{
+    CHECK(machine->present == STATE_CALL_NONE);
+    machine->is_query = call == STATE_CALL_QUERY;
+    machine->pauser.busy_ms = 0;
+    machine->loans.first_number = machine->loans.next_number;
+    kv_store(machine->kv)->loans = &machine->loans;
+    if (machine->has_figures) {
+        kv_keep_position(machine->kv); /* The applied index must not go back in a pause. */
+    } else {
+        kv_keep_figures(machine->kv);
+        machine->has_figures = true;
+    }
+    if (run(machine, function)) {
+        *ret_reply = machine->reply;
+        return true;
+    }
+    machine->present = call;
+    kv_suspend(machine->kv, true);
+    machine->shared->more_work = true;
+    note_memory(machine);
+    return false;
+}
+
+bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t time_ms,
+                         struct slice command, struct reply *ret_reply)
+{
+    machine->index = index;
+    machine->time_ms = time_ms;
+    machine->entry_command = command;
+    return start(machine, STATE_CALL_APPLY, apply, ret_reply);
+}
+
+bool state_machine_query(struct state_machine *machine, const struct command *command,
+                         size_t reply_size_max, bool may_lend, struct reply *ret_reply)
+{
+    machine->command = *command;
+    machine->reply_size_max = reply_size_max;
+    machine->may_lend = may_lend;
+    return start(machine, STATE_CALL_QUERY, query, ret_reply);
+}
+
+bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply)
+{
+    CHECK(machine->present != STATE_CALL_NONE);
+    kv_suspend(machine->kv, false);
+    const bool has_ended = machine->has_returned ? may_end(machine) : run(machine, NULL);
+    kv_suspend(machine->kv, !has_ended);
+    note_memory(machine);
+    give_up_read(machine);
+    if (has_ended) {
+        machine->present = STATE_CALL_NONE;
+        *ret_reply = machine->reply;
+    }
+    /* Without memory the next turn comes when something happens, which is soon enough. */
+    machine->shared->more_work = machine->shared->more_work || machine->missing == 0;
+    return has_ended;
+}
+
+void state_machine_end(struct state_machine *machine)
+{
+    struct reply unused;
+    if (machine->present == STATE_CALL_NONE) {
+        return;
+    }
+    machine->pauser.allocations = INT64_MAX;
+    machine->pauser.budget = LAST_BUDGET;
+    (void)state_machine_go_on(machine, &unused);
+}
+
+void state_machine_end_loans(struct state_machine *machine)
+{
+    loans_end_from(&machine->loans, machine->loans.first_number);
+}
+
+bool state_machine_lacks_memory(const struct state_machine *machine)
+{
+    return machine->missing != 0;
+}
+
+uint64_t state_machine_request_ms(const struct state_machine *machine)
+{
+    return shared_now_ms(machine->shared) - machine->busy_ms;
+}

@@ -1,0 +1,37 @@
+/* Warnings about persistent problems that need an operator: alarm.c. */
+#ifndef NODE_HEALTH_ALARM_H
+#define NODE_HEALTH_ALARM_H
+
+#include "base/limits.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct kvapp_node;
+
+struct alarm {
+    uint64_t id;       /* the member that the alarm is about; 0: none */
+    uint64_t since_ms; /* when the condition was first seen */
+    uint64_t next_ms;  /* when to log the warning next */
+    bool is_logged;    /* The warning was logged, so its end is logged, too. */
+};
+
+struct alarms {
+    bool openness_checked;    /* The startup security check has run. */
+    bool new_cluster_refused; /* src/peers has logged its refusal to start a new cluster. */
+    uint64_t look_ms;         /* when to check all conditions next */
+    uint64_t mark_ms;         /* when to set mark_index next */
+    uint64_t mark_index;
+    uint64_t overdue_index; /* the previous mark_index: a member without it is behind */
+    struct alarm leaderless;
+    struct alarm audit;     /* The audit log cannot be written. */
+    uint64_t audit_missing; /* missing audit lines that the server log has reported */
+    struct alarm protections;
+    uint64_t protections_hash; /* of the differences that this alarm is about; 0: there are none */
+    /* leader: unreachable members, in the order of the membership */
+    struct alarm silent[MEMBERS_MAX];
+};
+
+void alarm_step(struct kvapp_node *node);
+
+#endif

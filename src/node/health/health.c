@@ -1,0 +1,552 @@
+#include "node/health/health.h"
+
+#include "base/amounts.h"
+#include "base/number.h"
+#include "io/address.h"
+#include "node/interface/migration.h"
+#include "node/node.h"
+#include "node/protections/differences.h"
+#include "node/quarantine/explain.h"
+#include "state/commands/admin/users.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+/* A low cache hit rate is not among the problems: it is a matter of sizing, and only the sum over
+ * all members is meaningful. */
+
+enum {
+    SETTLE_MS = 2000,
+    UNWRITTEN_MS = 2000,
+    PRESSED_MS = 1000, /* Shorter memory pressure is ordinary backpressure. */
+    /* A server asks the leader every 20 heartbeats how new its state is: reads.c. */
+    FRESH_HEARTBEATS = 60,
+};
+
+/* Each other member has at most one finding. The three problems that are not counted here are
+ * member_away and member_behind, and the differences, which only get the room that is left. */
+STATIC_CHECK(HEALTH_PROBLEM_COUNT - 3 + MEMBERS_MAX <= HEALTH_FINDINGS_MAX, "all findings fit");
+
+__attribute__((format(printf, 4, 5))) static void
+add(struct health *health, enum health_problem problem, uint64_t member, const char *format, ...)
+{
+    struct health_finding *finding = &health->findings[health->count];
+    CHECK(health->count < HEALTH_FINDINGS_MAX);
+    health->count++;
+    health->has[problem] = true;
+    finding->problem = problem;
+    finding->member = member;
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(finding->sentence, sizeof finding->sentence, format, arguments);
+    va_end(arguments);
+}
+
+/* ---- members ---- */
+
+bool health_takes_part(const struct shared *shared, uint64_t id)
+{
+    struct peer_view peer;
+    return shared_find_peer(shared, id, &peer) && peer.is_reached && peer.is_connected;
+}
+
+/* Returns why TLS with a member fails; NULL: it does not, or is not used. */
+static const char *tls_error(const struct node_tls *tls, uint64_t id)
+{
+    struct peer_view peer;
+    const bool is_known = shared_find_peer(tls->shared, id, &peer);
+    return is_known && tls->tls != NULL ? peer.tls_error : NULL;
+}
+
+static bool votes(const struct raft_member *member)
+{
+    return member->voter || member->voter_old;
+}
+
+size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size)
+{
+    const struct raft_membership *membership = newest_members(node);
+    size_t used = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < membership->count; i++) {
+        const struct raft_member *member = &membership->members[i];
+        if (votes(member) && member->id != node->config.id &&
+            !health_takes_part(&node->shared, member->id)) {
+            const char *error = tls_error(&node->tls, member->id);
+            int more = snprintf(text + used, size - used, "%snode %" PRIu64 " at %s%s%s%s",
+                                count == 0 ? "" : ", ", member->id, member->address,
+                                error == NULL ? "" : " (TLS fails: ", error == NULL ? "" : error,
+                                error == NULL ? "" : ")");
+            used += more > 0 && (size_t)more < size - used ? (size_t)more : 0;
+            count++;
+        }
+    }
+    return count;
+}
+
+/* A new leader first has to hear from its followers how much they have stored. */
+static bool is_behind(const struct kvapp_node *node, uint64_t match)
+{
+    return match < node->alarms.overdue_index &&
+           shared_now_ms(&node->shared) >= node->membership.led_since_ms + SETTLE_MS;
+}
+
+static void check_member(const struct kvapp_node *node, const struct raft_member *member,
+                         struct health *health)
+{
+    const uint64_t match = raft_match_index(node->core.raft, member->id);
+    const char *error = tls_error(&node->tls, member->id);
+    if (!health_takes_part(&node->shared, member->id) && error != NULL) {
+        add(health, HEALTH_MEMBER_AWAY, member->id,
+            "node %" PRIu64 " at %s is running but is not connected, because TLS with it fails: %s",
+            member->id, member->address, error);
+    } else if (!health_takes_part(&node->shared, member->id)) {
+        add(health, HEALTH_MEMBER_AWAY, member->id,
+            "node %" PRIu64 " at %s is not connected: start it, or replace it if its disk is lost",
+            member->id, member->address);
+    } else if (is_behind(node, match)) {
+        add(health, HEALTH_MEMBER_BEHIND, member->id,
+            "node %" PRIu64 " at %s is %" PRIu64
+            " entries behind: it is still catching up, or its disk, network or CPU is too slow",
+            member->id, member->address, node->core.commit_index - match);
+    } else if (error != NULL && strstr(error, "certificate") != NULL) {
+        /* While a cluster changes over to TLS, a member may not speak it yet. That is no problem.
+         */
+        add(health, HEALTH_CERTIFICATE, member->id,
+            "TLS with node %" PRIu64 " at %s fails, so its connection is not encrypted: %s",
+            member->id, member->address, error);
+    }
+}
+
+/* Only the leader is connected to all members and knows how much they have stored. */
+static void check_members(const struct kvapp_node *node, struct health *health)
+{
+    const struct raft_membership *membership = newest_members(node);
+    for (size_t i = 0; i < membership->count; i++) {
+        if (membership->members[i].id != node->config.id) {
+            check_member(node, &membership->members[i], health);
+        }
+    }
+}
+
+/* A server that has not caught up since its start may lack the users, and then lets anonymous
+ * clients see its health. They must not learn which member is the weakest. */
+static void check_protections(const struct kvapp_node *node, struct health *health)
+{
+    if (node->shared.state != NODE_SERVING || node->reads.fresh_ms == UINT64_MAX) {
+        return;
+    }
+    struct differences differences;
+    differences_find(node, &differences);
+    for (size_t i = 0; i < differences.count && health->count < HEALTH_FINDINGS_MAX; i++) {
+        add(health, HEALTH_PROTECTIONS, differences.at[i].member, "%s", differences.at[i].sentence);
+    }
+}
+
+void health_hide_protections(struct health *health, uint64_t own_id)
+{
+    if (!health->has[HEALTH_PROTECTIONS]) {
+        return;
+    }
+    /* These findings come last. */
+    while (health->count > 0 && health->findings[health->count - 1].problem == HEALTH_PROTECTIONS) {
+        health->count--;
+    }
+    add(health, HEALTH_PROTECTIONS, own_id,
+        "the members differ in their security options: to see how, run `kvapp client health` as a "
+        "user with the permission +info");
+}
+
+/* ---- this server ---- */
+
+/* Returns why another server has refused this one since it lost its leader; NULL: none has. */
+static const char *refusal(const struct kvapp_node *node)
+{
+    return node->membership.refusal[0] != '\0' &&
+                   node->membership.refused_ms >= node->core.leaderless_ms
+               ? node->membership.refusal
+               : NULL;
+}
+
+/* Whether this server leads, or can ask the leader. A server that the leader refuses knows the
+ * leader, but cannot ask it. */
+static bool reaches_leader(const struct kvapp_node *node)
+{
+    return node->core.leader != 0 && (node->core.leader == node->config.id ||
+                                      health_takes_part(&node->shared, node->core.leader));
+}
+
+static void check_leader(const struct kvapp_node *node, struct health *health)
+{
+    char absent[500] = "";
+    if (reaches_leader(node) || newest_members(node)->count == 0) {
+        return;
+    }
+    if (refusal(node) != NULL) {
+        add(health, HEALTH_NO_LEADER, node->config.id, "another server rejects this server: \"%s\"",
+            refusal(node));
+    } else if (node->core.leader != 0 && tls_error(&node->tls, node->core.leader) != NULL) {
+        add(health, HEALTH_NO_LEADER, node->config.id,
+            "node %" PRIu64
+            " is the leader, but is not connected to this server, because TLS with it fails: %s",
+            node->core.leader, tls_error(&node->tls, node->core.leader));
+    } else if (node->core.leader != 0) {
+        add(health, HEALTH_NO_LEADER, node->config.id,
+            "node %" PRIu64 " is the leader, but is not connected to this server: check the "
+            "network between them if this persists",
+            node->core.leader);
+    } else if (health_list_absent(node, absent, sizeof absent) == 0) {
+        add(health, HEALTH_NO_LEADER, node->config.id,
+            "no leader is known, although all voters are connected: an election is in progress");
+    } else {
+        add(health, HEALTH_NO_LEADER, node->config.id,
+            "no leader is known, and this server cannot reach %s: start them or fix the network",
+            absent);
+    }
+}
+
+static void check_memory(const struct kvapp_node *node, struct health *health)
+{
+    char text[HEALTH_SENTENCE_SIZE];
+    uint64_t member = 0;
+    if (state_machine_lacks_memory(&node->machine)) {
+        add(health, HEALTH_MEMORY_FULL, node->config.id,
+            "node %" PRIu64 " does not have enough memory to apply log entry %" PRIu64
+            ": add memory; the server then resumes automatically or after a restart",
+            node->config.id, kv_applied_index(node->machine.kv) + 1);
+        return;
+    }
+    const enum memory_left left = memory_look(&node->memory, &member, text, sizeof text);
+    const struct memory_account *memory = &node->memory;
+    if (left != MEMORY_ENOUGH) {
+        add(health, left == MEMORY_FULL ? HEALTH_MEMORY_FULL : HEALTH_MEMORY_LOW, member, "%s",
+            text);
+    } else if (memory->pressure != PRESSURE_NONE &&
+               io_now_us(node->io) >= memory->pressed_us + 1000 * PRESSED_MS) {
+        memory_advise(MEMORY_CLIENTS, memory->clients.buffers, text, sizeof text);
+        add(health, HEALTH_MEMORY_LOW, node->config.id,
+            "node %" PRIu64
+            " does not have enough memory for large requests and replies, so they are delayed; %s",
+            node->config.id, text);
+    }
+}
+
+static void add_no_member(const struct kvapp_node *node, struct health *health)
+{
+    if (refusal(node) != NULL) {
+        add(health, HEALTH_NO_MEMBER, node->config.id, "another server rejects this server: \"%s\"",
+            refusal(node));
+    } else {
+        add(health, HEALTH_NO_MEMBER, node->config.id,
+            "node %" PRIu64
+            " is not a member of the cluster: add it with `kvapp client member add`",
+            node->config.id);
+    }
+}
+
+/* A server with the option initial-admin requires a login even before the state has users. */
+static bool needs_no_login(const struct shared *shared, const struct kv *kv)
+{
+    const struct map *map = kv_map(kv);
+    return kv_needs_no_password(kv) &&
+           (shared->options->initial_admin == NULL || (map != NULL && users_digest(map) != 0));
+}
+
+bool health_is_open(const struct node_tls *tls, const struct state_machine *machine,
+                    char ret_text[HEALTH_SENTENCE_SIZE])
+{
+    const bool is_plain = tls->mode != KVAPP_TLS_REQUIRE;
+    const bool is_unknown = needs_no_login(tls->shared, machine->kv);
+    if (address_is_loopback(tls->shared->config->client_listen) || (!is_plain && !is_unknown)) {
+        return false;
+    }
+    (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE,
+                   "other machines can reach the client port %s%s%s%s%s%s",
+                   tls->shared->config->client_listen, is_unknown ? " without a password" : "",
+                   is_unknown && is_plain ? " and" : "", is_plain ? " without TLS" : "",
+                   is_unknown ? "; `kvapp client acl setuser default resetpass '>PASSWORD'` sets a "
+                                "password for the default user"
+                              : "",
+                   is_plain ? "; `kvapp cert` creates certificates" : "");
+    return true;
+}
+
+/* ---- log and record ---- */
+
+bool health_audit_waits(const struct kvapp_node_options *options,
+                        struct kvapp_unwritten *ret_unwritten)
+{
+    *ret_unwritten = (struct kvapp_unwritten){0};
+    if (options->audit_unwritten != NULL) {
+        options->audit_unwritten(options->audit_context, ret_unwritten);
+    }
+    return ret_unwritten->waiting_ms >= UNWRITTEN_MS;
+}
+
+static bool log_waits(const struct kvapp_node_options *options,
+                      struct kvapp_unwritten *ret_unwritten)
+{
+    *ret_unwritten = (struct kvapp_unwritten){0};
+    if (options->log_unwritten != NULL) {
+        options->log_unwritten(options->log_context, ret_unwritten);
+    }
+    return ret_unwritten->waiting_ms >= UNWRITTEN_MS;
+}
+
+static void check_lines(const struct shared *shared, struct health *health)
+{
+    struct kvapp_unwritten unwritten;
+    if (health_audit_waits(shared->options, &unwritten)) {
+        add(health, HEALTH_AUDIT, shared->config->id,
+            "the audit log of node %" PRIu64 " cannot be written (--audit): %s; %" PRIu64
+            " lines have been dropped so far",
+            shared->config->id, unwritten.cause, unwritten.missing);
+    }
+    if (log_waits(shared->options, &unwritten)) {
+        add(health, HEALTH_LOG, shared->config->id,
+            "the log of node %" PRIu64 " cannot be written (standard error): %s; %" PRIu64
+            " lines have been dropped so far",
+            shared->config->id, unwritten.cause, unwritten.missing);
+    }
+}
+
+static void find_last_backup(struct kvapp_node *node, struct last_backup *ret_backup)
+{
+    *ret_backup = (struct last_backup){0};
+    if (node->core.raft == NULL || node->machine.kv == NULL || node->load.has_dropped_state) {
+        return;
+    }
+    struct backup_summary summary;
+    kv_backups(node->machine.kv, &summary);
+    const bool exists = summary.by[0] != '\0';
+    if (!exists && summary.every_ms == 0) {
+        return;
+    }
+    const uint64_t now_ms = cluster_clock_now_ms(node);
+    /* A follower's cluster time may be a little behind that of the entries which it has applied. */
+    const uint64_t expected_for_ms = minus(now_ms, summary.expected_ms);
+    const uint64_t limit_ms = 2 * summary.every_ms;
+    memcpy(ret_backup->by, summary.by, sizeof summary.by);
+    ret_backup->age_ms = exists ? minus(now_ms, summary.taken_ms) : expected_for_ms;
+    ret_backup->every_ms = summary.every_ms;
+    ret_backup->is_overdue =
+        limit_ms != 0 && ret_backup->age_ms > limit_ms && expected_for_ms > limit_ms;
+}
+
+static void check_backup(struct kvapp_node *node, struct health *health)
+{
+    const struct last_backup backup = health->backup;
+    char age[DURATION_TEXT_SIZE];
+    char every[DURATION_TEXT_SIZE];
+    if (backup.is_overdue) {
+        add(health, HEALTH_BACKUP, node->config.id,
+            "there has been no successful backup for %s, though the interval is %s: start `kvapp "
+            "client backup --every`, or check its output for errors",
+            number_describe_duration(backup.age_ms, age),
+            number_describe_duration(backup.every_ms, every));
+    }
+}
+
+/* Notes trail the archiver, so a position before the log is a problem only if it is also old. */
+static void check_archive(struct kvapp_node *node, struct health *health)
+{
+    struct archive_view archive;
+    char lag[DURATION_TEXT_SIZE];
+    view_archive(node, &archive);
+    if (archive.is_overdue && archive.is_retained) {
+        add(health, HEALTH_ARCHIVE, node->config.id,
+            "the log archive in %s lacks the writes of the last %s: start `kvapp client backup "
+            "--log-every`, or check its output for errors",
+            archive.note.place, number_describe_duration(archive.lag_ms, lag));
+    } else if (archive.is_overdue) {
+        add(health, HEALTH_ARCHIVE_GAP, node->config.id,
+            "the log archive in %s lacks the writes of the last %s, and the leader no longer has "
+            "entry %" PRIu64 ": start `kvapp client backup --log-every`, or check its output for "
+            "errors. It takes a new base backup if no member has that entry",
+            archive.note.place, number_describe_duration(archive.lag_ms, lag),
+            archive.note.position + 1);
+    }
+    struct item room;
+    const struct slice damage = archive.note.chain == 0
+                                    ? slice_of(NULL, 0)
+                                    : archives_find_damage(kv_map(node->machine.kv), &room);
+    if (damage.size > 0) {
+        add(health, HEALTH_ARCHIVE_DAMAGED, node->config.id,
+            "the log archive is damaged: %.*s. The archiver takes a new backup. `kvapp verify` "
+            "lists the damage and what can still be restored",
+            SLICE_ARGS(damage));
+    }
+}
+
+static void check_migration(struct kvapp_node *node, struct health *health)
+{
+    struct migration migration;
+    char silence[DURATION_TEXT_SIZE];
+    if (!view_migration(node, &migration)) {
+        return;
+    }
+    if (migration.broken > 0) {
+        add(health, HEALTH_LINK_BROKEN, node->config.id,
+            "the copy differs from the source %.150s, because a write has failed (%s): "
+            "KV.FOLLOWING has the full error. Fix the cause, and run `kvapp migrate` with "
+            "--replace",
+            migration.worst.source,
+            migration.worst.error[0] != '\0' ? migration.worst.error
+                                             : "see kvapp migrate's output");
+    } else if (migration.fenced_ms > MIGRATION_SILENT_MS_MAX) {
+        add(health, HEALTH_LINK_SILENT, node->config.id,
+            "a cut-over from %s began %s ago and has not finished, so both sides may be "
+            "refusing writes: run `kvapp migrate` with --cut-over again, or with --roll-back "
+            "--force",
+            migration.worst.source, number_describe_duration(migration.fenced_ms, silence));
+    } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX &&
+               strcmp(migration.worst.phase, LINK_PHASE_CONNECTING) == 0) {
+        add(health, HEALTH_LINK_SILENT, node->config.id,
+            "the migration has not reached %s for %s, so the copy may be outdated: check the "
+            "source, the network, and that `kvapp migrate` is still running",
+            migration.worst.source, number_describe_duration(migration.silent_ms, silence));
+    } else if (migration.silent_ms > MIGRATION_SILENT_MS_MAX) {
+        add(health, HEALTH_LINK_SILENT, node->config.id,
+            "the migration from %s has not reported for %s, so the copy may be outdated, and "
+            "clients still cannot write: run `kvapp migrate` again to resume",
+            migration.worst.source, number_describe_duration(migration.silent_ms, silence));
+    }
+}
+
+static void check_serving(struct kvapp_node *node, struct health *health)
+{
+    char sentence[HEALTH_SENTENCE_SIZE];
+    if (other_cluster_explain(node, sentence)) {
+        add(health, HEALTH_OTHER_CLUSTER, node->config.id, "%s", sentence);
+    }
+    check_leader(node, health);
+    if (node_member(&node->core, node->config.id) == NULL) {
+        add_no_member(node, health);
+    }
+    if (raft_is_repairing(node->core.raft)) {
+        add(health, HEALTH_REPAIRING, node->config.id,
+            "node %" PRIu64 " lost its log and is recovering it from the other servers: meanwhile "
+            "it counts as down, so do not stop another server",
+            node->config.id);
+    }
+    if (node->disk_full.is_full && node->snapshot.discard.needed != 0) {
+        char needed[SIZE_TEXT];
+        char room[SIZE_TEXT];
+        add(health, HEALTH_DISK_FULL, node->config.id,
+            "the disk of node %" PRIu64 " is full: a snapshot needs %s, but even without the old "
+            "log there is room for only %s; free some space; the server then resumes automatically",
+            node->config.id, number_describe_size(node->snapshot.discard.needed, needed),
+            number_describe_size(node->snapshot.discard.room, room));
+    } else if (node->disk_full.is_full) {
+        add(health, HEALTH_DISK_FULL, node->config.id,
+            "the disk of node %" PRIu64
+            " is full: free some space; the server then resumes automatically",
+            node->config.id);
+    }
+    if (quarantine_explain_held(node, sentence)) {
+        add(health, HEALTH_HELD, node->config.id, "%s", sentence);
+    }
+    if (quarantine_explain_suspects(&node->quarantine, sentence)) {
+        add(health, HEALTH_QUARANTINE, node->config.id, "%s", sentence);
+    }
+    check_memory(node, health);
+    check_lines(&node->shared, health);
+    if (node->core.role == RAFT_LEADER) {
+        check_members(node, health);
+        check_backup(node, health);
+        check_archive(node, health);
+        check_migration(node, health);
+    }
+    if (node->core.role == RAFT_LEADER && node->user_changes.lacks_admin) {
+        add(health, HEALTH_NO_ADMIN, node->config.id, "%s", no_admin_sentence);
+    }
+    char text[NODE_TLS_TEXT_SIZE];
+    if (node_tls_explain(&node->tls, text, sizeof text)) {
+        add(health, HEALTH_CERTIFICATE, node->config.id, "%s", text);
+    }
+    if (health_is_open(&node->tls, &node->machine, sentence)) {
+        add(health, HEALTH_OPEN, node->config.id, "%s", sentence);
+    }
+}
+
+bool health_is_caught_up(const struct kvapp_node *node)
+{
+    const uint64_t fresh_ms = node->reads.fresh_ms;
+    const uint64_t limit_ms = FRESH_HEARTBEATS * (uint64_t)node->config.timing.heartbeat_ms;
+    return fresh_ms != UINT64_MAX && shared_now_ms(&node->shared) <= fresh_ms + limit_ms;
+}
+
+bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE])
+{
+    const struct raft_member *self =
+        node->core.raft == NULL ? NULL : node_member(&node->core, node->config.id);
+    const char *reason = NULL;
+    if (node->shared.state != NODE_SERVING) {
+        reason = "is starting or stopping";
+    } else if (self == NULL || !self->voter) {
+        reason =
+            "is not a voter yet: it is still catching up, or has not been added to the cluster";
+    } else if (raft_is_repairing(node->core.raft)) {
+        reason = "has lost log entries and cannot vote until it has recovered them";
+    } else if (!reaches_leader(node)) {
+        reason = "is not connected to a leader";
+    } else if (!health_is_caught_up(node)) {
+        reason = "has not caught up with the leader";
+    }
+    if (reason != NULL) {
+        (void)snprintf(ret_text, HEALTH_SENTENCE_SIZE, "node %" PRIu64 " %s", node->config.id,
+                       reason);
+    }
+    return reason == NULL;
+}
+
+/* Fills the fields that do not depend on the findings. */
+static void measure(struct kvapp_node *node, struct health *health)
+{
+    struct kvapp_unwritten unwritten;
+    (void)health_audit_waits(&node->options, &unwritten);
+    health->audit_missing = unwritten.missing;
+    (void)log_waits(&node->options, &unwritten);
+    health->log_missing = unwritten.missing;
+    health->certificate_s = node_tls_seconds_left(&node->tls);
+    find_last_backup(node, &health->backup);
+    (void)health_counts(node, health->not_voting);
+}
+
+void view_health(struct kvapp_node *node, enum health_detail detail, struct health *ret_health)
+{
+    struct health *health = ret_health;
+    *health = (struct health){0};
+    measure(node, health);
+    if (node->shared.state == NODE_SERVING) {
+        check_serving(node, health);
+    } else if (node->shared.state == NODE_STARTING) {
+        add(health, HEALTH_STARTING, node->config.id,
+            node->lacks_data ? "node %" PRIu64 " has an empty data directory and is waiting for "
+                               "the other servers: see its log for details"
+                             : "node %" PRIu64 " is loading its data",
+            node->config.id);
+    } else {
+        add(health, HEALTH_STOPPING, node->config.id, "node %" PRIu64 " is stopping",
+            node->config.id);
+    }
+    if (detail != HEALTH_PUBLIC) {
+        check_protections(node, health);
+    }
+    const bool leads = node->core.role == RAFT_LEADER;
+    health->serves_reads = node->shared.state == NODE_SERVING && reaches_leader(node) &&
+                           !health->has[HEALTH_NO_MEMBER] && !health->has[HEALTH_HELD] &&
+                           !state_machine_lacks_memory(&node->machine);
+    health->takes_clients = health->serves_reads && !other_cluster_refuses_writes(node);
+    health->serves_writes = health->takes_clients && !health->has[HEALTH_MEMORY_FULL] &&
+                            !quarantine_blocks_maintenance(&node->quarantine) &&
+                            !(leads && (health->has[HEALTH_DISK_FULL] ||
+                                        node->disk_full.quorum != PEER_DISK_HAS_SPACE));
+    for (size_t i = 0; detail != HEALTH_WITH_KEYS && i < health->count; i++) {
+        struct health_finding *finding = &health->findings[i];
+        if (finding->problem == HEALTH_HELD || finding->problem == HEALTH_QUARANTINE) {
+            quarantine_remove_key(finding->sentence);
+        }
+    }
+}

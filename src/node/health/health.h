@@ -1,0 +1,41 @@
+/* Health checks (interface/health.h) that other parts of the node also use. */
+#ifndef NODE_HEALTH_HEALTH_H
+#define NODE_HEALTH_HEALTH_H
+
+#include "node/interface/health.h"
+
+struct kvapp_node;
+struct kvapp_node_options;
+struct kvapp_unwritten;
+struct node_tls;
+struct shared;
+struct state_machine;
+
+/* Whether a linearizable read has succeeded here in the last seconds. Servers make such a read
+ * regularly, even without clients. */
+bool health_is_caught_up(const struct kvapp_node *node);
+
+/* Whether this server votes and has caught up to within a few seconds, so that another voter may be
+ * stopped. If not, writes the reason. */
+bool health_counts(const struct kvapp_node *node, char ret_text[HEALTH_SENTENCE_SIZE]);
+
+/* Replaces the findings about protections with one that names no option and no other member. */
+void health_hide_protections(struct health *health, uint64_t own_id);
+
+/* Whether this server and server `id` are connected in both directions. */
+bool health_takes_part(const struct shared *shared, uint64_t id);
+/* Writes "node 2 at 10.0.0.2:8080, node 3 at ..." of the voters that do not take part, and returns
+ * their number. */
+size_t health_list_absent(const struct kvapp_node *node, char *text, size_t size);
+
+/* Writes a warning and a remedy if other machines can reach the client port without a password or
+ * without TLS. Returns false if the port is on loopback, or if both are required. */
+bool health_is_open(const struct node_tls *tls, const struct state_machine *machine,
+                    char ret_text[HEALTH_SENTENCE_SIZE]);
+
+/* Reports the unwritten lines of the audit log. Returns true if one has been waiting for seconds,
+ * which indicates a fault. */
+bool health_audit_waits(const struct kvapp_node_options *options,
+                        struct kvapp_unwritten *ret_unwritten);
+
+#endif

@@ -1,0 +1,78 @@
+#include "node/scripts/script_checks.h"
+
+#include "node/node.h"
+#include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
+#include "state/scripts/script.h"
+
+bool script_needs_level(struct kvapp_node *node, struct slice entries)
+{
+    struct reader reader = reader_of(entries);
+    while (reader.left > 0) {
+        const struct slice command = reader_sized(&reader);
+        if (!level_allows(node, command)) {
+            node->proposer.script_level = encoded_command_level(command);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool script_effects_rejected(struct kvapp_node *node, const struct request *request,
+                             struct slice entries, size_t messages_size)
+{
+    struct reader reader = reader_of(entries);
+    if ((node->disk_full.is_full &&
+         !disk_full_has_room(&node->disk_full, entries.size + messages_size)) ||
+        node->disk_full.quorum == PEER_DISK_PACKED) {
+        disk_full_refuse(&node->disk_full, request);
+        return true;
+    }
+    while (reader.left > 0) {
+        const struct slice command = reader_sized(&reader);
+        if (quarantine_rejects(&node->quarantine, request, command) ||
+            disk_full_rejects_script(node, request, command)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool script_commands_rejected(struct kvapp_node *node, const struct request *request,
+                              struct slice bytes)
+{
+    struct script_parts parts = script_parts_of(bytes);
+    struct slice part;
+    while (disk_full_is_reached(node) && script_parts_next(&parts, &part)) {
+        if (!script_is_request(part) && write_needs_space(part)) {
+            request_queue_take(&node->proposer.scripts);
+            return disk_full_rejects(node, request, part);
+        }
+    }
+    return false;
+}
+
+bool script_suspects_rejected(struct kvapp_node *node, const struct request *request,
+                              struct slice bytes)
+{
+    struct script_parts parts = script_parts_of(bytes);
+    struct script_expansion expansion = {.enclosing = bytes};
+    struct slice part;
+    bool is_suspect = false;
+    while (!is_suspect && quarantine_has_suspects(&node->quarantine) &&
+           script_parts_next(&parts, &part)) {
+        if (script_is_request(part)) {
+            const struct slice script = script_expand(&expansion, part);
+            const struct raw_request words = script_words(&script);
+            is_suspect = quarantine_refuses_words(&node->quarantine, &words);
+        } else {
+            is_suspect = quarantine_refuses(&node->quarantine, part);
+        }
+    }
+    buf_done(&expansion.bytes);
+    if (is_suspect) {
+        request_queue_take(&node->proposer.scripts);
+        quarantine_fail(request);
+    }
+    return is_suspect;
+}

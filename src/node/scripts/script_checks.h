@@ -1,0 +1,28 @@
+/* The leader's checks of the first queued script request, before it runs and before its effects are
+ * logged. `entries` are as script_run returns them. */
+#ifndef NODE_SCRIPTS_SCRIPT_CHECKS_H
+#define NODE_SCRIPTS_SCRIPT_CHECKS_H
+
+#include "base/bytes.h"
+
+struct kvapp_node;
+struct request;
+
+/* Rejects and dequeues the request if one of its non-script commands needs disk space that is not
+ * available. */
+bool script_commands_rejected(struct kvapp_node *node, const struct request *request,
+                              struct slice bytes);
+
+/* The same if one of its scripts or commands has crashed a server. */
+bool script_suspects_rejected(struct kvapp_node *node, const struct request *request,
+                              struct slice bytes);
+
+/* Whether the script has to wait until the cluster has reached a feature level. Then it stays in
+ * the queue, and runs again. */
+bool script_needs_level(struct kvapp_node *node, struct slice entries);
+
+/* Rejects the request if the disk is full, or if its effects have crashed a server. */
+bool script_effects_rejected(struct kvapp_node *node, const struct request *request,
+                             struct slice entries, size_t messages_size);
+
+#endif

@@ -1,0 +1,573 @@
+/*
+ * Runs scripts on the leader. A script must see the effects of every entry before its own, and no
+ * entry may come between what it reads and what it changes. So scripts run before a write batch,
+ * when the whole log is applied:
+ *
+ *     queued ─► whole log applied ─► the scripts run one after the other on one script state,
+ *                                      │ so each sees the changes of those before it
+ *     replies ◄── applied ◄── one entry for each script, the first ones of the write batch
+ *
+ * Other writes wait until the log is applied, which takes as long as the current write batch. A
+ * script that changes nothing also gets an entry. Its commit proves that this server was the leader
+ * when the script read the state, so the read was not stale.
+ *
+ * A script that takes long pauses every few milliseconds, even within a command, and continues in
+ * the next turn. Meanwhile the server sends heartbeats, answers reads and receives requests, but
+ * proposes no other write. If another entry is logged anyway, as in a membership change, the script
+ * is cancelled and restarted. The same holds while large changes are logged in parts. Writes also
+ * wait while a large reply is sent to a follower (peers/replies_ahead.h).
+ *
+ * Many short scripts pause between two requests instead, and continue in the next turn, while the
+ * entries so far are replicated. So each write batch has a result to adopt (script_results.h).
+ */
+#include "node/memory/entry_budget.h"
+#include "node/node.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "base/pause.h"
+#include "io/fiber.h"
+#include "node/interface/script_host.h"
+#include "node/scripts/script_checks.h"
+#include "node/scripts/script_results.h"
+#include "state/commands/call.h"
+#include "state/commands/executor/executor.h"
+
+#include <stdlib.h>
+
+enum {
+    BATCH_STEPS_MAX = 500 * 1000, /* after that, the next scripts are for the next write batch */
+    RESULT_STEPS = 100 * 1000,    /* after that, the entries so far are proposed */
+    KEPT_SIZE = 64 * 1024,        /* bytes that empty buffers may keep */
+    JOIN_ROOM = 128 * 1024,       /* bytes of the log for the entry after the last part */
+    WORK_MARGIN = 4,     /* by which the estimate for a command may exceed the time limit */
+    PARTS_PER_BATCH = 2, /* of a script's changes */
+};
+
+struct script_runner {
+    struct kvapp_node *node;
+    struct script_host host;
+    struct fiber *fiber;  /* runs the scripts of a batch */
+    struct pauser pauser; /* lets a single command of a script pause */
+    bool is_running;      /* A script has paused. */
+    bool is_between;      /* It has paused between two requests, and needs no entry applied. */
+    bool may_pause;       /* The script is still queued, so the next batch continues it. */
+    bool is_sending;      /* It waits until the client's server has the reply. */
+    struct script_state state;
+    struct loans loans;  /* in the reply to the running request */
+    struct slice script; /* the script that runs; invalid once it has ended or failed */
+    struct buf copy;     /* holds `script`, unless the caller keeps its bytes */
+    struct buf entries;  /* the commands that it logs, each with its size */
+    uint64_t next_index; /* of the next entry */
+    size_t answers_size; /* of the batch; the answers wait until their entries are applied */
+    uint64_t end_index;  /* the first index for which there is no room */
+    struct script_results results;
+    uint64_t first_index;  /* of the fork's first entry */
+    uint64_t result_index; /* of the first entry that has no result yet */
+    size_t checked_size;   /* bytes of the fork's written keys that is_waited has seen */
+};
+
+/* Stages the entries of a script. Its request ends with the last one. */
+static void stage(struct script_runner *runner, struct request request)
+{
+    struct kvapp_node *node = runner->node;
+    struct caller *caller = request.caller;
+    if (runner->entries.size == 0) {
+        buf_put_sized(&runner->entries, command_encoded_purge());
+        fork_result_note_purge(runner->state.kv);
+        if (runner->state.messages.size == 0) {
+            request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
+        }
+    }
+    const struct slice messages =
+        runner->host.stage_messages(node, &runner->state.messages, &request);
+    struct reader entries = reader_of(buf_slice(&runner->entries));
+    while (entries.left > 0) {
+        const struct slice command = reader_sized(&entries);
+        propose_stage(node, runner->next_index, runner->state.now_ms, command,
+                      entries.left > 0 ? slice_of(NULL, 0) : messages,
+                      entries.left > 0 ? NULL : &request);
+        caller->write_index = runner->next_index;
+        runner->next_index++;
+    }
+    if (!list_empty(&runner->loans.lent)) {
+        loans_hand_over(&runner->loans);
+        node->machine.lent_index = runner->next_index - 1;
+    }
+}
+
+/* Lets the next write batch begin. Returns false if the script was cancelled meanwhile. */
+static bool pause_logging(struct script_runner *runner)
+{
+    if (!runner->state.is_cancelled) {
+        fiber_pause(runner->fiber);
+    }
+    return !runner->state.is_cancelled;
+}
+
+/* Logs the upload with the script's changes, if there is one. A write batch gets only a few parts,
+ * so that heartbeats pass. Returns false if the script was cancelled, or a disk is full. */
+static bool log_upload(struct script_runner *runner)
+{
+    struct kvapp_node *node = runner->node;
+    struct reader bytes = reader_of(buf_slice(&runner->state.upload_bytes));
+    struct buf encoded = {0};
+    bool goes_on = true;
+    for (size_t count = 1; goes_on && bytes.left > 0; count++) {
+        const size_t offset = runner->state.upload.size - bytes.left;
+        const size_t size = bytes.left < VALUE_SIZE_MAX ? bytes.left : VALUE_SIZE_MAX;
+        const bool has_room = disk_full_has_room(&node->disk_full, size + JOIN_ROOM);
+        if (has_room) {
+            const struct command part =
+                upload_part(&runner->state.upload, offset, reader_bytes(&bytes, size));
+            buf_clear(&encoded);
+            command_encode(&part, &encoded);
+            propose_stage(node, runner->next_index++, runner->state.now_ms, buf_slice(&encoded),
+                          slice_of(NULL, 0), NULL);
+        }
+        if (!has_room || count % PARTS_PER_BATCH == 0 || bytes.left == 0) {
+            goes_on = pause_logging(runner) && !node->disk_full.is_full &&
+                      node->disk_full.quorum == PEER_DISK_HAS_SPACE;
+        }
+    }
+    buf_done(&encoded);
+    return goes_on;
+}
+
+/* Lets the client's server have the reply before the effects are logged. Returns as send_ahead
+ * does, but never AHEAD_PENDING. */
+static int send_reply(struct script_runner *runner, const struct request *request)
+{
+    struct kvapp_node *node = runner->node;
+    if (request->tag == 0 || (runner->entries.size == 0 && runner->state.messages.size == 0)) {
+        return AHEAD_UNNEEDED;
+    }
+    int status = node->shared.callbacks->send_ahead(node, request, &runner->loans);
+    while (status == AHEAD_PENDING) {
+        runner->is_sending = true;
+        status = node->shared.callbacks->send_ahead(node, pause_logging(runner) ? request : NULL,
+                                                    &runner->loans);
+    }
+    runner->is_sending = false;
+    return status;
+}
+
+/* Fails a request after send_reply. It cannot run again under the same tag, because the client's
+ * server may have a part of this reply. */
+static void fail_undelivered(const struct request *request, bool lacks_memory)
+{
+    const struct result result = {
+        .reply.status = lacks_memory ? KV_ERR_FULL : KV_ERR_BUSY,
+        .sentence = lacks_memory ? "this server has no memory for the reply, so the script's "
+                                   "changes were discarded: send it to the leader, or add memory"
+                                 : "the reply did not reach this server in time, so the script's "
+                                   "changes were discarded: try again",
+        .is_out_of_memory = lacks_memory,
+    };
+    request_finish(request, &result);
+}
+
+/* Sets runner->script to the first script of the queue, or to the request in its upload. Fails the
+ * request and returns false if the upload is gone. */
+static bool read_script(struct script_runner *runner, const struct request *request,
+                        struct slice queued)
+{
+    buf_clear(&runner->copy);
+    if (queued.data[0] != SCRIPT_UPLOADED) {
+        runner->script = queued;
+        if (!request->caller->keeps_writes) { /* The queue's buffer may move during a pause. */
+            buf_append_slice(&runner->copy, queued);
+            runner->script = buf_slice(&runner->copy);
+        }
+        return true;
+    }
+    const struct upload upload = upload_decode(slice_of(queued.data + 1, queued.size - 1));
+    runner->may_pause = true;
+    const bool is_complete = upload_read(&kv_store(runner->state.kv)->map, &upload, &runner->copy);
+    runner->script = buf_slice(&runner->copy);
+    runner->may_pause = false;
+    /* The upload is dropped when the script has ended, so it leaves room for the script's keys. */
+    kv_store(runner->state.kv)->budget.weight_max += runner->copy.size;
+    if (is_complete && runner->script.size > 0 && runner->script.data[0] > SCRIPT_KILL &&
+        script_request_check(runner->script) == 0) {
+        return true;
+    }
+    if (!runner->state.is_cancelled) {
+        request_queue_take(&runner->node->proposer.scripts);
+        request_fail(request, KV_ERR_UPLOAD_GONE, NULL);
+    }
+    return false;
+}
+
+/* Returns the limit on a script's changes, which every member must be able to apply. */
+static size_t changes_size_max(const struct script_runner *runner)
+{
+    const struct memory_account *memory = &runner->node->memory;
+    const size_t size = memory_system_room(memory) / APPLIED_COPIES;
+    return least(larger(size, CLIENT_MEMORY_MIN), STRING_SIZE_MAX);
+}
+
+static void set_limits(struct script_runner *runner, const struct request *request)
+{
+    struct kvapp_node *node = runner->node;
+    runner->state.is_full = memory_is_full(&node->memory);
+    const size_t large_size =
+        node->level.used >= LEVEL_WORK ? FORK_REPLY_SIZE_MAX : LOCAL_REPLY_SIZE_MAX;
+    runner->state.answer_size_max = request->has_large_reply ? large_size : REPLY_SIZE_MAX;
+    runner->state.upload_size_max = changes_size_max(runner);
+}
+
+static size_t limit_lua(void *memory, size_t held, size_t wanted)
+{
+    return memory_script_limit(memory, held, wanted);
+}
+
+/* Frees the data of a fork with many changes, while the script can still pause. */
+static void free_large_fork(struct script_state *state)
+{
+    enum { LARGE_SIZE = LIMIT(8 * 1024 * 1024, 32 * 1024), NODES = 64, WORK = 50 * 1000 };
+    struct map *map = &kv_store(state->kv)->map;
+    if (map->allocated > LARGE_SIZE) {
+        state->is_spent = true;
+        map_drop(map);
+        while (!map_lazy_free_step(map, NODES)) {
+            pause_point(WORK);
+        }
+    }
+}
+
+/* Runs the first script of the queue and stages its entries, unless the disk is full. False: the
+ * state must not be used for another script. */
+static bool run(struct script_runner *runner, struct request request)
+{
+    struct kvapp_node *node = runner->node;
+    struct buf *entries = &runner->entries;
+    buf_clear(entries);
+    buf_clear(&runner->state.messages);
+    buf_clear(&runner->state.calls.records);
+    runner->state.reads = (struct map_counts){0};
+    if (script_suspects_rejected(node, &request, runner->script) ||
+        script_commands_rejected(node, &request, runner->script)) {
+        return true;
+    }
+    set_limits(runner, &request);
+    request.prepared = memory_new(1, sizeof *request.prepared);
+    runner->may_pause = true;
+    const bool is_usable = script_run(runner->host.interpreter, &runner->state, runner->script,
+                                      (uint32_t)io_random(node->io), request.prepared, entries);
+    buf_clear(&runner->copy);
+    buf_shrink(&runner->copy, KEPT_SIZE);
+    free_large_fork(&runner->state);
+    runner->may_pause = false;
+    if (runner->host.interpreter->freed > 0) {
+        memory_note_freed(&node->memory, runner->host.interpreter->freed);
+        runner->host.interpreter->freed = 0;
+    }
+    if (!is_usable) {
+        buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
+    }
+    /* The scripts of a batch share a memory budget, so one that exceeds it gets a batch of its own.
+     */
+    const struct reply *refusal = is_usable ? NULL : kv_fork_refusal(runner->state.kv);
+    refusal = refusal != NULL && reply_lacks_memory(refusal) ? refusal : NULL;
+    if (refusal != NULL) {
+        memory_refresh(&node->memory);
+    }
+    const bool is_first = kv_applied_index(runner->state.kv) == runner->first_index;
+    const bool must_wait = runner->state.is_cancelled || kv_fork_lacks_changes(runner->state.kv) ||
+                           (refusal != NULL && !is_first) ||
+                           script_needs_level(node, buf_slice(entries));
+    const int delivery =
+        must_wait || refusal != NULL ? AHEAD_UNNEEDED : send_reply(runner, &request);
+    const bool has_parts = !must_wait && delivery >= 0 && log_upload(runner);
+    if (delivery < 0 || (delivery == 0 && runner->state.is_cancelled)) {
+        request_queue_take(&node->proposer.scripts);
+        runner->host.end(node, &runner->state, false);
+        fail_undelivered(&request, delivery == KV_ERR_FULL);
+        return false;
+    }
+    if (must_wait || runner->state.is_cancelled) {
+        /* It stays in the queue. */
+        runner->host.end(node, &runner->state, false);
+        buf_done(request.prepared);
+        free(request.prepared);
+        return false;
+    }
+    request_queue_take(&node->proposer.scripts);
+    node->apply.keys.hits += runner->state.reads.hits;
+    node->apply.keys.misses += runner->state.reads.misses;
+    runner->host.end(node, &runner->state, true);
+    if (refusal != NULL) {
+        request_finish(&request, &(struct result){.reply = *refusal});
+        return false;
+    }
+    if (!has_parts) {
+        request_fail(&request, KV_ERR_FULL,
+                     "the disk is full, so the script's changes were discarded: free some space");
+        return false;
+    }
+    if (script_effects_rejected(node, &request, buf_slice(entries), runner->state.messages.size)) {
+        return false; /* The state has changes that will not be logged. */
+    }
+    runner->answers_size += request.prepared->size;
+    stage(runner, request);
+    return is_usable && !runner->state.is_spent;
+}
+
+/* Keeps the state after the staged entries. The fork must have no other changes. */
+static void keep_result(struct script_runner *runner)
+{
+    const uint64_t last = runner->next_index - 1;
+    /* A series has more entries in the log than on the fork. */
+    struct fork_result *result =
+        kv_applied_index(runner->state.kv) == last ? fork_result_take(runner->state.kv) : NULL;
+    if (result != NULL) {
+        script_results_add(&runner->results, result, raft_term(runner->node->core.raft),
+                           runner->result_index, last);
+        runner->result_index = last + 1;
+        runner->checked_size = 0;
+    }
+}
+
+static void run_all(void *context)
+{
+    struct script_runner *runner = context;
+    struct request request;
+    struct slice script;
+    bool is_usable = true;
+    struct script_state *state = &runner->state;
+    uint64_t proposed_steps = 0;
+    runner->answers_size = 0;
+    while (is_usable && runner->answers_size < memory_reply_room(&runner->node->memory) / 4 &&
+           runner->end_index - runner->next_index >= SERIES_COUNT_MAX &&
+           runner->state.steps < BATCH_STEPS_MAX &&
+           request_queue_peek(&runner->node->proposer.scripts, &request, &script)) {
+        if (state->pause != NULL && state->steps - proposed_steps >= RESULT_STEPS) {
+            keep_result(runner);
+            runner->is_between = true;
+            state->pause(state);
+            runner->is_between = false;
+            state->time.paused_us = 0;
+            proposed_steps = state->steps;
+            is_usable = !state->is_cancelled;
+            continue;
+        }
+        state->time.paused_steps = state->steps;
+        is_usable = read_script(runner, &request, script) && run(runner, request);
+    }
+    if (is_usable) {
+        keep_result(runner);
+    }
+    script_state_done(&runner->state);
+    loans_end_from(&runner->loans, 0); /* of a script that was not logged */
+    buf_clear(&runner->copy);
+    buf_clear(&runner->entries);
+    buf_shrink(&runner->copy, KEPT_SIZE);
+    buf_shrink(&runner->entries, KEPT_SIZE);
+}
+
+static void pause(struct script_state *state)
+{
+    struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
+    runner->pauser.busy_ms = 0; /* The watchdog limits single commands; SCRIPT KILL ends scripts. */
+    fiber_pause(runner->fiber);
+}
+
+/* Refusing or answering a request also runs on the fiber, and may pass a pause point. */
+static void pause_command(struct pauser *pauser)
+{
+    struct script_runner *runner = CONTAINER_OF(pauser, struct script_runner, pauser);
+    if (runner->may_pause) {
+        script_time_suspend(&runner->state);
+        const struct script_time *time = &runner->state.time;
+        if (time->used_us / 1000 < time->limit_ms + kv_explained_ms(runner->state.kv)) {
+            /* The watchdog must not abort a command that the time limit allows. */
+            pauser->busy_ms = least(pauser->busy_ms, runner->node->options.watchdog_ms / 2);
+        }
+        fiber_pause(runner->fiber);
+        script_time_resume(&runner->state);
+    }
+}
+
+/* Lets the scripts run until they pause or end. `budget` is the work that commands may do. Returns
+ * true at the end. */
+static bool continue_scripts(struct script_runner *runner, int64_t budget)
+{
+    if (!runner->is_running) {
+        runner->pauser = (struct pauser){.pause = pause_command, .allocations = INT64_MAX};
+    }
+    runner->pauser.budget = budget;
+    runner->state.time.limit_ms = runner->node->options.script_time_limit_ms;
+    pause_begin(&runner->pauser);
+    const bool has_ended = runner->is_running ? fiber_resume(runner->fiber)
+                                              : fiber_start(runner->fiber, run_all, runner);
+    pause_end();
+    return has_ended;
+}
+
+static struct kvapp_node *node_of(const struct script_state *state)
+{
+    return CONTAINER_OF(state, struct script_runner, state)->node;
+}
+
+static uint64_t clock_us(const struct script_state *state)
+{
+    return io_clock_us(node_of(state)->io);
+}
+
+static bool is_waited(struct script_state *state)
+{
+    struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
+    const struct buf *keys = &kv_store(state->kv)->map.written[WAITS_FOR_ELEMENTS].keys;
+    const size_t from = runner->checked_size;
+    runner->checked_size = keys->size;
+    return from < keys->size && script_results_are_waited_for(
+                                    runner->node, slice_of(keys->data + from, keys->size - from));
+}
+
+/* In the timing modes for demonstrations, a turn comes only once a period. */
+static int64_t budget_of(const struct kvapp_node *node)
+{
+    return node->config.timing.paced ? INT64_MAX : node->machine.turn_budget;
+}
+
+/* Begins a batch of scripts. */
+static void begin(struct script_runner *runner, uint64_t time_ms)
+{
+    struct kvapp_node *node = runner->node;
+    struct script_state *state = &runner->state;
+    script_state_begin(state, runner->host.index, node->machine.kv, time_ms);
+    runner->host.begin(node, state);
+    state->level = node->level.used;
+    struct entry_budget budget = entry_budget_for_scripts(node);
+    if (state->level >= LEVEL_WORK) {
+        budget.work_max = WORK_MARGIN * work_of_time_limit(node->options.script_time_limit_ms);
+    }
+    kv_fork_limit(state->kv, &budget);
+    state->upload.id = io_random(node->io);
+    runner->loans.server = node->config.id;
+    runner->loans.next_number = LOAN_OF_SCRIPT | state->upload.id >> 2;
+    kv_store(state->kv)->loans = &runner->loans;
+    state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
+    kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
+    fork_result_prepare(state->kv, node->machine.kv);
+    runner->first_index = kv_applied_index(state->kv) + 1;
+    runner->result_index = runner->next_index;
+    runner->checked_size = 0;
+    state->clock_us = clock_us;
+    state->pause = node->config.timing.paced ? NULL : pause;
+    runner->is_running = !continue_scripts(runner, budget_of(node));
+}
+
+uint64_t script_runner_batch(struct kvapp_node *node, uint64_t first, uint64_t time_ms,
+                             uint64_t room)
+{
+    struct script_runner *runner = node->scripts;
+    if (room < SERIES_COUNT_MAX ||
+        (!node->proposer.is_script_running && memory_delays_scripts(&node->memory))) {
+        return 0;
+    }
+    if (runner->is_running && first != runner->next_index) {
+        script_runner_cancel(node);
+    }
+    runner->next_index = first;
+    runner->end_index = first + room;
+    if (runner->is_running) {
+        runner->is_running = !continue_scripts(runner, budget_of(node));
+    } else {
+        begin(runner, time_ms);
+    }
+    const uint64_t count = runner->next_index - first;
+    /* No entry will wake the node for a script that goes on, or for those after a rejected one. */
+    node->shared.more_work |= !runner->is_sending && (runner->is_running || count == 0);
+    node->proposer.is_script_running = runner->is_running;
+    request_queue_tidy(&node->proposer.scripts);
+    return count;
+}
+
+/* Only a script that has paused can be killed: others end before the server takes a request. */
+static void kill(struct script_runner *runner, bool kills_function,
+                 const struct resp_writer *writer)
+{
+    if (!runner->is_running || runner->state.has_ended) {
+        resp_error(writer, "NOTBUSY No scripts in execution right now.");
+        return;
+    }
+    const bool is_function = script_is_function(runner->state.running);
+    if (is_function != kills_function) {
+        resp_error(writer, "BUSY Redis is busy running a script. You can only call %s KILL.",
+                   is_function ? "FUNCTION" : "SCRIPT");
+        return;
+    }
+    script_state_stop(&runner->state, STOP_KILLED);
+    resp_status(writer, "OK");
+}
+
+bool script_runner_kill(const struct request *request, struct slice command)
+{
+    if (command.data[0] != SCRIPT_KILL) {
+        return false;
+    }
+    struct buf text = {0};
+    const struct resp_writer writer = {.out = &text, .version = 2};
+    kill(request->caller->node->scripts, command.data[1] != 0, &writer);
+    const struct result result = {.reply.data = buf_slice(&text)};
+    request_finish(request, &result);
+    buf_done(&text);
+    return true;
+}
+
+void script_runner_describe(const struct kvapp_node *node, const struct resp_writer *writer)
+{
+    const struct script_runner *runner = node->scripts;
+    if (runner->is_running) {
+        script_put_running(&runner->state, writer);
+    } else {
+        resp_null(writer);
+    }
+}
+
+void script_runner_cancel(struct kvapp_node *node)
+{
+    struct script_runner *runner = node->scripts;
+    if (runner->is_running) {
+        runner->state.is_cancelled = true;
+        /* A cancelled script does not pause again. */
+        CHECK(continue_scripts(runner, INT64_MAX));
+        runner->is_running = false;
+        node->proposer.is_script_running = false;
+    }
+    script_results_clear(&runner->results);
+}
+
+bool script_runner_may_continue(const struct kvapp_node *node)
+{
+    return node->scripts->is_between &&
+           node->scripts->next_index == raft_last_index(node->core.raft) + 1;
+}
+
+struct script_results *script_runner_results(struct kvapp_node *node)
+{
+    return &node->scripts->results;
+}
+
+void script_runner_start(struct kvapp_node *node, struct script_host host)
+{
+    node->scripts = memory_new(1, sizeof *node->scripts);
+    node->scripts->node = node;
+    node->scripts->host = host;
+    loans_init_for(&node->scripts->loans, &node->machine.loans);
+    node->scripts->fiber = fiber_new();
+    lua_interpreter_reserve(host.interpreter, (struct lua_limit){limit_lua, &node->memory});
+}
+
+void script_runner_stop(struct kvapp_node *node)
+{
+    struct script_runner *runner = node->scripts;
+    script_runner_cancel(node);
+    loans_done(&runner->loans);
+    fiber_free(runner->fiber);
+    buf_done(&runner->copy);
+    buf_done(&runner->entries);
+    free(runner);
+}
