@@ -1,10 +1,10 @@
 #include "tools/archive/verify_archive.h"
 
-#include "tools/archive/archive_history.h"
 #include "tools/archive/catalog.h"
 #include "tools/common/exit_status.h"
+#include "tools/history/archive_history.h"
+#include "tools/history/log_replay.h"
 #include "tools/inspect/inspect.h"
-#include "tools/recovery/log_replay.h"
 
 #include <inttypes.h>
 #include <stdio.h>

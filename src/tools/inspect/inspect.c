@@ -2,7 +2,7 @@
 #include "tools/inspect/inspect.h"
 
 #include "tools/common/time_text.h"
-#include "tools/rewind/directory_history.h"
+#include "tools/history/directory_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>

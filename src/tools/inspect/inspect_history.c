@@ -11,9 +11,9 @@
 #include "base/glob.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
+#include "tools/history/history_place.h"
 #include "tools/inspect/logged_writes.h"
 #include "tools/inspect/suggestion.h"
-#include "tools/rewind/history_place.h"
 #include "tools/shell/output.h"
 #include "tools/transfer/progress.h"
 

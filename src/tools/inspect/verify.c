@@ -1,15 +1,15 @@
 /* kvapp verify: reads every byte of a data directory, a backup or an archive, and reports what is
  * wrong and what a server would do about it. */
 #include "state/machine/kv.h"
-#include "tools/archive/archive_history.h"
 #include "tools/archive/verify_archive.h"
 #include "tools/backup/backup_file.h"
 #include "tools/backup/place.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
+#include "tools/history/archive_history.h"
+#include "tools/history/directory_history.h"
+#include "tools/history/log_replay.h"
 #include "tools/inspect/inspect.h"
-#include "tools/recovery/log_replay.h"
-#include "tools/rewind/directory_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -16,11 +16,11 @@
 #include "tools/common/exit_status.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/storage_blocking.h"
+#include "tools/history/directory_history.h"
+#include "tools/history/log_replay.h"
 #include "tools/recovery/data_dir_replace.h"
-#include "tools/recovery/log_replay.h"
 #include "tools/recovery/new_revisions.h"
 #include "tools/recovery/recover_candidates.h"
-#include "tools/rewind/directory_history.h"
 
 #include <inttypes.h>
 #include <stdio.h>

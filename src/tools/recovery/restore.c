@@ -29,9 +29,9 @@
 #include "tools/backup/backup_file.h"
 #include "tools/common/exit_status.h"
 #include "tools/common/storage_blocking.h"
+#include "tools/history/later_log.h"
 #include "tools/inspect/inspect.h"
 #include "tools/recovery/data_dir_replace.h"
-#include "tools/recovery/later_log.h"
 #include "tools/recovery/new_revisions.h"
 
 #include <inttypes.h>

@@ -11,8 +11,8 @@
 #include "tools/common/interrupt.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
-#include "tools/recovery/log_replay.h"
-#include "tools/rewind/history_place.h"
+#include "tools/history/history_place.h"
+#include "tools/history/log_replay.h"
 
 #include <errno.h>
 #include <inttypes.h>

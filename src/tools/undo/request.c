@@ -3,7 +3,7 @@
 #include "base/glob.h"
 #include "base/number.h"
 #include "tools/common/exit_status.h"
-#include "tools/rewind/history_place.h"
+#include "tools/history/history_place.h"
 
 static bool parse_revisions(struct slice text, struct mistake *mistake)
 {

@@ -6,9 +6,9 @@
 #include "tools/common/exit_status.h"
 #include "tools/common/interrupt.h"
 #include "tools/common/time_text.h"
-#include "tools/rewind/cluster_log.h"
-#include "tools/rewind/history_place.h"
-#include "tools/undo/kept_history.h"
+#include "tools/history/cluster_log.h"
+#include "tools/history/history_place.h"
+#include "tools/history/kept_history.h"
 #include "tools/undo/repair.h"
 #include "tools/undo/report.h"
 

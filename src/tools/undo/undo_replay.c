@@ -2,7 +2,7 @@
 
 #include "base/fixed_text.h"
 #include "tools/common/time_text.h"
-#include "tools/rewind/history_place.h"
+#include "tools/history/history_place.h"
 #include "tools/undo/writers.h"
 
 enum {

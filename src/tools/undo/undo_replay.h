@@ -11,7 +11,7 @@
 #define TOOLS_UNDO_UNDO_REPLAY_H
 
 #include "client/log.h"
-#include "tools/recovery/log_replay.h"
+#include "tools/history/log_replay.h"
 #include "tools/undo/guess.h"
 #include "tools/undo/start.h"
 

@@ -1,6 +1,6 @@
 /* The cluster's own log, as a substitute for entries that an archive has lost. */
-#ifndef TOOLS_REWIND_CLUSTER_LOG_H
-#define TOOLS_REWIND_CLUSTER_LOG_H
+#ifndef TOOLS_HISTORY_CLUSTER_LOG_H
+#define TOOLS_HISTORY_CLUSTER_LOG_H
 
 #include "history/history.h"
 

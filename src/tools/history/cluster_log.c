@@ -1,4 +1,4 @@
-#include "tools/rewind/cluster_log.h"
+#include "tools/history/cluster_log.h"
 
 #include "client/log.h"
 #include "state/machine/kv.h"

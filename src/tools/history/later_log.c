@@ -1,11 +1,11 @@
-#include "tools/recovery/later_log.h"
+#include "tools/history/later_log.h"
 
 #include "base/memory.h"
-#include "tools/archive/archive_history.h"
 #include "tools/backup/place.h"
 #include "tools/common/clock.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
+#include "tools/history/archive_history.h"
 #include "tools/inspect/logged_writes.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-#include "tools/recovery/log_replay.h"
+#include "tools/history/log_replay.h"
 
 #include "node/quarantine/crash_record.h"
 #include "node/quarantine/explain.h"

@@ -3,8 +3,8 @@
  * server may be running there. Nothing is locked or written, and data that the server removes or
  * recycles during the read fails its checksum and is reported as a gap.
  */
-#ifndef TOOLS_REWIND_DIRECTORY_HISTORY_H
-#define TOOLS_REWIND_DIRECTORY_HISTORY_H
+#ifndef TOOLS_HISTORY_DIRECTORY_HISTORY_H
+#define TOOLS_HISTORY_DIRECTORY_HISTORY_H
 
 #include "history/history.h"
 

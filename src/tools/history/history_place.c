@@ -1,12 +1,12 @@
-#include "tools/rewind/history_place.h"
+#include "tools/history/history_place.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "base/number.h"
 #include "tools/common/storage_blocking.h"
 #include "tools/common/time_text.h"
+#include "tools/history/directory_history.h"
 #include "tools/inspect/inspect.h"
-#include "tools/rewind/directory_history.h"
 
 #include <ctype.h>
 #include <errno.h>

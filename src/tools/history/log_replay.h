@@ -3,8 +3,8 @@
  * crashes, does not finish or exhausts the memory, the program names the entry and exits with
  * status 1.
  */
-#ifndef TOOLS_RECOVERY_LOG_REPLAY_H
-#define TOOLS_RECOVERY_LOG_REPLAY_H
+#ifndef TOOLS_HISTORY_LOG_REPLAY_H
+#define TOOLS_HISTORY_LOG_REPLAY_H
 
 #include "base/pause.h"
 #include "config/options.h"

@@ -2,8 +2,8 @@
  * The archived log after a backup. Restore does not apply it, because members are restored
  * separately and must get the same state, while an archive may still grow.
  */
-#ifndef TOOLS_RECOVERY_LATER_LOG_H
-#define TOOLS_RECOVERY_LATER_LOG_H
+#ifndef TOOLS_HISTORY_LATER_LOG_H
+#define TOOLS_HISTORY_LATER_LOG_H
 
 /* If the backup at this path or URL is in an archive, prints how many later writes the log has, and
  * the rewind command that includes them. If that cannot be determined, prints why. */

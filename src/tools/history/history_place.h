@@ -1,10 +1,10 @@
 /* Opens the history in a place that the user names, and describes it. */
-#ifndef TOOLS_REWIND_HISTORY_PLACE_H
-#define TOOLS_REWIND_HISTORY_PLACE_H
+#ifndef TOOLS_HISTORY_HISTORY_PLACE_H
+#define TOOLS_HISTORY_HISTORY_PLACE_H
 
 #include "config/options.h"
 #include "history/moment.h"
-#include "tools/archive/archive_history.h"
+#include "tools/history/archive_history.h"
 
 /* Opens a data directory, or an archive in a directory or a bucket. `word` is borrowed. Returns
  * NULL with a message in `error` if there is nothing to restore. history_free frees the result. */

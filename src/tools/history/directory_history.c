@@ -1,10 +1,10 @@
-#include "tools/rewind/directory_history.h"
+#include "tools/history/directory_history.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "state/machine/kv.h"
+#include "tools/history/history_place.h"
 #include "tools/inspect/inspect.h"
-#include "tools/rewind/history_place.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

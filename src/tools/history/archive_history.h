@@ -1,6 +1,6 @@
 /* Reads the history of a cluster from an archive, in a directory or a bucket. */
-#ifndef TOOLS_ARCHIVE_ARCHIVE_HISTORY_H
-#define TOOLS_ARCHIVE_ARCHIVE_HISTORY_H
+#ifndef TOOLS_HISTORY_ARCHIVE_HISTORY_H
+#define TOOLS_HISTORY_ARCHIVE_HISTORY_H
 
 #include "history/history.h"
 

@@ -3,7 +3,7 @@
  * damage updates the ranges immediately. A rewind therefore reads only the files that it needs, but
  * can still fall back to an older backup if one of those files is damaged.
  */
-#include "tools/archive/archive_history.h"
+#include "tools/history/archive_history.h"
 
 #include "base/amounts.h"
 #include "base/fixed_text.h"
@@ -12,7 +12,7 @@
 #include "tools/archive/checks.h"
 #include "tools/archive/downloads.h"
 #include "tools/archive/ranges.h"
-#include "tools/rewind/history_place.h"
+#include "tools/history/history_place.h"
 #include "tools/transfer/progress.h"
 
 #include <inttypes.h>
