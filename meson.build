@@ -48,13 +48,7 @@ threads = dependency('threads')
 
 subdir('src/base')
 subdir('src/raft')
-subdir('src/state/access')
-subdir('src/state/tree')
-subdir('src/state/values')
-subdir('src/state/rdb')
-subdir('src/state/etcd')
-subdir('src/state/commands')
-subdir('src/state/machine')
+subdir('src/state')
 subdir('src/io')
 subdir('src/storage')
 subdir('src/protocol')
@@ -71,9 +65,9 @@ subdir('src/client')
 # Objects, unlike link_whole, do not bring the dependencies of their libraries.
 library_objects = [scripts_lib.extract_objects(scripts_sources)]
 foreach part : [
-    base_lib, raft_lib, access_lib, tree_lib, values_lib, rdb_lib, commands_lib, kv_lib, io_lib,
+    base_lib, raft_lib, tree_lib, store_lib, kv_lib, io_lib,
     storage_lib, protocol_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
-    etcd_lib, front_redis_lib, front_etcd_lib, front_statistics_lib, option_table_lib, server_lib,
+    front_redis_lib, front_etcd_lib, front_statistics_lib, option_table_lib, server_lib,
     client_lib,
 ]
     library_objects += part.extract_all_objects(recursive: false)
@@ -95,7 +89,7 @@ kvapp_library = library(
 client_library = library(
     'kvapp-client',
     objects: [client_lib.extract_all_objects(recursive: false), base_lib.extract_objects('err.c')],
-    dependencies: [base, commands, protocol, io],
+    dependencies: [base, store, protocol, io],
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete', '-Wl,--gc-sections'),
     version: meson.project_version(),
     soversion: meson.project_version(),

@@ -13,11 +13,11 @@ binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build'
 # A program for each library of src, with all of it and with the libraries that it may use. It does not
 # link if any function of the library calls something above.
 foreach name, room : {
-    'base': base, 'raft': raft, 'access': access, 'tree': tree, 'values': values, 'rdb': rdb,
-    'commands': commands, 'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'protocol': protocol,
+    'base': base, 'raft': raft, 'tree': tree, 'store': store,
+    'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'protocol': protocol,
     'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
-    'etcd': etcd, 'front_etcd': front_etcd, 'front_statistics': front_statistics,
+    'front_etcd': front_etcd, 'front_statistics': front_statistics,
     'history': history, 'sim': sim, 'viewer': viewer,
 }
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
@@ -118,7 +118,7 @@ unit_tests = {
         'tests': [
             'login_throttle',
         ],
-        'dependencies': access,
+        'dependencies': store,
     },
     'state/commands': {
         'tests': [
@@ -147,7 +147,7 @@ unit_tests = {
         'tests': [
             'rdb_values',
         ],
-        'dependencies': rdb,
+        'dependencies': store,
     },
     'state/redis': {
         'tests': [
@@ -171,7 +171,7 @@ unit_tests = {
         'tests': [
             'sorted_set', 'string_value',
         ],
-        'dependencies': values,
+        'dependencies': store,
     },
     'tools/backup': {
         'tests': [

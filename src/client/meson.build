@@ -24,10 +24,10 @@ client_lib = static_library(
     'values.c',
     'words.c',
     include_directories: inc,
-    dependencies: [base, commands, protocol, io],
+    dependencies: [base, store, protocol, io],
 )
 client = declare_dependency(
     link_with: client_lib,
     include_directories: inc,
-    dependencies: [base, commands, protocol, io],
+    dependencies: [base, store, protocol, io],
 )

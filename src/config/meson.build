@@ -30,10 +30,10 @@ config_lib = static_library(
     include_directories: inc,
     implicit_include_directories: false,
     build_by_default: false,
-    dependencies: [base, commands, option_table],
+    dependencies: [base, store, option_table],
 )
 config = declare_dependency(
     link_with: config_lib,
     include_directories: inc,
-    dependencies: [base, commands, option_table],
+    dependencies: [base, store, option_table],
 )

@@ -44,7 +44,7 @@ front_lib = static_library(
     'web/browse/values.c',
     'web/browse/viewer.c',
     include_directories: inc,
-    dependencies: [base, access, peers, pages, node, storage, kv, protocol, redis, io, option_table],
+    dependencies: [base, store, peers, pages, node, storage, kv, protocol, redis, io, option_table],
 )
 front = declare_dependency(link_with: front_lib, include_directories: inc)
 
@@ -124,7 +124,7 @@ front_redis_lib = static_library(
     'redis/server/kept_parameters.c',
     'redis/server/parameters.c',
     include_directories: inc,
-    dependencies: [base, access, front, peers, node, storage, kv, protocol, redis, scripts, io,
+    dependencies: [base, store, front, peers, node, storage, kv, protocol, redis, scripts, io,
                    option_table],
 )
 front_redis = declare_dependency(link_with: front_redis_lib, include_directories: inc)
@@ -181,7 +181,7 @@ front_etcd_lib = static_library(
     'etcd/watch/stream.c',
     'etcd/watch/watches.c',
     include_directories: inc,
-    dependencies: [base, access, front, peers, node, storage, kv, etcd, protocol, io, nghttp2, openssl,
+    dependencies: [base, store, front, peers, node, storage, kv, protocol, io, nghttp2, openssl,
                    zlib],
 )
 front_etcd = declare_dependency(link_with: front_etcd_lib, include_directories: inc)
@@ -192,6 +192,6 @@ front_statistics_lib = static_library(
     'statistics/series.c',
     'statistics/table.c',
     include_directories: inc,
-    dependencies: [base, front, front_redis, front_etcd, node, kv, etcd, io],
+    dependencies: [base, front, front_redis, front_etcd, node, kv, store, io],
 )
 front_statistics = declare_dependency(link_with: front_statistics_lib, include_directories: inc)

@@ -199,7 +199,7 @@ tools_lib = static_library(
     include_directories: inc,
     implicit_include_directories: false,
     # Without the client library, which tests replace with a mock.
-    dependencies: [base, commands, protocol, io, jansson, libedit, lz4, openssl, zstd],
+    dependencies: [base, store, protocol, io, jansson, libedit, lz4, openssl, zstd],
 )
 # The links use the internals of the client library, so tests replace them with a mock, too.
 links_lib = static_library(

@@ -27,7 +27,7 @@ FOR_FRONTS = ["node/interface/%s.h" % name
     "node/request.h", "node/config.h", "node/health/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 
-STATE = ["state/" + name for name in "access tree values rdb etcd commands machine".split()]
+STATE = ["state/" + name for name in "access tree values rdb etcd commands types machine".split()]
 
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
 # has a row. Everybody may include base and kvapp/err.h. The public headers count as headers of the
@@ -39,18 +39,20 @@ ARROWS = {
     "storage": ["io"],
     "state/access": ["state/commands/command_row.h"],
     "state/tree": [],
-    "state/values": ["state/tree"],
+    "state/values": ["state/tree", "state/types"],
     "state/rdb": [],
     "state/etcd": ["state/tree", "state/values"] + ["state/commands/%s.h" % name for name in (
         "command", "internal_call", "reply_value", "store", "admin/etcd_import")],
-    "state/commands": ["state/access", "state/tree", "state/values", "state/rdb"],
+    "state/commands": ["state/access", "state/tree", "state/values", "state/rdb", "state/types"],
+    "state/types": ["state/access", "state/tree", "state/values", "state/rdb", "state/commands"],
     "state/machine": ["state/access", "state/tree", "state/values", "state/etcd", "state/commands"],
     "state/redis": ["state/access", "state/tree", "state/commands", "protocol"],
     "state/scripts": ["state/redis", "state/commands", "state/machine", "state/rdb", "protocol"],
     "protocol": ["state/commands/command.h", "state/commands/admin/archives.h", "storage/entry.h",
                  "kvapp/raft.h"],
     "node": ["raft", "storage", "state/tree", "state/commands", "state/machine", "protocol", "io",
-             "state/scripts/script.h"] + ["state/values/%s.h" % name for name in (
+             "state/scripts/script.h", "state/types/string/growth.h"] + [
+        "state/values/%s.h" % name for name in (
                  "changes", "usage", "victims", "links")],
     "peers": ["node", "state/scripts/script.h", "storage", "state/commands", "protocol", "io"],
     "front/web/pages": [],
@@ -59,12 +61,13 @@ ARROWS = {
                            "front/statistics/statistics.h", "state/etcd/auth.h",
                            "state/machine/memory_scan.h"],
     "front/web/browse": FOR_FRONTS + [
-        "state/machine/memory_scan.h",
+        "state/machine/memory_scan.h", "state/types",
         "front", "front/web/pages", "state/redis", "state/access", "state/etcd/auth.h", "protocol",
         "state/etcd/keyspace.h", "state/etcd/versions.h", "state/tree", "state/values", "io"],
     "front/redis": FOR_FRONTS + ["front", "state/scripts", "state/redis", "state/values/events.h",
                                  "state/commands", "state/access", "protocol", "io",
-                                 "config/option_table.h", "front/statistics/statistics.h"],
+                                 "config/option_table.h", "front/statistics/statistics.h",
+                                 "state/types/string/growth.h"],
     "front/etcd": FOR_FRONTS + ["front", "state/etcd", "state/machine", "storage/snapshot_format.h",
                                 "state/tree", "state/commands", "state/access", "protocol", "io",
                                 "front/statistics/statistics.h"],
@@ -88,7 +91,7 @@ ARROWS = {
     "sim": ["server", "front", "peers", "node", "client", "io", "state/commands", "state/machine",
             "storage", "raft", "protocol", "state/redis", "state/values",
             "front/redis/connection.h", "state/etcd/calls.h", "state/rdb/write.h", "history",
-            "front/etcd/etcd_front.h", "state/etcd/keyspace.h"],
+            "front/etcd/etcd_front.h", "state/etcd/keyspace.h", "state/types/stream/stream.h"],
     "sim/viewer": ["sim", "state/commands", "storage", "protocol", "raft", "io/sim.h"],
     "sim/viewer/server": ["sim", "sim/viewer", "front/web/pages", "protocol", "tools", "config",
                           "io/io.h"],

@@ -5,7 +5,7 @@
 #include "node/node.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
-#include "state/commands/string/growth.h"
+#include "state/types/string/growth.h"
 #include "state/values/changes.h"
 #include "state/values/victims.h"
 

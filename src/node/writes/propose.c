@@ -17,7 +17,7 @@
 #include "base/mutation.h"
 #include "node/memory/entry_budget.h"
 #include "state/commands/call.h"
-#include "state/commands/string/growth.h"
+#include "state/types/string/growth.h"
 
 /* A batch begins at once when this many bytes are queued: a larger batch would not cost less for
  * each write. */

@@ -16,7 +16,7 @@
 #include "sim/cluster.h"
 #include "state/commands/call.h"
 #include "state/machine/kv.h"
-#include "state/values/stream.h"
+#include "state/types/stream/stream.h"
 
 #include <inttypes.h>
 #include <stdio.h>

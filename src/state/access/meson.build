@@ -9,10 +9,3 @@ access_sources = files(
     'selector.c',
     'user.c',
 )
-access_lib = static_library(
-    'access',
-    access_sources,
-    include_directories: inc,
-    dependencies: [base, md],
-)
-access = declare_dependency(link_with: access_lib, include_directories: inc, dependencies: base)

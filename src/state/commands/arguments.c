@@ -8,7 +8,7 @@
 #include "state/commands/large/large_elements.h"
 #include "state/commands/plain_command.h"
 #include "state/commands/translation.h"
-#include "state/values/hash_fields.h"
+#include "state/types/hash/hash_fields.h"
 
 #include <stdlib.h>
 

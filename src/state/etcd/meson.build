@@ -21,10 +21,3 @@ etcd_sources = files(
     'view.c',
     'writer.c',
 )
-etcd_lib = static_library(
-    'etcd',
-    etcd_sources,
-    include_directories: inc,
-    dependencies: [base, values],
-)
-etcd = declare_dependency(link_with: etcd_lib, include_directories: inc, dependencies: [base, values])

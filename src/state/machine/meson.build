@@ -16,6 +16,6 @@ kv_lib = static_library(
     'kv',
     kv_sources,
     include_directories: inc,
-    dependencies: [base, access, commands],
+    dependencies: [base, store],
 )
-kv = declare_dependency(link_with: kv_lib, include_directories: inc, dependencies: [base, access, commands])
+kv = declare_dependency(link_with: kv_lib, include_directories: inc, dependencies: [base, store])

@@ -10,10 +10,3 @@ rdb_sources = files(
     'value.c',
     'write.c',
 )
-rdb_lib = static_library(
-    'rdb',
-    rdb_sources,
-    include_directories: inc,
-    dependencies: base,
-)
-rdb = declare_dependency(link_with: rdb_lib, include_directories: inc, dependencies: base)

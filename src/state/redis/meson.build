@@ -14,6 +14,6 @@ redis_lib = static_library(
     'syntax.c',
     'translate.c',
     include_directories: inc,
-    dependencies: [base, commands, protocol],
+    dependencies: [base, store, protocol],
 )
-redis = declare_dependency(link_with: redis_lib, include_directories: inc, dependencies: [base, commands, protocol])
+redis = declare_dependency(link_with: redis_lib, include_directories: inc, dependencies: [base, store, protocol])

@@ -16,6 +16,6 @@ scripts_lib = static_library(
     'scripts',
     scripts_sources, 'lua_hooks.c', 'lua_strings.c', 'lua_tables.c',
     include_directories: inc,
-    dependencies: [base, redis, kv, lua, lua_wrap, md, math, rdb],
+    dependencies: [base, redis, kv, lua, lua_wrap, md, math, store],
 )
 scripts = declare_dependency(link_with: scripts_lib, include_directories: inc, dependencies: [base, redis, kv])

@@ -2,8 +2,8 @@
 
 #include "base/mutation.h"
 #include "base/number.h"
+#include "state/types/stream/stream.h"
 #include "state/values/map.h"
-#include "state/values/stream.h"
 
 enum { NO_DATABASE = -1 };
 

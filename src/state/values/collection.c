@@ -5,10 +5,10 @@
 #include "state/values/collection.h"
 
 #include "base/assert.h"
+#include "state/types/sorted_set/sorted_set.h"
+#include "state/types/stream/stream.h"
 #include "state/values/element_value.h"
 #include "state/values/map.h"
-#include "state/values/sorted_set.h"
-#include "state/values/stream.h"
 #include "state/values/string_value.h"
 #include "state/values/usage.h"
 

@@ -7,7 +7,7 @@
  * leader logs a PURGE when a key expires and nothing else is written (node/writes/propose.c). The
  * commands that set an expiry are in state/commands/expiry.c and hash_expiry.c.
  */
-#include "state/values/hash_fields.h"
+#include "state/types/hash/hash_fields.h"
 #include "state/values/map.h"
 
 /* A source deletes its expired keys itself. */

@@ -3,7 +3,6 @@ values_sources = files(
     'collection.c',
     'element_value.c',
     'events.c',
-    'hash_fields.c',
     'held_values.c',
     'item_digest.c',
     'key_expiry.c',
@@ -12,20 +11,7 @@ values_sources = files(
     'savepoint.c',
     'scan_cursor.c',
     'settings.c',
-    'sorted_set.c',
-    'stream.c',
-    'stream_check.c',
-    'stream_entries.c',
-    'stream_groups.c',
-    'stream_producers.c',
     'string_value.c',
     'usage.c',
     'victims.c',
 )
-values_lib = static_library(
-    'values',
-    values_sources,
-    include_directories: inc,
-    dependencies: [base, tree],
-)
-values = declare_dependency(link_with: values_lib, include_directories: inc, dependencies: [base, tree])

@@ -3,9 +3,9 @@
 #include "base/amounts.h"
 #include "state/commands/dump/dump.h"
 #include "state/etcd/layout.h"
+#include "state/types/hash/hash_fields.h"
+#include "state/types/sorted_set/sorted_set.h"
 #include "state/values/element_value.h"
-#include "state/values/hash_fields.h"
-#include "state/values/sorted_set.h"
 
 static bool has_fields(const struct item *item, uint64_t time_ms)
 {

@@ -4,8 +4,8 @@
 #include "state/commands/call.h"
 #include "state/commands/dump/load.h"
 #include "state/commands/executor/executor.h"
-#include "state/values/sorted_set.h"
-#include "state/values/stream.h"
+#include "state/types/sorted_set/sorted_set.h"
+#include "state/types/stream/stream.h"
 
 enum action {
     ACTION_UNKNOWN,

@@ -5,7 +5,7 @@
 #include "tools/undo/merge.h"
 
 #include "state/commands/call.h"
-#include "state/commands/list/list_commands.h"
+#include "state/types/list/list_commands.h"
 
 static bool is_at(const struct collection *list, uint64_t rank, struct element_value value)
 {

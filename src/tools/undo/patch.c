@@ -1,8 +1,8 @@
 #include "tools/undo/patch.h"
 
 #include "state/commands/call.h"
-#include "state/commands/list/list_commands.h"
 #include "state/commands/translation.h"
+#include "state/types/list/list_commands.h"
 
 #include <inttypes.h>
 #include <stdio.h>

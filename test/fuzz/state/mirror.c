@@ -15,8 +15,8 @@
 #include "state/commands/effects/emitter.h"
 #include "state/commands/operations.h"
 #include "state/commands/reply_value.h"
+#include "state/types/stream/stream_groups.h"
 #include "state/values/element_value.h"
-#include "state/values/stream_groups.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -9,7 +9,7 @@
 #include "state/commands/dump/dump.h"
 #include "state/commands/large/uploads.h"
 #include "state/machine/fork_result.h"
-#include "state/values/hash_fields.h"
+#include "state/types/hash/hash_fields.h"
 
 #include <stdio.h>
 

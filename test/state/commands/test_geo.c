@@ -1,8 +1,8 @@
 /* Tests of angles, points and areas on the earth (src/state/commands/geo). The comparison with
  * redis-server tests the commands. */
 #include "base/prng.h"
-#include "state/commands/geo/angles.h"
-#include "state/commands/geo/area.h"
+#include "state/types/sorted_set/geo/angles.h"
+#include "state/types/sorted_set/geo/area.h"
 
 #include <math.h>
 #include <setjmp.h>

@@ -9,7 +9,7 @@
 #include "base/number.h"
 #include "base/prng.h"
 #include "state/commands/command.h"
-#include "state/commands/string/lcs.h"
+#include "state/types/string/lcs.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -4,7 +4,7 @@
  */
 #include "undo_driver.h"
 
-#include "state/values/sorted_set.h"
+#include "state/types/sorted_set/sorted_set.h"
 
 struct example {
     const char *history;

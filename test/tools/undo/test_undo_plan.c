@@ -11,7 +11,7 @@
 #include "base/hash.h"
 #include "sim/generated/requests.h"
 #include "state/commands/call.h"
-#include "state/values/sorted_set.h"
+#include "state/types/sorted_set/sorted_set.h"
 
 enum { HISTORIES = 400, REQUESTS = 70, FACTS_MAX = 4096, KEYS_MAX = 256, REQUEST_SIZE_MAX = 700 };
 

@@ -8,8 +8,8 @@
 #include "front/front.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
-#include "state/commands/string/growth.h"
 #include "state/scripts/script.h"
+#include "state/types/string/growth.h"
 
 bool large_command_needs_upload(const struct client_connection *connection)
 {

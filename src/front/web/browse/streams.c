@@ -5,8 +5,8 @@
 #include "base/number.h"
 #include "front/web/browse/reply.h"
 #include "front/web/browse/scan.h"
+#include "state/types/stream/stream_groups.h"
 #include "state/values/element_value.h"
-#include "state/values/stream_groups.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -13,10 +13,10 @@
 #include "base/number.h"
 #include "front/web/browse/reply.h"
 #include "front/web/browse/scan.h"
+#include "state/types/hash/hash_fields.h"
+#include "state/types/sorted_set/sorted_set.h"
+#include "state/types/stream/stream.h"
 #include "state/values/element_value.h"
-#include "state/values/hash_fields.h"
-#include "state/values/sorted_set.h"
-#include "state/values/stream.h"
 
 #include <inttypes.h>
 

@@ -6,9 +6,9 @@
 #include "base/pause.h"
 #include "state/rdb/lzf.h"
 #include "state/rdb/write.h"
+#include "state/types/hash/hash_fields.h"
+#include "state/types/sorted_set/sorted_set.h"
 #include "state/values/element_value.h"
-#include "state/values/hash_fields.h"
-#include "state/values/sorted_set.h"
 #include "state/values/string_value.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #define STATE_COMMANDS_DUMP_DUMP_H
 
 #include "state/rdb/format.h"
-#include "state/values/stream.h"
+#include "state/types/stream/stream.h"
 
 /* Returns the type of an item's value at this cluster time. It is RDB_HASH_EXPIRING if fields
  * expire, which only Redis 7.4 and later can read. */

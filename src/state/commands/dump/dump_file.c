@@ -7,7 +7,7 @@
 #include "state/commands/functions.h"
 #include "state/rdb/crc64.h"
 #include "state/rdb/write.h"
-#include "state/values/hash_fields.h"
+#include "state/types/hash/hash_fields.h"
 #include "state/values/string_value.h"
 
 #include <inttypes.h>

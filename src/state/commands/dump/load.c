@@ -3,10 +3,10 @@
 #include "base/number.h"
 #include "state/commands/call.h"
 #include "state/commands/large/large_elements.h"
-#include "state/commands/list/list_commands.h"
-#include "state/values/hash_fields.h"
-#include "state/values/sorted_set.h"
-#include "state/values/stream_groups.h"
+#include "state/types/hash/hash_fields.h"
+#include "state/types/list/list_commands.h"
+#include "state/types/sorted_set/sorted_set.h"
+#include "state/types/stream/stream_groups.h"
 #include "state/values/usage.h"
 
 #include <math.h>

@@ -6,7 +6,7 @@
 
 #include "base/number.h"
 #include "state/tree/elements_diff.h"
-#include "state/values/sorted_set.h"
+#include "state/types/sorted_set/sorted_set.h"
 
 bool element_values_equal(struct element_value a, struct element_value b)
 {

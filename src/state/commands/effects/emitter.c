@@ -3,7 +3,7 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "base/pause.h"
-#include "state/values/hash_fields.h"
+#include "state/types/hash/hash_fields.h"
 
 enum {
     PREFIX_ROOM = 64,     /* for the first SELECT and MULTI, which are known last */

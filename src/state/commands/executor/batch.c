@@ -31,7 +31,7 @@
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
-#include "state/commands/string/bitmap.h"
+#include "state/types/string/bitmap.h"
 
 STATIC_CHECK(REPLY_SIZE_MAX - BATCH_COUNT_MAX * BATCH_EMPTY_REPLY_SIZE >= VALUE_SIZE_MAX,
              "the first value of a batch always fits");

@@ -13,7 +13,7 @@
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
 #include "state/commands/reply_value.h"
-#include "state/commands/stream/stream_commands.h"
+#include "state/types/stream/stream_commands.h"
 #include "state/values/savepoint.h"
 
 enum {

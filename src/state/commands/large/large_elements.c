@@ -7,7 +7,7 @@
 #include "state/commands/executor/drain.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/uploads.h"
-#include "state/commands/stream/stream_commands.h"
+#include "state/types/stream/stream_commands.h"
 
 #include <stdlib.h>
 

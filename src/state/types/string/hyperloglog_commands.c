@@ -1,0 +1,184 @@
+/* PFADD, PFCOUNT and PFMERGE. Unlike in Redis, PFCOUNT writes nothing: the count that a counter
+ * caches stays marked as outdated. */
+#include "base/memory.h"
+#include "base/pause.h"
+#include "state/commands/arguments.h"
+#include "state/commands/command_row.h"
+#include "state/commands/effects/verbatim.h"
+#include "state/types/string/hyperloglog.h"
+
+#include <stdlib.h>
+
+enum { REGISTERS_WORK = 3 * HYPERLOGLOG_REGISTERS }; /* of looking at all registers */
+
+static bool fail_damaged(struct store *store)
+{
+    return fail(store, "INVALIDOBJ Corrupted HLL object detected");
+}
+
+/* Whether the item is a counter, or NULL. Otherwise puts an error. */
+static bool is_counter(struct store *store, const struct item *item)
+{
+    return fits_type(store, item == NULL || item_is_string(item)) &&
+           (item == NULL || (!item_has_trees(item) && hyperloglog_is_valid(item->value)) ||
+            fail(store, "WRONGTYPE Key is not a valid HyperLogLog string value."));
+}
+
+/* Copies the key's counter to store->value, or begins one. */
+static void begin_change(struct store *store, const struct item *item)
+{
+    buf_clear(&store->value);
+    if (item == NULL) {
+        hyperloglog_init(&store->value);
+    } else {
+        buf_append_slice(&store->value, item->value);
+    }
+}
+
+static void execute_pfadd(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    const struct slice key = reader_sized(arguments);
+    struct item_place place;
+    const struct item *item = map_locate(&store->map, key, &place);
+    if (!is_counter(store, item)) {
+        return;
+    }
+    const size_t before = item == NULL ? 0 : item->value.size;
+    bool changes = item == NULL;
+    begin_change(store, item);
+    while (arguments->left > 0) {
+        pause_point(PAUSE_COMPARE);
+        const uint64_t work =
+            store->value.size < HYPERLOGLOG_SPARSE_SIZE_MAX ? store->value.size : 0;
+        const enum hyperloglog_change change =
+            hyperloglog_add(&store->value, reader_sized(arguments));
+        if (change == HYPERLOGLOG_DAMAGED) {
+            (void)fail_damaged(store);
+            return;
+        }
+        if (!spend_work(store, work, reply)) {
+            return;
+        }
+        changes = changes || change == HYPERLOGLOG_CHANGED;
+    }
+    if (changes) {
+        const uint64_t rewrite = value_rewrite_work(before, store->value.size);
+        if (!spend_work(store, work_estimate(store, rewrite / 4, rewrite), reply)) {
+            return;
+        }
+        hyperloglog_forget_cached(&store->value);
+        put_new_value(store, key, &place, item, reply);
+    }
+    reply_put_integer(&store->page, changes);
+}
+
+/* Merges the counters of all keys. Returns false with an error if one is none. */
+static bool merge_keys(struct store *store, struct reader keys, uint8_t *registers,
+                       bool *ret_is_dense, struct reply *reply)
+{
+    bool is_dense = false;
+    while (keys.left > 0) {
+        struct item room;
+        const struct item *item = map_find(&store->map, reader_sized(&keys), &room);
+        if (!is_counter(store, item) || !spend_work(store, REGISTERS_WORK, reply)) {
+            return false;
+        }
+        if (item != NULL) {
+            if (!hyperloglog_merge(item->value, registers)) {
+                return fail_damaged(store);
+            }
+            is_dense = is_dense || hyperloglog_is_dense(item->value);
+        }
+    }
+    *ret_is_dense = is_dense;
+    return true;
+}
+
+static void execute_pfcount(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct reader keys = *arguments;
+    struct item room;
+    const struct item *item = map_read(&store->map, reader_sized(&keys), &room);
+    uint64_t count = 0;
+    if (keys.left == 0) {
+        if (!is_counter(store, item)) {
+            return;
+        }
+        if (item == NULL || hyperloglog_cached(item->value, &count)) {
+            reply_put_integer(&store->page, (int64_t)count);
+            return;
+        }
+    }
+    bool is_dense;
+    uint8_t *registers = memory_new(HYPERLOGLOG_REGISTERS, 1);
+    if (merge_keys(store, *arguments, registers, &is_dense, reply)) {
+        reply_put_integer(&store->page, (int64_t)hyperloglog_estimate(registers));
+    }
+    free(registers);
+}
+
+static void execute_pfmerge(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct reader keys = *arguments;
+    const struct slice key = reader_sized(&keys);
+    bool is_dense;
+    uint8_t *registers = memory_new(HYPERLOGLOG_REGISTERS, 1);
+    if (merge_keys(store, *arguments, registers, &is_dense, reply)) {
+        struct item_place place;
+        const struct item *item = map_locate(&store->map, key, &place);
+        const size_t before = item == NULL ? 0 : item->value.size;
+        begin_change(store, item);
+        if ((is_dense && !hyperloglog_make_dense(&store->value)) ||
+            hyperloglog_raise(&store->value, registers) == HYPERLOGLOG_DAMAGED) {
+            (void)fail_damaged(store);
+        } else if (spend_work(store, value_rewrite_work(before, store->value.size), reply)) {
+            hyperloglog_forget_cached(&store->value);
+            put_new_value(store, key, &place, item, reply);
+            reply_put_ok(&store->page);
+        }
+    }
+    free(registers);
+}
+
+static const struct command_row rows[] = {
+    {.name = "pfadd",
+     .number = 2201,
+     .level = 6,
+     .arity = -2,
+     .flags = ROW_WRITES | ROW_DENYOOM | ROW_FAST,
+     .key_uses = {"RW insert"},
+     .verbatim.emit = verbatim_call,
+     .group = "hyperloglog",
+     .since = "2.8.9",
+     .complexity = "O(1) for each element",
+     .summary = "Adds elements to a HyperLogLog, and returns whether its count may have changed",
+     .syntax = "key [element...]",
+     .execute = execute_pfadd},
+    {.name = "pfcount",
+     .number = 2202,
+     .level = 6,
+     .arity = -2,
+     .flags = ROW_READS,
+     .group = "hyperloglog",
+     .since = "2.8.9",
+     .complexity = "O(N), N keys",
+     .summary = "Estimates how many distinct elements were added to one or more HyperLogLogs",
+     .syntax = "key...",
+     .execute = execute_pfcount},
+    {.name = "pfmerge",
+     .number = 2203,
+     .level = 6,
+     .arity = -2,
+     .flags = ROW_WRITES | ROW_DENYOOM,
+     .keys = {.first = 1, .last = -1, .step = 1},
+     .key_uses = {"RW access insert", "RO access"},
+     .group = "hyperloglog",
+     .since = "2.8.9",
+     .complexity = "O(N), N keys",
+     .summary = "Merges HyperLogLogs into the first one",
+     .syntax = "destkey:key sourcekey:key...",
+     .event = "pfadd",
+     .execute = execute_pfmerge},
+};
+
+const struct command_rows hyperloglog_rows = COMMAND_ROWS(rows);
