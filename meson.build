@@ -48,6 +48,7 @@ threads = dependency('threads')
 
 subdir('src/base')
 subdir('src/raft')
+subdir('src/command')
 subdir('src/state')
 subdir('src/io')
 subdir('src/storage')
@@ -65,7 +66,7 @@ subdir('src/client')
 # Objects, unlike link_whole, do not bring the dependencies of their libraries.
 library_objects = [scripts_lib.extract_objects(scripts_sources)]
 foreach part : [
-    base_lib, raft_lib, tree_lib, store_lib, kv_lib, io_lib,
+    base_lib, raft_lib, command_lib, tree_lib, store_lib, kv_lib, io_lib,
     storage_lib, protocol_lib, redis_lib, node_lib, peers_lib, pages_lib, front_lib,
     front_redis_lib, front_etcd_lib, front_statistics_lib, option_table_lib, server_lib,
     client_lib,

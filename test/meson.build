@@ -13,7 +13,7 @@ binaries = ['--kvapp', kvapp, '--release', meson.project_source_root() / 'build'
 # A program for each library of src, with all of it and with the libraries that it may use. It does not
 # link if any function of the library calls something above.
 foreach name, room : {
-    'base': base, 'raft': raft, 'tree': tree, 'store': store,
+    'base': base, 'raft': raft, 'command': command, 'tree': tree, 'store': store,
     'kv': kv, 'io': io, 'io_sim': io_sim, 'storage': storage, 'protocol': protocol,
     'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,

@@ -1,7 +1,7 @@
 #include "client/requests.h"
 
 #include "base/memory.h"
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 
 #include <stdlib.h>
 

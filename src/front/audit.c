@@ -4,9 +4,9 @@
 #include "base/memory.h"
 #include "base/secret.h"
 #include "base/utf8.h"
+#include "command/reply_value.h"
 #include "front/front.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -136,7 +136,7 @@ static struct expected_end *find(const struct client_connection *connection, uin
 }
 
 /* Keeps the record until the request ends. `place` is that of its command in the batch. `is_call`:
- * the reply has the form of state/commands/reply_value.h. */
+ * the reply has the form of command/reply_value.h. */
 static void expect(struct client_connection *connection, const struct request *request,
                    uint32_t place, bool is_call, struct buf *record)
 {

@@ -5,11 +5,11 @@
 #ifndef NODE_CALLBACKS_H
 #define NODE_CALLBACKS_H
 
+#include "command/command.h"
 #include "io/send_buffer.h"
 #include "kvapp/raft.h"
 #include "node/interface/view.h"
 #include "node/memory/account.h"
-#include "state/commands/command.h"
 
 struct admin_request;
 struct caller;

@@ -13,11 +13,11 @@
 
 #include "base/bytes.h"
 #include "base/list.h"
+#include "command/command.h"
 #include "kvapp/err.h"
 #include "kvapp/reads.h"
 #include "node/reads/read_delay.h"
 #include "protocol/native/timeline.h"
-#include "state/commands/command.h"
 
 struct admin_response;
 struct caller;

@@ -8,10 +8,10 @@
  */
 #include "peers/forward.h"
 
+#include "command/reply_value.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "protocol/peer/forward.h"
-#include "state/commands/reply_value.h"
 
 /* Whether one of the replies to a batch has loans. */
 static bool batch_has_loans(struct reader replies)

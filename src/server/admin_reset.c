@@ -1,11 +1,11 @@
 #include "server/admin_reset.h"
 
+#include "command/reply_value.h"
 #include "front/front.h"
 #include "io/request_file.h"
 #include "node/node.h"
 #include "server/server.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 
 #include <stdio.h>
 

@@ -1,13 +1,13 @@
 #include "server/configured_settings.h"
 
 #include "base/fixed_text.h"
+#include "command/reply_value.h"
 #include "front/front.h"
 #include "front/users/login.h"
 #include "node/node.h"
 #include "server/server.h"
 #include "state/commands/admin/users.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 
 enum {
     RETRY_MS = 250,

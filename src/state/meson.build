@@ -12,8 +12,8 @@ store_lib = static_library(
     'store',
     values_sources, access_sources, rdb_sources, etcd_sources, commands_sources, types_sources,
     include_directories: inc,
-    dependencies: [base, tree, md, math],
+    dependencies: [base, command, tree, md, math],
 )
-store = declare_dependency(link_with: store_lib, include_directories: inc, dependencies: [base, tree, math])
+store = declare_dependency(link_with: store_lib, include_directories: inc, dependencies: [base, command, tree, math])
 
 subdir('machine')

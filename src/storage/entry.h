@@ -27,7 +27,7 @@ enum {
 
 enum entry_kind {
     ENTRY_NOOP = 0,       /* the first entry of a new leader; no payload */
-    ENTRY_COMMAND = 1,    /* payload: a command of state/commands/command.h */
+    ENTRY_COMMAND = 1,    /* payload: a command of command/command.h */
     ENTRY_MEMBERSHIP = 2, /* payload: a membership of protocol/peer/membership.h */
     ENTRY_FORWARDED = 3,  /* payload: a struct forwarded_command */
     /* payload: the messages that a script has published (size u32, bytes), then as ENTRY_FORWARDED.
@@ -53,7 +53,7 @@ struct forwarded_command {
     uint64_t tag;         /* of the request: protocol/peer/forward.h */
     struct slice answer;  /* the reply of a script, which only the leader runs; empty: the command's
                              own reply applies, or the reply exceeds ANSWER_SIZE_MAX */
-    struct slice command; /* one of state/commands/command.h */
+    struct slice command; /* one of command/command.h */
 };
 
 enum {

@@ -3,7 +3,7 @@
 #include "../state/machine/kv_snapshots.h"
 #include "../state/machine/kv_words.h"
 
-#include "state/commands/reply_value.h"
+#include "command/reply_value.h"
 #include "state/tree/tree_memory.h"
 #include "state/values/victims.h"
 

@@ -27,8 +27,6 @@ FOR_FRONTS = ["node/interface/%s.h" % name
     "node/request.h", "node/config.h", "node/health/latency_monitor.h", "node/tls.h",
     "node/memory/account.h", "peers/messages.h", "peers/reports.h"]
 
-STATE = ["state/" + name for name in "access tree values rdb etcd commands types machine".split()]
-
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
 # has a row. Everybody may include base and kvapp/err.h. The public headers count as headers of the
 # directory that implements them.
@@ -37,67 +35,75 @@ ARROWS = {
     "io": [],
     "raft": [],
     "storage": ["io"],
-    "state/access": ["state/commands/command_row.h"],
+    "command": ["state/commands"],
+    "state/access": ["command"],
     "state/tree": [],
     "state/values": ["state/tree", "state/types"],
     "state/rdb": [],
-    "state/etcd": ["state/tree", "state/values"] + ["state/commands/%s.h" % name for name in (
-        "command", "internal_call", "reply_value", "store", "admin/etcd_import")],
-    "state/commands": ["state/access", "state/tree", "state/values", "state/rdb", "state/types"],
-    "state/types": ["state/access", "state/tree", "state/values", "state/rdb", "state/commands"],
-    "state/machine": ["state/access", "state/tree", "state/values", "state/etcd", "state/commands"],
-    "state/redis": ["state/access", "state/tree", "state/commands", "protocol"],
-    "state/scripts": ["state/redis", "state/commands", "state/machine", "state/rdb", "protocol"],
-    "protocol": ["state/commands/command.h", "state/commands/admin/archives.h", "storage/entry.h",
-                 "kvapp/raft.h"],
-    "node": ["raft", "storage", "state/tree", "state/commands", "state/machine", "protocol", "io",
-             "state/scripts/script.h", "state/types/string/growth.h"] + [
-        "state/values/%s.h" % name for name in (
-                 "changes", "usage", "victims", "links")],
-    "peers": ["node", "state/scripts/script.h", "storage", "state/commands", "protocol", "io"],
+    "state/etcd": [
+        "command", "state/tree", "state/values", "state/commands/admin/etcd_import.h",
+        "state/commands/internal_call.h", "state/commands/store.h"],
+    "state/commands": [
+        "command", "state/access", "state/rdb", "state/tree", "state/types", "state/values"],
+    "state/types": ["command", "state/commands", "state/rdb", "state/tree", "state/values"],
+    "state/machine": ["command", "state/commands", "state/etcd", "state/tree", "state/values"],
+    "state/redis": ["command", "protocol", "state/access", "state/commands", "state/tree"],
+    "state/scripts": ["protocol", "state/commands", "state/machine", "state/rdb", "state/redis"],
+    "protocol": [
+        "command/command.h", "kvapp/raft.h", "state/commands/admin/archives.h", "storage/entry.h"],
+    "node": [
+        "command", "io", "protocol", "raft", "state/commands", "state/machine", "state/tree",
+        "storage", "state/scripts/script.h", "state/types/string/growth.h",
+        "state/values/changes.h", "state/values/links.h", "state/values/usage.h",
+        "state/values/victims.h"],
+    "peers": [
+        "command", "io", "node", "protocol", "state/commands", "storage", "state/scripts/script.h"],
     "front/web/pages": [],
-    "front": FOR_FRONTS + ["front/web/pages", "state/redis", "state/access", "state/commands",
-                           "protocol", "io", "front/web/browse/browse.h", "config/option_table.h",
-                           "front/statistics/statistics.h", "state/etcd/auth.h",
-                           "state/machine/memory_scan.h"],
+    "front": FOR_FRONTS + [
+        "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",
+        "state/redis", "config/option_table.h", "front/statistics/statistics.h",
+        "front/web/browse/browse.h", "state/etcd/auth.h", "state/machine/memory_scan.h"],
     "front/web/browse": FOR_FRONTS + [
-        "state/machine/memory_scan.h", "state/types",
-        "front", "front/web/pages", "state/redis", "state/access", "state/etcd/auth.h", "protocol",
-        "state/etcd/keyspace.h", "state/etcd/versions.h", "state/tree", "state/values", "io"],
-    "front/redis": FOR_FRONTS + ["front", "state/scripts", "state/redis", "state/values/events.h",
-                                 "state/commands", "state/access", "protocol", "io",
-                                 "config/option_table.h", "front/statistics/statistics.h",
-                                 "state/types/string/growth.h"],
-    "front/etcd": FOR_FRONTS + ["front", "state/etcd", "state/machine", "storage/snapshot_format.h",
-                                "state/tree", "state/commands", "state/access", "protocol", "io",
-                                "front/statistics/statistics.h"],
-    "front/statistics": FOR_FRONTS + ["front", "front/redis", "front/etcd", "state/etcd", "io"],
-    "config": ["state/commands/call.h", "state/commands/admin/settings.h", "kvapp/node.h",
-               "state/commands/admin/users.h", "state/etcd/request.h"],
-    "server": ["front/etcd", "front/redis", "front", "peers", "node", "io", "state/etcd/request.h",
-               "state/commands/call.h", "state/commands/reply_value.h", "state/tree/tree_memory.h",
-               "state/commands/admin/settings.h", "protocol/http/browser_ports.h",
-               "state/commands/admin/users.h", "state/access/administrator.h",
-               "config/option_table.h", "front/statistics/statistics.h"],
-    "server/process": ["server", "config", "node", "storage", "state/commands", "state/access",
-                       "tools", "client", "io/crash.h", "io/io.h", "io/tls.h"],
-    "history": ["state/machine", "state/etcd/keyspace.h", "storage/entry.h",
-                "storage/snapshot_format.h", "node/quarantine/decisions.h",
-                "protocol/native/log.h"],
-    "client": ["state/access/user.h", "protocol", "state/commands", "io"],
-    "tools": STATE + ["config", "client", "protocol", "storage", "node", "server", "server/process",
-                      "state/scripts/library.h", "kvapp/raft.h", "io/io.h", "io/tls.h",
-                      "io/address.h", "io/crash.h", "io/request_file.h", "history"],
-    "sim": ["server", "front", "peers", "node", "client", "io", "state/commands", "state/machine",
-            "storage", "raft", "protocol", "state/redis", "state/values",
-            "front/redis/connection.h", "state/etcd/calls.h", "state/rdb/write.h", "history",
-            "front/etcd/etcd_front.h", "state/etcd/keyspace.h", "state/types/stream/stream.h"],
-    "sim/viewer": ["sim", "state/commands", "storage", "protocol", "raft", "io/sim.h"],
-    "sim/viewer/server": ["sim", "sim/viewer", "front/web/pages", "protocol", "tools", "config",
-                          "io/io.h"],
-    "sim/command": ["sim", "sim/viewer", "sim/viewer/server", "tools", "config"],
+        "front", "front/web/pages", "io", "protocol", "state/access", "state/redis", "state/types",
+        "state/values", "state/etcd/auth.h", "state/etcd/keyspace.h", "state/etcd/versions.h",
+        "state/machine/memory_scan.h"],
+    "front/redis": FOR_FRONTS + [
+        "command", "front", "io", "protocol", "state/commands", "state/redis", "state/scripts",
+        "config/option_table.h", "front/statistics/statistics.h", "state/types/string/growth.h",
+        "state/values/events.h"],
+    "front/etcd": FOR_FRONTS + [
+        "front", "io", "protocol", "state/access", "state/commands", "state/etcd", "state/tree",
+        "front/statistics/statistics.h", "storage/snapshot_format.h"],
+    "front/statistics": FOR_FRONTS + ["front", "front/etcd", "front/redis", "io", "state/etcd"],
+    "config": [
+        "kvapp/node.h", "state/commands/admin/settings.h", "state/commands/admin/users.h",
+        "state/commands/call.h", "state/etcd/request.h"],
+    "server": [
+        "command", "front", "front/etcd", "front/redis", "io", "node", "peers",
+        "config/option_table.h", "front/statistics/statistics.h", "protocol/http/browser_ports.h",
+        "state/access/administrator.h", "state/commands/admin/settings.h",
+        "state/commands/admin/users.h", "state/commands/call.h", "state/tree/tree_memory.h"],
+    "server/process": [
+        "config", "node", "server", "state/commands", "tools", "io/io.h", "io/tls.h"],
+    "history": [
+        "state/machine", "node/quarantine/decisions.h", "protocol/native/log.h",
+        "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],
+    "client": ["command", "io", "protocol", "state/commands", "state/access/user.h"],
+    "tools": [
+        "client", "command", "config", "history", "node", "protocol", "server", "server/process",
+        "state/access", "state/commands", "state/etcd", "state/machine", "state/rdb", "state/tree",
+        "state/types", "state/values", "storage", "io/address.h", "io/crash.h", "io/io.h",
+        "io/request_file.h", "io/tls.h", "kvapp/raft.h", "state/scripts/library.h"],
+    "sim": [
+        "client", "command", "front", "history", "io", "node", "peers", "protocol", "raft",
+        "server", "state/commands", "state/machine", "state/redis", "state/values", "storage",
+        "front/etcd/etcd_front.h", "front/redis/connection.h", "state/etcd/calls.h",
+        "state/etcd/keyspace.h", "state/rdb/write.h", "state/types/stream/stream.h"],
+    "sim/viewer": ["command", "protocol", "sim", "state/commands", "storage", "io/sim.h"],
+    "sim/viewer/server": ["front/web/pages", "protocol", "sim/viewer", "tools", "io/io.h"],
+    "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "tools"],
     # main.c
-    "": ["config", "tools", "server/process", "sim/command", "protocol", "io/io.h"],
+    "": ["server/process", "sim/command", "tools", "io/io.h"],
 }
 PUBLIC = {
     "kvapp/err.h": "base",

@@ -8,7 +8,7 @@
 #define FRONT_NATIVE_NATIVE_STATS_H
 
 #include "base/histogram.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct command_counts;
 struct front;

@@ -1,7 +1,7 @@
 #include "front/redis/blocking_batch.h"
 
+#include "command/reply_value.h"
 #include "state/commands/rendering.h"
-#include "state/commands/reply_value.h"
 
 static uint64_t shared_max(const struct redis_connection *redis)
 {

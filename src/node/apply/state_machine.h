@@ -16,7 +16,7 @@
 
 #include "base/memory.h"
 #include "base/pause.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 #include "state/commands/large/loans.h"
 
 struct crash_record;

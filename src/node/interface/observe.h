@@ -7,7 +7,7 @@
 #ifndef NODE_INTERFACE_OBSERVE_H
 #define NODE_INTERFACE_OBSERVE_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct caller;
 struct effects;

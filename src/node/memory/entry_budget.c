@@ -1,8 +1,8 @@
 #include "node/memory/entry_budget.h"
 
 #include "base/amounts.h"
+#include "command/command_row.h"
 #include "node/node.h"
-#include "state/commands/command_row.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
 

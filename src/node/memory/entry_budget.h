@@ -9,7 +9,7 @@
 #ifndef NODE_MEMORY_ENTRY_BUDGET_H
 #define NODE_MEMORY_ENTRY_BUDGET_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct kvapp_node;
 struct request;

@@ -8,7 +8,7 @@
 #define NODE_QUARANTINE_FINGERPRINT_H
 
 #include "base/pause.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 enum { LABEL_NAME_SIZE = 32, LABEL_KEY_SIZE = 64, LABEL_TEXT_SIZE = 112 };
 

@@ -1,7 +1,7 @@
 #include "node/quarantine/watchdog.h"
 
+#include "command/command_row.h"
 #include "node/node.h"
-#include "state/commands/command_row.h"
 
 #include <signal.h>
 

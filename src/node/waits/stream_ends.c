@@ -2,8 +2,8 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "command/reply_value.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 
 enum { XREVRANGE = 1019 }; /* the number of its row */
 

@@ -3,10 +3,10 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "command/reply_value.h"
 #include "node/node.h"
 #include "node/waits/stream_ends.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 #include "state/commands/waits.h"
 
 #include <stdlib.h>

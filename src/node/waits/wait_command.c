@@ -1,8 +1,8 @@
 /* Sends the commands of blocked clients, and handles their results: see waits.h. */
+#include "command/reply_value.h"
 #include "node/node.h"
 #include "node/waits/own_wait.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 #include "state/commands/waits.h"
 #include "state/tree/item.h"
 

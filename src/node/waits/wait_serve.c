@@ -1,9 +1,9 @@
 /* Decides which wait gets which element: see wait_queue.h. */
 #include "base/amounts.h"
+#include "command/reply_value.h"
 #include "node/node.h"
 #include "node/waits/queued_wait.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 #include "state/commands/waits.h"
 #include "state/tree/item.h"
 

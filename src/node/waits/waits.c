@@ -2,10 +2,10 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "command/reply_value.h"
 #include "node/node.h"
 #include "node/waits/own_wait.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 #include "state/tree/item.h"
 
 #include <stdlib.h>

@@ -6,12 +6,12 @@
  *
  * Payloads, little-endian; "sized" is a u32 size and that many bytes:
  *
- *     ClientRequest   request_id u64 │ command ...                      (state/commands/command.h)
+ *     ClientRequest   request_id u64 │ command ...                      (command/command.h)
  *     ReadRequest     request_id u64 │ reads u8 │ zero u8 ×7 │ command ...
  *     TraceRequest    the same
  *     LoginRequest    request_id u64 │ user sized │ password sized
  *     StaleResponse   request_id u64 │ age_ms u64 │ applied_index u64 │ reply ...
- *     ClientResponse  request_id u64 │ error sized │ reply ...          (state/commands/command.h)
+ *     ClientResponse  request_id u64 │ error sized │ reply ...          (command/command.h)
  *     LeaderRedirect  request_id u64 │ has_leader u8 │ zero u8 ×3 │ leader_id u64
  *                     │ address sized │ text sized
  *     StatusRequest   request_id u64

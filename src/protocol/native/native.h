@@ -5,13 +5,13 @@
 #ifndef PROTOCOL_NATIVE_NATIVE_H
 #define PROTOCOL_NATIVE_NATIVE_H
 
+#include "command/command.h"
 #include "kvapp/reads.h"
 #include "protocol/native/frame.h"
-#include "state/commands/command.h"
 
 struct client_request {
     uint64_t request_id;  /* chosen by the client, echoed by the response */
-    struct slice command; /* an encoded command, see state/commands/command.h */
+    struct slice command; /* an encoded command, see command/command.h */
 };
 
 /* A read that states its consistency. For a read in a client_request, the server decides. A

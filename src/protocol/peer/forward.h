@@ -32,8 +32,8 @@
 #define PROTOCOL_PEER_FORWARD_H
 
 #include "base/limits.h"
+#include "command/command.h"
 #include "protocol/native/frame.h"
-#include "state/commands/command.h"
 
 /* No store operation uses these numbers. FORWARD_REPLICAS equals SCRIPT_KILL, but has no second
  * byte. */

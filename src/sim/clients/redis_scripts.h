@@ -7,7 +7,7 @@
 #ifndef SIM_CLIENTS_REDIS_SCRIPTS_H
 #define SIM_CLIENTS_REDIS_SCRIPTS_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct redis_pipeline;
 struct workload;

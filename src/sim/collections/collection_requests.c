@@ -2,12 +2,12 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "command/reply_value.h"
 #include "protocol/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_replies.h"
 #include "sim/clients/redis_scripts.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -3,8 +3,8 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/reply_value.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 
 #include <stdlib.h>
 

@@ -6,7 +6,7 @@
 #ifndef SIM_COLLECTIONS_MODEL_COLLECTIONS_H
 #define SIM_COLLECTIONS_MODEL_COLLECTIONS_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct model_collection;
 
@@ -21,7 +21,7 @@ struct model_collections {
 
 void model_collections_done(struct model_collections *collections);
 
-/* Executes a call and returns its value (state/commands/reply_value.h), which is valid until the
+/* Executes a call and returns its value (command/reply_value.h), which is valid until the
  * next one. Returns false for an unknown command. */
 bool model_collections_call(struct model_collections *collections, const struct command *command,
                             struct slice *ret_value);

@@ -10,7 +10,7 @@
 #define SIM_GENERATED_REQUESTS_H
 
 #include "base/prng.h"
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 
 struct generator {
     struct prng *random;

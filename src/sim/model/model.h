@@ -7,7 +7,7 @@
 #ifndef SIM_MODEL_MODEL_H
 #define SIM_MODEL_MODEL_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct model;
 struct model_uploads;

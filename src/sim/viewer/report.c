@@ -18,12 +18,12 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "base/utf8.h"
+#include "command/command.h"
 #include "sim/checks/reference_log.h"
 #include "sim/cluster.h"
 #include "sim/viewer/lessons.h"
 #include "sim/viewer/messages.h"
 #include "state/commands/call.h"
-#include "state/commands/command.h"
 #include "storage/entry.h"
 
 #include <inttypes.h>

@@ -23,7 +23,7 @@ struct access_request {
 };
 
 /* Returns how the command uses its key number `index`: see key_uses in
- * state/commands/command_row.h. Without arguments, returns how it may use the key. */
+ * command/command_row.h. Without arguments, returns how it may use the key. */
 const char *access_key_use(const struct command_row *row, const struct slice *arguments,
                            size_t count, size_t index);
 

@@ -7,7 +7,7 @@
 #ifndef STATE_ACCESS_COMMAND_SET_H
 #define STATE_ACCESS_COMMAND_SET_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 
 enum {
     ACCESS_COMMANDS_MAX = 512,

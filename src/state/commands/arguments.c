@@ -4,9 +4,9 @@
 #include "base/number.h"
 #include "base/pause.h"
 #include "base/prng.h"
+#include "command/plain_command.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/large_elements.h"
-#include "state/commands/plain_command.h"
 #include "state/commands/translation.h"
 #include "state/types/hash/hash_fields.h"
 

@@ -5,10 +5,10 @@
 #ifndef STATE_COMMANDS_ARGUMENTS_H
 #define STATE_COMMANDS_ARGUMENTS_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
+#include "command/reply_value.h"
 #include "state/commands/executor/drain.h"
 #include "state/commands/operations.h"
-#include "state/commands/reply_value.h"
 #include "state/tree/elements.h"
 
 /* Puts the error and returns false. These functions are inline so that the static analyzer sees

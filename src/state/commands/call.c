@@ -2,6 +2,8 @@
 
 #include "base/limits.h"
 #include "base/number.h"
+#include "command/plain_command.h"
+#include "command/reply_value.h"
 #include "state/access/user.h"
 #include "state/commands/admin/etcd_import.h"
 #include "state/commands/admin/settings.h"
@@ -11,8 +13,6 @@
 #include "state/commands/large/large_elements.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
-#include "state/commands/plain_command.h"
-#include "state/commands/reply_value.h"
 
 #include <strings.h>
 

@@ -3,13 +3,13 @@
  * arguments go to the log as they are, except that times and random choices have been replaced by
  * values. So executing a call is deterministic.
  *
- * The operations of state/commands/command.h with numbers below OPERATION_CALL are older than this.
+ * The operations of command/command.h with numbers below OPERATION_CALL are older than this.
  * New commands are calls.
  */
 #ifndef STATE_COMMANDS_CALL_H
 #define STATE_COMMANDS_CALL_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 
 /* Returns the row with a number, or NULL. */
 const struct command_row *call_row(int64_t number);

@@ -12,7 +12,7 @@
 #ifndef STATE_COMMANDS_INTERNAL_CALL_H
 #define STATE_COMMANDS_INTERNAL_CALL_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 
 /* The feature levels that have etcd's keyspace, and extended calls. */
 enum { LEVEL_ETCD = 7, LEVEL_ETCD_EXTENDED = 8 };

@@ -1,7 +1,6 @@
 commands_sources = files(
     'arguments.c',
     'call.c',
-    'command.c',
     'expiry.c',
     'function_commands.c',
     'functions.c',
@@ -10,7 +9,6 @@ commands_sources = files(
     'operations.c',
     'ranges.c',
     'rendering.c',
-    'reply.c',
     'scan.c',
     'translation.c',
     'admin/archives.c',

@@ -10,10 +10,10 @@
 
 #include "base/limits.h"
 #include "base/pause.h"
+#include "command/reply_value.h"
 #include "state/commands/effects/verbatim.h"
 #include "state/commands/executor/drain.h"
 #include "state/commands/large/uploads.h"
-#include "state/commands/reply_value.h"
 
 /* `native` has the function, the parts of a command (those that it needs, those that it may have,
  * and its options), and the command of Redis that does the same. The rows of CALL and READ_CALL say

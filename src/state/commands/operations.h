@@ -1,5 +1,5 @@
 /*
- * The operations of state/commands/command.h on keys and values. Before one of these functions
+ * The operations of command/command.h on keys and values. Before one of these functions
  * runs, command_check has accepted the command, and its session, if it has one, has admitted it.
  * store->room says how many bytes the reply's data may have.
  *
@@ -9,7 +9,7 @@
 #ifndef STATE_COMMANDS_OPERATIONS_H
 #define STATE_COMMANDS_OPERATIONS_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/executor/work.h"
 #include "state/commands/large/loans.h"

@@ -7,7 +7,7 @@
 #define STATE_COMMANDS_RENDERING_H
 
 #include "base/limits.h"
-#include "state/commands/reply_value.h"
+#include "command/reply_value.h"
 #include "state/commands/translation.h"
 
 struct continuation;

@@ -5,7 +5,7 @@
 #ifndef STATE_COMMANDS_STORE_H
 #define STATE_COMMANDS_STORE_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 #include "state/commands/executor/work_budget.h"
 #include "state/values/collection.h"
 #include "state/values/links.h"

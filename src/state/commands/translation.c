@@ -13,9 +13,9 @@
 #include "base/limits.h"
 #include "base/number.h"
 #include "base/prefault.h"
+#include "command/plain_command.h"
 #include "state/commands/call.h"
 #include "state/commands/dump/load.h"
-#include "state/commands/plain_command.h"
 #include "state/tree/item.h"
 
 #include <stdarg.h>

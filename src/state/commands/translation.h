@@ -1,5 +1,5 @@
 /*
- * How a client's request becomes commands of the store (state/commands/command.h). Most commands
+ * How a client's request becomes commands of the store (command/command.h). Most commands
  * become a call (state/commands/call.h) with their arguments as they are. Those that are older than
  * calls have a function in their row that reads the arguments and adds operations.
  *
@@ -9,7 +9,7 @@
 #ifndef STATE_COMMANDS_TRANSLATION_H
 #define STATE_COMMANDS_TRANSLATION_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 
 struct map;
 

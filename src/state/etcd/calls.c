@@ -1,6 +1,6 @@
 #include "state/etcd/calls.h"
 
-#include "state/commands/reply_value.h"
+#include "command/reply_value.h"
 #include "state/etcd/auth.h"
 #include "state/etcd/execute.h"
 #include "state/etcd/messages.h"

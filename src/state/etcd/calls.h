@@ -7,7 +7,7 @@
  * An extended call is checked against etcd_largest_limits. Options only limit what a server accepts
  * from its own clients, so servers with different options apply the log identically.
  *
- * The data of a reply are one VALUE_BYTES (state/commands/reply_value.h) of at most
+ * The data of a reply are one VALUE_BYTES (command/reply_value.h) of at most
  * LOCAL_REPLY_SIZE_MAX:
  *
  *     error u8 │ revision u64 │ the fields of the response, without its header

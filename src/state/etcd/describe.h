@@ -2,7 +2,7 @@
 #ifndef STATE_ETCD_DESCRIBE_H
 #define STATE_ETCD_DESCRIBE_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 
 /* Appends a space and a key or value, in a form that is safe to show. */
 typedef void etcd_word_writer(struct buf *out, struct slice bytes);

@@ -7,7 +7,7 @@
 #define STATE_MACHINE_KV_H
 
 #include "base/limits.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 #include "state/values/map.h"
 
 struct backup_summary;

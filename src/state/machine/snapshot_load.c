@@ -5,7 +5,7 @@
  */
 #include "base/limits.h"
 #include "base/memory.h"
-#include "state/commands/plain_command.h"
+#include "command/plain_command.h"
 #include "state/etcd/keyspace.h"
 #include "state/etcd/request.h"
 #include "state/machine/state.h"

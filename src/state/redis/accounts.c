@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/reply_value.h"
 #include "state/commands/admin/users.h"
-#include "state/commands/reply_value.h"
 #include "state/redis/command_table.h"
 #include "state/tree/elements_diff.h"
 

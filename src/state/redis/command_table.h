@@ -1,14 +1,14 @@
 /*
  * The table of Redis's commands. One row says everything that is known of a command
- * (state/commands/command_row.h). Each row is defined next to its function: commands on keys in
+ * (command/command_row.h). Each row is defined next to its function: commands on keys in
  * src/state/commands, and commands for connections, the server and scripts in src/front/redis.
  */
 #ifndef STATE_REDIS_COMMAND_TABLE_H
 #define STATE_REDIS_COMMAND_TABLE_H
 
+#include "command/command_row.h"
 #include "protocol/resp/resp_decode.h"
 #include "protocol/resp/resp_write.h"
-#include "state/commands/command_row.h"
 #include "state/tree/item.h"
 
 /* The version of Redis whose commands these are, for clients that ask. */

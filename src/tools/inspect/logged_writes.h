@@ -8,7 +8,7 @@
 #ifndef TOOLS_INSPECT_LOGGED_WRITES_H
 #define TOOLS_INSPECT_LOGGED_WRITES_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 #include "storage/entry.h"
 
 struct glob;

@@ -1,9 +1,9 @@
 /* Checks that replies are well-formed, and tells from them whether a write has succeeded. */
 #include "state.h"
 
+#include "command/reply_value.h"
 #include "state/commands/call.h"
 #include "state/commands/operations.h"
-#include "state/commands/reply_value.h"
 #include "state/etcd/calls.h"
 
 /* The reply to a call is exactly one value, which may contain others. */

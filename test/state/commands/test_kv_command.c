@@ -2,7 +2,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

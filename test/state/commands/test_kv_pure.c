@@ -8,7 +8,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "base/prng.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 #include "state/types/string/lcs.h"
 
 #include <setjmp.h>

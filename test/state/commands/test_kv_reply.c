@@ -1,5 +1,5 @@
 /* Encoding and decoding replies and the data in them. */
-#include "state/commands/command.h"
+#include "command/command.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -5,7 +5,7 @@
 #ifndef TEST_KV_MODEL_H
 #define TEST_KV_MODEL_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 #include "state/tree/item.h"
 
 enum { MODEL_KEYS = 40 };

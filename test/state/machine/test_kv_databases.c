@@ -1,8 +1,8 @@
 /* Databases: keys of their own, the digest, snapshots, and clusters that have only one. */
 #include "base/limits.h"
+#include "command/reply_value.h"
 #include "kv_snapshots.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 #include "state/machine/state.h"
 
 enum { SWAPDB = 201 };

@@ -1,9 +1,9 @@
 /* Strings above 1 MiB in the state machine: old entries, snapshots, sessions and loans. */
 #include "base/hash.h"
+#include "command/reply_value.h"
 #include "kv_snapshots.h"
 #include "kv_words.h"
 #include "state/commands/large/loans.h"
-#include "state/commands/reply_value.h"
 #include "state/commands/store.h"
 
 #include <inttypes.h>

@@ -1,6 +1,6 @@
 /* DUMP, and KV.LOAD, which RESTORE and `kvapp import` use. */
+#include "command/reply_value.h"
 #include "state/commands/dump/load.h"
-#include "state/commands/reply_value.h"
 #include "state/rdb/file.h"
 
 #include "kv_words.h"

@@ -1,6 +1,6 @@
 /* What a session keeps of the result of a call, so that a retry can return it. */
+#include "command/reply_value.h"
 #include "kv_driver.h"
-#include "state/commands/reply_value.h"
 #include "state/machine/session.h"
 #include "state/machine/state.h"
 

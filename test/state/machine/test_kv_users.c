@@ -1,10 +1,10 @@
 /* Users in the state: what changes them, and what does not show or delete them. */
 #include "base/limits.h"
+#include "command/reply_value.h"
 #include "kv_lines.h"
 #include "kv_snapshots.h"
 #include "state/commands/admin/users.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 #include "state/machine/state.h"
 
 enum { DELUSER = 1101, SETUSER = 1102 };

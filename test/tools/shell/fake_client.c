@@ -2,8 +2,8 @@
 
 #include "base/bytes.h"
 #include "base/memory.h"
+#include "command/reply_value.h"
 #include "state/commands/call.h"
-#include "state/commands/reply_value.h"
 #include "state/machine/kv.h"
 #include "state/values/collection.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/hash.h"
 #include "base/memory.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 #include <stdlib.h>
 

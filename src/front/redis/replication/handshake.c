@@ -8,7 +8,7 @@
  */
 #include "front/redis/replication/replica.h"
 
-#include "state/commands/reply_value.h"
+#include "command/reply_value.h"
 
 #include <inttypes.h>
 #include <stdio.h>

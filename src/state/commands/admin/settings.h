@@ -6,7 +6,7 @@
 #ifndef STATE_COMMANDS_ADMIN_SETTINGS_H
 #define STATE_COMMANDS_ADMIN_SETTINGS_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 #include "state/values/settings.h"
 
 enum { CLUSTER_SETTINGS = SETTINGS + 2 };

@@ -17,7 +17,7 @@
 #ifndef STATE_COMMANDS_ADMIN_SOURCE_H
 #define STATE_COMMANDS_ADMIN_SOURCE_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 #include "state/values/map.h"
 
 enum { SOURCE_NUMBER = 3001, SOURCE_ID_SIZE = 40 };

@@ -2,13 +2,13 @@
 
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/reply_value.h"
 #include "state/commands/call.h"
 #include "state/commands/dump/load.h"
 #include "state/commands/effects/compare.h"
 #include "state/commands/effects/verbatim.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
-#include "state/commands/reply_value.h"
 #include "state/values/savepoint.h"
 
 #include <stdlib.h>

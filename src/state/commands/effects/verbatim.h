@@ -6,7 +6,7 @@
 #ifndef STATE_COMMANDS_EFFECTS_VERBATIM_H
 #define STATE_COMMANDS_EFFECTS_VERBATIM_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 #include "state/commands/effects/emitter.h"
 
 /* A write that has changed the map. */

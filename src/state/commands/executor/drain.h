@@ -12,7 +12,7 @@
 #ifndef STATE_COMMANDS_EXECUTOR_DRAIN_H
 #define STATE_COMMANDS_EXECUTOR_DRAIN_H
 
-#include "state/commands/reply_value.h"
+#include "command/reply_value.h"
 #include "state/commands/store.h"
 
 enum { DRAIN_CHUNK_SIZE = LIMIT(64 * 1024, 256) };

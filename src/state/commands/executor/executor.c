@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/pause.h"
+#include "command/reply_value.h"
 #include "state/commands/admin/follow.h"
 #include "state/commands/call.h"
 #include "state/commands/effects/effects.h"
@@ -12,7 +13,6 @@
 #include "state/commands/internal_call.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
-#include "state/commands/reply_value.h"
 #include "state/types/stream/stream_commands.h"
 #include "state/values/savepoint.h"
 

@@ -32,7 +32,7 @@
 #ifndef STATE_COMMANDS_EXECUTOR_EXECUTOR_H
 #define STATE_COMMANDS_EXECUTOR_EXECUTOR_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 #include "state/commands/store.h"
 
 /* Executes a write that is a whole entry, or the content of a JOIN: a batch or a single command.

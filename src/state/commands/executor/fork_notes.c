@@ -8,8 +8,8 @@
 
 #include "base/limits.h"
 #include "base/prefault.h"
-#include "state/commands/command_row.h"
-#include "state/commands/reply_value.h"
+#include "command/command_row.h"
+#include "command/reply_value.h"
 
 #include <stdlib.h>
 

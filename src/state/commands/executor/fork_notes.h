@@ -5,9 +5,9 @@
 #ifndef STATE_COMMANDS_EXECUTOR_FORK_NOTES_H
 #define STATE_COMMANDS_EXECUTOR_FORK_NOTES_H
 
+#include "command/command.h"
+#include "command/reply_value.h"
 #include "state/commands/call.h"
-#include "state/commands/command.h"
-#include "state/commands/reply_value.h"
 #include "state/commands/store.h"
 
 /* The entries of the next result: state/machine/fork_result.h. */

@@ -2,7 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/pause.h"
-#include "state/commands/reply_value.h"
+#include "command/reply_value.h"
 
 enum {
     WORK_ARGUMENT = 800,    /* Most arguments of a long request are looked up or stored. */

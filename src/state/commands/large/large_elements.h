@@ -14,9 +14,9 @@
 #ifndef STATE_COMMANDS_LARGE_LARGE_ELEMENTS_H
 #define STATE_COMMANDS_LARGE_LARGE_ELEMENTS_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
+#include "command/reply_value.h"
 #include "state/commands/operations.h"
-#include "state/commands/reply_value.h"
 #include "state/values/element_value.h"
 
 struct stream;

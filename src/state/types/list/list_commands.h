@@ -3,7 +3,7 @@
 #ifndef STATE_TYPES_LIST_LIST_COMMANDS_H
 #define STATE_TYPES_LIST_LIST_COMMANDS_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 #include "state/commands/large/large_elements.h"
 #include "state/values/collection.h"
 

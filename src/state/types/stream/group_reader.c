@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/number.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct group_reader wait_group_reader(struct slice command)
 {

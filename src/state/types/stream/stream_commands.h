@@ -2,8 +2,8 @@
 #ifndef STATE_TYPES_STREAM_STREAM_COMMANDS_H
 #define STATE_TYPES_STREAM_STREAM_COMMANDS_H
 
+#include "command/command_row.h"
 #include "state/commands/arguments.h"
-#include "state/commands/command_row.h"
 #include "state/types/stream/stream_groups.h"
 #include "state/types/stream/stream_producers.h"
 

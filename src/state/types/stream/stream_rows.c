@@ -1,8 +1,8 @@
 /* The table of the commands of streams. Containers with subcommands have their own rows in
  * src/state/redis/container_rows.c. */
+#include "command/reply_value.h"
 #include "state/commands/call.h"
 #include "state/commands/effects/verbatim.h"
-#include "state/commands/reply_value.h"
 #include "state/types/stream/stream_commands.h"
 
 /* ---- for replicas ---- */

@@ -6,8 +6,8 @@
 #include "base/amounts.h"
 #include "base/limits.h"
 #include "base/number.h"
+#include "command/command_row.h"
 #include "state/commands/arguments.h"
-#include "state/commands/command_row.h"
 #include "state/commands/effects/verbatim.h"
 #include "state/types/string/string_edit.h"
 

@@ -2,7 +2,7 @@
 #ifndef STATE_TYPES_STRING_BITMAP_H
 #define STATE_TYPES_STRING_BITMAP_H
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 #include "state/commands/store.h"
 
 /* Returns the size, in bytes, of the largest bitmap that the current call may address. Writes with

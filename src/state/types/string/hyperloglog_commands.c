@@ -2,8 +2,8 @@
  * caches stays marked as outdated. */
 #include "base/memory.h"
 #include "base/pause.h"
+#include "command/command_row.h"
 #include "state/commands/arguments.h"
-#include "state/commands/command_row.h"
 #include "state/commands/effects/verbatim.h"
 #include "state/types/string/hyperloglog.h"
 

@@ -27,7 +27,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "base/pause.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 #include <stdlib.h>
 

@@ -22,7 +22,7 @@ enum { LCS_SIZE_MAX = LIMIT(4 * 1024 * 1024, 16 * 1024) };
 /*
  * Returns the size of the subsequence. Appends its bytes to ret_bytes, unless that is NULL. Appends
  * the ranges where both strings match to ret_matches (lcs_match_encode in
- * state/commands/command.h), unless that is NULL: the last range first, and only ranges of at least
+ * command/command.h), unless that is NULL: the last range first, and only ranges of at least
  * match_size_min bytes. A range ends where one of the strings has a byte that is not in the
  * subsequence. The sizes must be within LCS_CELLS_MAX and LCS_SIZE_MAX.
  */

@@ -3,10 +3,10 @@
  * are in string_parts.c, numbers in string_numbers.c.
  */
 #include "base/number.h"
+#include "command/reply_value.h"
 #include "state/commands/arguments.h"
 #include "state/commands/operations.h"
 #include "state/commands/rendering.h"
-#include "state/commands/reply_value.h"
 #include "state/types/string/set_options.h"
 
 /* ---- operations ---- */

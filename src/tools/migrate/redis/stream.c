@@ -4,7 +4,7 @@
  */
 #include "tools/migrate/redis/follower.h"
 
-#include "state/commands/command_row.h"
+#include "command/command_row.h"
 
 /* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
  * is passed on unchanged. */

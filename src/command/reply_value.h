@@ -8,11 +8,11 @@
  *             │ MAP, PAIRS: count u32, then twice as many values
  *             │ TABLE: count u32, then that many ROWs │ ROW: two values
  */
-#ifndef STATE_COMMANDS_REPLY_VALUE_H
-#define STATE_COMMANDS_REPLY_VALUE_H
+#ifndef COMMAND_REPLY_VALUE_H
+#define COMMAND_REPLY_VALUE_H
 
 #include "base/bytes.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 enum reply_value_kind {
     VALUE_NULL = 0,

@@ -18,8 +18,8 @@
  *
  * An operation's row in operations.c says which parts it needs and which ones it may have.
  */
-#ifndef STATE_COMMANDS_COMMAND_H
-#define STATE_COMMANDS_COMMAND_H
+#ifndef COMMAND_COMMAND_H
+#define COMMAND_COMMAND_H
 
 #include "base/bytes.h"
 #include "kvapp/err.h"
@@ -461,7 +461,7 @@ bool command_needs_parts(struct slice bytes, size_t count);
  * and that of a sorted set its member and its score, a double of 8 bytes. The last key is left
  * empty if it exceeds VALUE_SIZE_MAX and is also that of the page's last element.
  * LCS: count = the length, data = the bytes, or struct lcs_match for each range.
- * CALL, READ_CALL: data = the value that the command returns (state/commands/reply_value.h),
+ * CALL, READ_CALL: data = the value that the command returns (command/reply_value.h),
  * revision = this write's. PART: count = the size of the upload so far. DROP_PARTS: count = removed
  * uploads. JOIN: the reply to its last command.
  *

@@ -7,10 +7,10 @@
  * operation, whose rows are in operations.c. command_row returns the row in both cases, so other
  * modules ask for a property and not for an operation.
  */
-#ifndef STATE_COMMANDS_COMMAND_ROW_H
-#define STATE_COMMANDS_COMMAND_ROW_H
+#ifndef COMMAND_COMMAND_ROW_H
+#define COMMAND_COMMAND_ROW_H
 
-#include "state/commands/command.h"
+#include "command/command.h"
 
 struct emitter;
 struct executed_write;
@@ -92,7 +92,7 @@ typedef void verbatim_function(struct emitter *out, const struct executed_write 
 
 /*
  * Reads the arguments, which have the right number and sizes, and executes the command. Writes the
- * result to store->page, with the functions of state/commands/reply_value.h. To reject the command,
+ * result to store->page, with the functions of command/reply_value.h. To reject the command,
  * sets reply->status to an error and changes no key.
  */
 typedef void execute_function(struct store *store, struct reader *arguments, struct reply *reply);

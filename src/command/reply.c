@@ -1,5 +1,5 @@
 /* Encodes and decodes replies. command.h shows the format. */
-#include "state/commands/command.h"
+#include "command/command.h"
 
 enum {
     REPLY_MORE = 1 << 0,

@@ -4,11 +4,11 @@
  *
  *     header u32 │ size u32, key │ only PUT: size u32, value
  */
-#ifndef STATE_COMMANDS_PLAIN_COMMAND_H
-#define STATE_COMMANDS_PLAIN_COMMAND_H
+#ifndef COMMAND_PLAIN_COMMAND_H
+#define COMMAND_PLAIN_COMMAND_H
 
 #include "base/limits.h"
-#include "state/commands/command.h"
+#include "command/command.h"
 
 enum {
     PLAIN_KEY_OFFSET = COMMAND_HEADER_SIZE + sizeof(uint32_t),

@@ -5,15 +5,15 @@
  * The encoder sets the flag of each part that the operation needs, and of each optional part that
  * is not empty. So an empty optional part means the same as a missing one.
  */
-#include "state/commands/command.h"
+#include "command/command.h"
 
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/pause.h"
+#include "command/plain_command.h"
 #include "state/commands/call.h"
 #include "state/commands/internal_call.h"
 #include "state/commands/large/uploads.h"
-#include "state/commands/plain_command.h"
 
 /* ---- parts ---- */
 
