@@ -86,10 +86,20 @@ kvapp_library = library(
     soversion: meson.project_version(),
     install: true,
 )
+# The rows without their implementations, for the client library: see base/server_function.h.
+client_rows_lib = static_library(
+    'client_rows',
+    types_sources, commands_row_sources, etcd_row_sources,
+    include_directories: inc,
+    c_args: sections + ['-DKVAPP_CLIENT_LIBRARY'] + cc.get_supported_arguments(
+        '-Wno-address', '-Wno-pointer-bool-conversion', '-Wno-missing-braces'),
+    dependencies: base,
+)
 # Only client.h and err.h. The linker takes from the archives what the client uses, and no more.
 client_library = library(
     'kvapp-client',
     objects: [client_lib.extract_all_objects(recursive: false), base_lib.extract_objects('err.c')],
+    link_with: client_rows_lib,
     dependencies: [base, store, protocol, io],
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete', '-Wl,--gc-sections'),
     version: meson.project_version(),

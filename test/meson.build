@@ -269,6 +269,7 @@ benchmark('kv', executable('bench_kv', 'state/machine/bench_kv.c', dependencies:
 subdir('raft')
 subdir('storage')
 subdir('state/rdb')
+subdir('state/types')
 subdir('protocol/native')
 subdir('protocol/resp')
 subdir('node/archive')

@@ -172,7 +172,7 @@ bool request_is_write(const struct pending_request *pending)
         return false;
     }
     /* A part of an upload names its offset, so it can be applied twice. */
-    const struct command_row *row = operation_row(pending->command.operation);
-    return row != NULL && (row->native.optional & COMMAND_SESSION) != 0 &&
-           (row->traits & CHANGES_UPLOAD) == 0;
+    const unsigned operation = pending->command.operation;
+    return operation < OPERATIONS && (operation_parts[operation].optional & COMMAND_SESSION) != 0 &&
+           (operation_row(operation)->traits & CHANGES_UPLOAD) == 0;
 }

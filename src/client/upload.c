@@ -4,6 +4,7 @@
 #include "client/client.h"
 
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/large/large_elements.h"
 #include "state/commands/large/uploads.h"
 

@@ -134,8 +134,9 @@ void client_render(struct rendering *rendering, struct buf *result)
 static bool can_be_retried(const struct command *command)
 {
     const struct command_row *row = operation_row(command->operation);
-    return (row->flags & ROW_WRITES) == 0 || ((row->native.optional & COMMAND_SESSION) != 0 &&
-                                              (command->options & OPTION_RETURN) == 0);
+    return (row->flags & ROW_WRITES) == 0 ||
+           ((operation_parts[command->operation].optional & COMMAND_SESSION) != 0 &&
+            (command->options & OPTION_RETURN) == 0);
 }
 
 /* The reply to a batch in a session only says how many commands succeeded. That is enough for DEL

@@ -1,6 +1,5 @@
 /*
- * Encodes, decodes and checks commands. A table in operations.c has the rules for each
- * operation, and one here the parts of a command. command.h shows the format.
+ * Encodes and decodes commands. command.h shows the format.
  *
  * The encoder sets the flag of each part that the operation needs, and of each optional part that
  * is not empty. So an empty optional part means the same as a missing one.
@@ -9,11 +8,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
-#include "base/pause.h"
 #include "command/plain_command.h"
-#include "state/commands/call.h"
-#include "state/commands/internal_call.h"
-#include "state/commands/large/uploads.h"
 
 /* ---- parts ---- */
 
@@ -130,8 +125,7 @@ static void read_budget(struct reader *reader, struct entry_budget *budget)
         read;                                                                                      \
     }
 
-/* Returns the flags of the parts that are not empty. */
-static unsigned command_parts(const struct command *command)
+unsigned command_parts(const struct command *command)
 {
     unsigned parts = 0;
     FIRST_PARTS(PART_FLAG)
@@ -169,10 +163,10 @@ struct slice command_encoded_purge(void)
 
 void command_encode(const struct command *command, struct buf *out)
 {
-    const struct command_row *row = operation_row(command->operation);
-    CHECK(row != NULL);
-    unsigned parts = command_parts(command) | row->native.required;
-    CHECK((parts & ~((unsigned)row->native.required | row->native.optional)) == 0);
+    CHECK((unsigned)command->operation < OPERATIONS);
+    const struct operation_parts *rules = &operation_parts[command->operation];
+    unsigned parts = command_parts(command) | rules->required;
+    CHECK((parts & ~((unsigned)rules->required | rules->optional)) == 0);
     buf_put_u8(out, (uint8_t)command->operation);
     buf_put_u16(out, (uint16_t)parts);
     buf_put_u8(out, command->database);
@@ -181,7 +175,7 @@ void command_encode(const struct command *command, struct buf *out)
 
 size_t command_begin_arguments(const struct command *call, struct buf *out)
 {
-    CHECK((operation_row(call->operation)->native.required & COMMAND_ARGUMENTS) != 0);
+    CHECK((operation_parts[call->operation].required & COMMAND_ARGUMENTS) != 0);
     CHECK(call->arguments.size == 0 && call->budget.weight_max == 0);
     command_encode(call, out);
     return out->size;
@@ -195,7 +189,7 @@ void command_end_arguments(struct buf *out, size_t mark)
 bool command_takes_budget(struct slice bytes)
 {
     const unsigned parts = get_u16(bytes.data + 1);
-    return (operation_row(bytes.data[0])->native.optional & ~parts & COMMAND_BUDGET) != 0;
+    return (operation_parts[bytes.data[0]].optional & ~parts & COMMAND_BUDGET) != 0;
 }
 
 void command_encode_with_budget(struct slice bytes, const struct entry_budget *budget,
@@ -208,21 +202,14 @@ void command_encode_with_budget(struct slice bytes, const struct entry_budget *b
     put_budget(budget, out);
 }
 
-/* Whether a batch may have the operation. */
-static bool is_batched(const struct command_row *row)
-{
-    return row->native.execute != NULL || row == operation_row(OPERATION_GUARD);
-}
-
 /* Whether a command with this operation may name this database. Only operations that a batch can
  * contain use keys, so only these have a database. CLEAR may also name all of them. */
-static bool has_database(const struct command_row *row, unsigned operation, unsigned database)
+static bool has_database(unsigned operation, unsigned database)
 {
-    return database == 0 || (is_batched(row) && database < DATABASES) ||
+    return database == 0 || (operation_parts[operation].is_batched && database < DATABASES) ||
            (operation == OPERATION_CLEAR && database == ALL_DATABASES);
 }
 
-/* As command_decode, but may also change the command if it fails. That saves a copy. */
 static inline int decode_into(struct slice bytes, struct command *command)
 {
     struct reader reader = reader_of(bytes);
@@ -232,19 +219,24 @@ static inline int decode_into(struct slice bytes, struct command *command)
     if (reader.failed) {
         return KV_ERR_MALFORMED;
     }
-    const struct command_row *row = operation_row(operation);
-    if (row == NULL) {
+    if (operation >= OPERATIONS) {
         return KV_ERR_COMMAND_UNKNOWN;
     }
-    bool allowed = (flags & ~((unsigned)row->native.required | row->native.optional)) == 0;
-    bool complete = (flags & row->native.required) == row->native.required;
-    if (!has_database(row, operation, database) || !allowed || !complete) {
+    const struct operation_parts *rules = &operation_parts[operation];
+    bool allowed = (flags & ~((unsigned)rules->required | rules->optional)) == 0;
+    bool complete = (flags & rules->required) == rules->required;
+    if (!has_database(operation, database) || !allowed || !complete) {
         return KV_ERR_MALFORMED;
     }
     *command =
         (struct command){.operation = (enum operation)operation, .database = (uint8_t)database};
     read_parts(&reader, flags, command);
     return reader_finished(&reader) ? 0 : KV_ERR_MALFORMED;
+}
+
+int command_decode_into(struct slice bytes, struct command *command)
+{
+    return decode_into(bytes, command);
 }
 
 int command_decode(struct slice bytes, struct command *ret_command)
@@ -281,13 +273,13 @@ struct slice command_key(struct slice bytes, struct slice *ret_element)
 bool command_has_key(const struct command *command)
 {
     return command->key.size > 0 ||
-           (operation_rows[command->operation].native.required & COMMAND_KEY) != 0;
+           (operation_parts[command->operation].required & COMMAND_KEY) != 0;
 }
 
 bool command_has_target(const struct command *command)
 {
     return command->target.size > 0 || (command->options & OPTION_EMPTY_TARGET) != 0 ||
-           (operation_rows[command->operation].native.required & COMMAND_TARGET) != 0;
+           (operation_parts[command->operation].required & COMMAND_TARGET) != 0;
 }
 
 int64_t command_call_number(struct slice bytes)
@@ -301,231 +293,6 @@ int64_t command_call_number(struct slice bytes)
         read_parts(&reader, parts & (2 * COMMAND_NUMBER - 1), &command);
     }
     return command.number;
-}
-
-static int command_check_session(const struct command *command)
-{
-    if (command->session == 0) {
-        bool unused = command->sequence == 0 && command->acknowledged == 0;
-        return unused ? 0 : KV_ERR_INVALID;
-    }
-    if (command->budget.replies != REPLIES_BOUNDED) {
-        return KV_ERR_INVALID; /* A session stores its replies. */
-    }
-    if (command->operation == OPERATION_CLOSE_SESSION) {
-        return 0;
-    }
-    if (command->operation == OPERATION_OUTCOME && command->acknowledged != 0) {
-        return KV_ERR_INVALID;
-    }
-    /* `acknowledged` is at least 0, so this also rejects sequence 0. */
-    return command->acknowledged < command->sequence ? 0 : KV_ERR_INVALID;
-}
-
-static int check_sizes(const struct command_row *row, const struct command *command, bool is_large)
-{
-    const bool is_match = command->operation == OPERATION_MATCH;
-    size_t bound_size_max =
-        (row->traits & IS_RANGE) != 0 || is_match ? KEY_SIZE_MAX + 1 : KEY_SIZE_MAX;
-    if (is_match && command_has_target(command)) {
-        bound_size_max = MEMBER_SIZE_MAX + 1;
-    }
-    if (command->key.size > bound_size_max || command->end.size > bound_size_max ||
-        command->prefix.size > KEY_SIZE_MAX || command->target.size > KEY_SIZE_MAX) {
-        return KV_ERR_KEY_TOO_LARGE;
-    }
-    /* The operations that can take an upload are those that store the value of a string. */
-    if (command->value.size > VALUE_SIZE_MAX &&
-        (!is_large || (row->native.options & OPTION_UPLOADED) == 0 ||
-         command->value.size > STRING_SIZE_MAX)) {
-        return KV_ERR_VALUE_TOO_LARGE;
-    }
-    return command->pattern.size > KEY_PATTERN_SIZE_MAX ? KV_ERR_INVALID : 0;
-}
-
-/* Whether two options contradict each other, or one of them the session. */
-static bool is_contradictory(const struct command *command, uint32_t options)
-{
-    const bool has_session = command->session != 0;
-    const uint32_t returns = command->operation == OPERATION_BATCH ? 0 : OPTION_RETURN;
-    return ((options & OPTION_ABSENT) != 0 && (options & OPTION_PRESENT) != 0) ||
-           ((options & OPTION_LATER) != 0 && (options & OPTION_EARLIER) != 0) ||
-           ((options & OPTION_UNLIMITED) != 0 &&
-            (options & (OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER)) != 0) ||
-           ((options & (returns | OPTION_PARTLY | OPTIONS_OF_SERIES)) != 0 && has_session) ||
-           ((options & OPTION_PARTLY) != 0 && (options & OPTIONS_OF_SERIES) != 0);
-}
-
-static bool is_expiry_valid(const struct command *command)
-{
-    const struct expiry *expiry = &command->expiry;
-    const bool is_timed = expiry->kind == EXPIRY_AFTER || expiry->kind == EXPIRY_AT;
-    return (unsigned)expiry->kind < EXPIRY_KINDS && (is_timed || expiry->ms == 0) &&
-           expiry->ms >= 0 && (expiry->kind != EXPIRY_KEEP || command->operation == OPERATION_PUT);
-}
-
-/* Most commands have neither options nor an expiry, and every command is checked often. */
-static int check_options(const struct command_row *row, const struct command *command,
-                         unsigned parts)
-{
-    const uint32_t options = command->options;
-    if (options == OPTION_LARGE && (parts & COMMAND_EXPIRY) == 0) { /* as every pop has */
-        return (row->native.options & OPTION_LARGE) != 0 ? 0 : KV_ERR_INVALID;
-    }
-    if ((parts & COMMAND_OPTIONS) != 0 &&
-        ((options & ~row->native.options) != 0 || is_contradictory(command, options))) {
-        return KV_ERR_INVALID;
-    }
-    if ((options & OPTION_UPLOADED) != 0 && command->operation != OPERATION_BATCH &&
-        !upload_has_references(command)) {
-        return KV_ERR_INVALID;
-    }
-    return (parts & COMMAND_EXPIRY) == 0 || is_expiry_valid(command) ? 0 : KV_ERR_INVALID;
-}
-
-/* Checks rules that only some operations have. */
-static int check_meaning(const struct command_row *row, const struct command *command,
-                         unsigned parts, bool is_large)
-{
-    bool is_write = (row->flags & ROW_WRITES) != 0;
-    bool is_range = (row->traits & IS_RANGE) != 0;
-    if (is_write && is_range && (parts & COMMAND_RANGE) == 0) {
-        return KV_ERR_INVALID;
-    }
-    switch (command->operation) {
-    case OPERATION_SET_RANGE:
-        return command->number < 0 ? KV_ERR_INVALID : 0;
-    case OPERATION_GUARD:
-        if (!command->has_expected && (command->options & OPTION_PRESENT) == 0) {
-            return KV_ERR_INVALID;
-        }
-        return command->number < 1 ? KV_ERR_INVALID : 0;
-    case OPERATION_LCS:
-        return command->number < 0 ? KV_ERR_INVALID : 0;
-    case OPERATION_RENAME:
-    case OPERATION_COPY:
-        return command->number < 0 || command->number > DATABASES ? KV_ERR_INVALID : 0;
-    case OPERATION_CALL:
-    case OPERATION_READ_CALL:
-        return call_check(command, is_large);
-    case OPERATION_PART:
-        return command->limit >= UPLOADS_MAX || command->number < 0 ||
-                       command->number > STRING_SIZE_MAX - (int64_t)command->value.size
-                   ? KV_ERR_INVALID
-                   : 0;
-    case OPERATION_JOIN:
-        return command->value.size == UPLOAD_REFERENCE_SIZE ? 0 : KV_ERR_INVALID;
-    default:
-        return 0;
-    }
-}
-
-/* Checks everything except the commands of a batch. */
-static int check_alone(const struct command_row *row, const struct command *command, bool is_large)
-{
-    unsigned parts = command_parts(command);
-    if ((parts & ~((unsigned)row->native.required | row->native.optional)) != 0) {
-        return KV_ERR_INVALID;
-    }
-    if ((row->native.required & ~parts & COMMAND_SESSION) != 0) {
-        return KV_ERR_INVALID;
-    }
-    int err = check_meaning(row, command, parts, is_large);
-    if (err == 0) {
-        err = check_sizes(row, command, is_large);
-    }
-    if (err == 0) {
-        err = check_options(row, command, parts);
-    }
-    return err == 0 ? command_check_session(command) : err;
-}
-
-static int check_batched(struct slice bytes, bool may_write, bool is_large)
-{
-    struct command command;
-    const int err = decode_into(bytes, &command);
-    if (err != 0) {
-        return err;
-    }
-    const struct command_row *row = operation_row(command.operation);
-    /* No budget limits the work of changing an upload. */
-    const bool allowed = is_batched(row) && command.session == 0 &&
-                         !command_is_internal(&command) && (row->traits & CHANGES_UPLOAD) == 0 &&
-                         command.budget.weight_max == 0 &&
-                         (may_write || (row->flags & ROW_WRITES) == 0);
-    return allowed ? check_alone(row, &command, is_large) : KV_ERR_INVALID;
-}
-
-static int check_commands(const struct command *batch, bool is_large)
-{
-    const bool may_write = batch->operation == OPERATION_BATCH;
-    struct reader reader = reader_of(batch->commands);
-    size_t count = 0;
-    while (reader.left > 0) {
-        struct slice key;
-        struct slice value;
-        const struct slice bytes = reader_sized(&reader);
-        if (!command_decode_plain(bytes, &key, &value) ||
-            (!may_write && bytes.data[0] != OPERATION_GET)) {
-            const int err = check_batched(bytes, may_write, is_large);
-            if (err != 0) {
-                return err;
-            }
-        }
-        if (++count > BATCH_COUNT_MAX) {
-            pause_point(PAUSE_COMPARE);
-        }
-    }
-    const size_t count_max = is_large ? GUARDED_BATCH_COUNT_MAX : BATCH_COUNT_MAX;
-    return count >= 1 && count <= count_max ? 0 : KV_ERR_INVALID;
-}
-
-static int check(const struct command *command, bool is_large)
-{
-    const struct command_row *row = operation_row(command->operation);
-    if (row == NULL) {
-        return KV_ERR_COMMAND_UNKNOWN;
-    }
-    if (command->operation == OPERATION_GUARD) {
-        return KV_ERR_INVALID; /* A guard has a meaning only in a batch. */
-    }
-    int err = check_alone(row, command, is_large);
-    bool is_batch = (row->native.required & COMMAND_COMMANDS) != 0;
-    return err == 0 && is_batch ? check_commands(command, is_large) : err;
-}
-
-/* Whether only servers may make the command. From a client it would get around the user's
- * rights. */
-static bool is_only_for_log(const struct command *command)
-{
-    return command->operation == OPERATION_JOIN || command->budget.weight_max != 0 ||
-           (command->operation == OPERATION_BATCH && (command->options & OPTIONS_OF_SERIES) != 0);
-}
-
-int command_check(const struct command *command)
-{
-    if (command_is_internal(command)) {
-        return KV_ERR_COMMAND_UNKNOWN; /* Only servers make these calls. */
-    }
-    return is_only_for_log(command) ? KV_ERR_INVALID : check(command, false);
-}
-
-int command_check_logged(const struct command *command)
-{
-    return check(command, false);
-}
-
-int command_check_large(const struct command *command)
-{
-    return is_only_for_log(command) ? KV_ERR_INVALID : check(command, true);
-}
-
-bool command_needs_parts(struct slice bytes, size_t count)
-{
-    struct command command;
-    return bytes.size > COMMAND_SIZE_MAX || count > BATCH_COUNT_MAX ||
-           (bytes.size > VALUE_SIZE_MAX && command_decode(bytes, &command) == 0 &&
-            command_check(&command) != 0);
 }
 
 /* ---- batches ---- */
@@ -579,22 +346,4 @@ struct command command_first(const struct command *command)
     struct reader commands = reader_of(command->commands);
     (void)command_next(&commands, &first);
     return first;
-}
-
-uint32_t encoded_command_level(struct slice bytes)
-{
-    struct command command;
-    return command_decode(bytes, &command) == 0 ? command_level(&command) : 0;
-}
-
-bool command_row_uses_keys(const struct command_row *row)
-{
-    if ((row->flags & (ROW_READS | ROW_WRITES)) == 0) {
-        return false;
-    }
-    if (strcmp(row->group, "generic") != 0) {
-        return strcmp(row->group, "server") != 0;
-    }
-    return strcmp(row->name, "touch") == 0 || strcmp(row->name, "dump") == 0 ||
-           strncmp(row->name, "sort", 4) == 0;
 }

@@ -16,7 +16,7 @@
  *     │ [BUDGET: weight_max u64, evictable u64; from LEVEL_WORK on: work_max u64, replies u8,
  *     │  [scratch u64, unless 0]]; `replies` is 3 for REPLIES_STREAMED with `limits_held`
  *
- * An operation's row in operations.c says which parts it needs and which ones it may have.
+ * operation_parts says, for each operation, which parts it needs and which ones it may have.
  */
 #ifndef COMMAND_COMMAND_H
 #define COMMAND_COMMAND_H
@@ -91,7 +91,7 @@ enum {
     DATABASE_OFFSET = 3, /* of the database in an encoded command */
 };
 
-/* The bits of a command's options. An operation's row says which ones it takes. */
+/* The bits of a command's options. operation_parts says which ones it takes. */
 enum command_option {
     OPTION_ABSENT = 1 << 0,  /* PUT, RENAME: only if the key, or the target, does not exist */
     OPTION_PRESENT = 1 << 1, /* PUT, GUARD: only if the key exists */
@@ -131,6 +131,15 @@ enum command_option {
     /* MATCH: A missing target means the empty key. Needs LEVEL_LONG_KEYS. */
     OPTION_EMPTY_TARGET = 1 << 17,
 };
+
+struct operation_parts {
+    uint16_t required; /* bits of enum command_flag */
+    uint16_t optional;
+    uint32_t options; /* bits of enum command_option */
+    bool is_batched;  /* A batch may contain the operation. */
+};
+
+extern const struct operation_parts operation_parts[OPERATIONS];
 
 /* When a key expires, in cluster time. */
 enum expiry_kind {
@@ -338,17 +347,14 @@ extern const struct command command_barrier;
 /* Returns a write that only advances cluster time and removes expired keys. */
 struct slice command_encoded_purge(void);
 
-/* ---- encoding and checking ---- */
+/* ---- encoding ---- */
+
+/* Returns the flags of the parts that are not empty. */
+unsigned command_parts(const struct command *command);
 
 /* Whether the command has a key, or a target. Either may be empty. */
 bool command_has_key(const struct command *command);
 bool command_has_target(const struct command *command);
-
-/* Whether the operation is a write. Returns false for an unknown operation. */
-bool operation_is_write(enum operation operation);
-
-/* "get", "put", "delete", "list", "scan", "delete-range", ...; "unknown" for an invalid number. */
-const char *operation_name(enum operation operation);
 
 /* Appends the encoded command, which must have passed command_check. */
 void command_encode(const struct command *command, struct buf *out);
@@ -390,6 +396,9 @@ struct command command_first(const struct command *command);
  */
 int command_decode(struct slice bytes, struct command *ret_command);
 
+/* The same, but may also change the command if it fails. That saves a copy. */
+int command_decode_into(struct slice bytes, struct command *command);
+
 /* Returns the key of an encoded command without decoding all of it. Empty: it has none. For a call,
  * assumes that the first argument is the key and the second an element of its collection, which is
  * usually true. */
@@ -398,31 +407,6 @@ struct slice command_key(struct slice bytes, struct slice *ret_element);
 /* Returns the number of an encoded call without decoding all of it. 0: the command is not a
  * call. */
 int64_t command_call_number(struct slice bytes);
-
-/*
- * Checks limits and meaning. A command that fails gets this error as its reply and is not logged.
- * Returns 0, KV_ERR_COMMAND_UNKNOWN, KV_ERR_KEY_TOO_LARGE, KV_ERR_VALUE_TOO_LARGE or one of these:
- *
- *     KV_ERR_INVALID      a part that the operation does not have; a sequence that is 0, not above
- *                         `acknowledged`, or set without a session; DELETE_RANGE without a range;
- *                         options that contradict each other
- *     KV_ERR_MALFORMED    the commands of a batch or the arguments of a call
- *
- * The bounds of a range may be one byte longer than a key, since a LIST continues at such a bound.
- */
-int command_check(const struct command *command);
-
-/* As command_check, for the payload of a log entry, where a BATCH may be part of a series, and
- * which may be a JOIN. */
-int command_check_logged(const struct command *command);
-
-/* As command_check, for a command that need not fit a log entry. The value of a string may have
- * STRING_SIZE_MAX bytes, and a batch GUARDED_BATCH_COUNT_MAX commands. */
-int command_check_large(const struct command *command);
-
-/* Whether a command that passes command_check_large is too large for one entry or message. `count`
- * is the number of commands in it. */
-bool command_needs_parts(struct slice bytes, size_t count);
 
 /*
  * A reply.

@@ -4,12 +4,13 @@
  * which the command works on.
  *
  * The log and the native protocol name a command either by the number of its row (call.h) or by an
- * operation, whose rows are in operations.c. command_row returns the row in both cases, so other
- * modules ask for a property and not for an operation.
+ * operation, whose rows are in operation_rows.c. command_row returns the row in both cases, so
+ * other modules ask for a property and not for an operation.
  */
 #ifndef COMMAND_COMMAND_ROW_H
 #define COMMAND_COMMAND_ROW_H
 
+#include "base/server_function.h"
 #include "command/command.h"
 
 struct emitter;
@@ -66,6 +67,7 @@ enum command_row_flag {
     ROW_USES_TIME = 1 << 28,
     ROW_STORES = 1 << 29, /* the option STORE or STOREDIST names another key */
     ROW_CHANGES_USERS = 1 << 30,
+    /* Write further flags as UINT64_C(1) << n. */
 };
 
 /* Properties of a command for the server and its tools. Clients do not see them. */
@@ -82,6 +84,11 @@ enum command_trait {
     RUNS_UPLOAD = 1 << 9,     /* It executes the commands in the upload that its value refers to. */
     /* Its work grows with the stored data, so a migration puts only a few into one transaction. */
     IS_COSTLY = 1 << 10,
+    ADDS_ENTRY = 1 << 11, /* Its last arguments are the fields of a stream entry. */
+    /* It runs when memory is full, so that queues can drain, but it adds pending entries. */
+    DELIVERS_ENTRIES = 1 << 12,
+    MAY_OVERFLOW = 1 << 13,    /* It may find its reply too large after it has changed something. */
+    LIMITS_OWN_WORK = 1 << 14, /* Its work is limited even in a JOIN without a budget. */
 };
 
 typedef void operation_function(struct store *store, const struct command *command,
@@ -118,9 +125,9 @@ enum element_layout {
 };
 
 struct command_row {
-    char name[40]; /* in lower case; a subcommand has a name like "client|list" */
-    int arity;     /* number of arguments, the name included; negative: at least that many */
-    uint32_t flags;
+    char name[40];  /* in lower case; a subcommand has a name like "client|list" */
+    int arity;      /* number of arguments, the name included; negative: at least that many */
+    uint64_t flags; /* enum command_row_flag */
     struct fixed_keys keys; /* only if they do not follow from the syntax: command_row_fixed_keys */
     uint8_t key_count_at; /* place of the argument that says how many keys follow it; 0: none does.
                              The command then has ROW_MOVABLE_KEYS. */
@@ -164,7 +171,7 @@ struct command_row {
      */
     uint16_t number;
     uint8_t level; /* the feature level at which servers understand the command */
-    execute_function *execute;
+    SERVER_POINTER(execute_function, execute);
     /*
      * Old log entries must keep their effect, even if that was an error or a bug. So a call that
      * gains options or changes its result gets a second number, which `execute` detects by
@@ -194,14 +201,14 @@ struct command_row {
 
     const struct redis_handler *redis; /* for commands that the connection executes itself */
 
-    uint16_t traits; /* enum command_trait */
+    uint32_t traits; /* enum command_trait */
     /*
      * How to send the write to replicas without comparing states. Set this for a call only if Redis
      * 7.0 has all of its options, it uses no time and no random number, and it reads only the keys
      * that its row names.
      */
     struct {
-        verbatim_function *emit;
+        SERVER_POINTER(verbatim_function, emit);
         bool (*accepts)(struct reader arguments); /* NULL: any arguments */
         uint16_t number_max; /* Calls with a higher number fall back to comparing states. */
         bool emits_result;   /* `emit` sends the key's new state, whatever the replica has. */
@@ -209,10 +216,8 @@ struct command_row {
 
     /* Only the rows of operations have this. */
     struct {
-        operation_function *execute; /* NULL: batch.c or src/state/machine executes it */
-        uint16_t required;           /* the parts that a command needs: bits of enum command_flag */
-        uint16_t optional;
-        uint32_t options; /* bits of enum command_option */
+        SERVER_POINTER(operation_function,
+                       execute); /* NULL: batch.c or src/state/machine executes it */
         const char *like; /* the command of Redis whose permission a user needs; NULL: none */
     } native;
 };
@@ -232,6 +237,12 @@ static inline bool operation_has(unsigned operation, unsigned traits)
     const struct command_row *row = operation_row(operation);
     return row != NULL && (row->traits & traits) != 0;
 }
+
+/* Whether the operation is a write. Returns false for an unknown operation. */
+bool operation_is_write(enum operation operation);
+
+/* "get", "put", "delete", "list", "scan", "delete-range", ...; "unknown" for an invalid number. */
+const char *operation_name(enum operation operation);
 
 /* Returns a call of the row, with its first number. Each argument has its size in front. */
 static inline struct command command_call(const struct command_row *row, uint8_t database,
@@ -255,46 +266,6 @@ struct command_rows {
     {                                                                                              \
         .rows = (array), .count = sizeof(array) / sizeof(array)[0]                                 \
     }
-
-extern const struct command_rows string_rows;
-extern const struct command_rows string_part_rows;
-extern const struct command_rows string_number_rows;
-extern const struct command_rows string_lcs_rows;
-extern const struct command_rows string_compare_rows;
-extern const struct command_rows bitmap_rows;
-extern const struct command_rows bitfield_rows;
-extern const struct command_rows hyperloglog_rows;
-extern const struct command_rows key_rows;
-extern const struct command_rows dump_rows;
-extern const struct command_rows expiry_rows;
-extern const struct command_rows range_rows;
-extern const struct command_rows scan_rows;
-extern const struct command_rows keyspace_rows;
-extern const struct command_rows blocking_rows;
-extern const struct command_rows geo_rows;
-extern const struct command_rows hash_rows;
-extern const struct command_rows hash_expiry_rows;
-extern const struct command_rows list_rows;
-extern const struct command_rows set_rows;
-extern const struct command_rows sorted_set_rows;
-extern const struct command_rows sorted_set_algebra_rows;
-extern const struct command_rows sorted_set_range_rows;
-extern const struct command_rows stream_rows;
-extern const struct command_rows user_rows;
-extern const struct command_rows function_rows;
-extern const struct command_rows backup_rows;
-extern const struct command_rows follow_rows;
-
-/* Returns the table at a zero-based index among those above, or NULL past the last one. */
-const struct command_rows *command_rows_at(size_t index);
-
-size_t command_rows_count(void);
-
-/* Looks up a data command by name, ignoring case. Returns NULL if there is none. */
-const struct command_row *command_row_named(struct slice name);
-
-/* The same for a subcommand, such as XGROUP CREATE, whose row is named xgroup|create. */
-const struct command_row *command_row_of(struct slice name, struct slice subcommand);
 
 /* Returns the keys that are always at the same places. If the row does not say, they are the
  * argument "key" with which the syntax begins, or all arguments if the syntax is "key...". */

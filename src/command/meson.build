@@ -1,7 +1,12 @@
+command_sources = files(
+    'command.c',
+    'command_row.c',
+    'operation_parts.c',
+    'reply.c',
+)
 command_lib = static_library(
     'command',
-    'command.c',
-    'reply.c',
+    command_sources,
     include_directories: inc,
     dependencies: base,
 )

@@ -1,10 +1,12 @@
 /* The leader takes a request that another server has forwarded, and responds: see forward.c. */
 #include "peers/forward.h"
 
+#include "command/command_row.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "protocol/peer/forward.h"
 #include "protocol/resp/resp_write.h"
+#include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/internal_call.h"
 #include "state/scripts/script.h"

@@ -33,6 +33,6 @@ protocol_lib = static_library(
     'resp/resp_decode.c',
     'resp/resp_write.c',
     include_directories: inc,
-    dependencies: [base, store, nghttp2, zlib],
+    dependencies: [base, command, nghttp2, zlib],
 )
-protocol = declare_dependency(link_with: protocol_lib, include_directories: inc, dependencies: [base, store, nghttp2, zlib])
+protocol = declare_dependency(link_with: protocol_lib, include_directories: inc, dependencies: [base, command, nghttp2, zlib])

@@ -3,6 +3,7 @@
 #include "base/fixed_text.h"
 #include "base/memory.h"
 #include "base/version.h"
+#include "command/command_row.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
 #include "front/native/native.h"
@@ -17,6 +18,7 @@
 #include "node/node.h"
 #include "peers/peers.h"
 #include "server/options.h"
+#include "state/commands/check.h"
 
 #include <inttypes.h>
 #include <signal.h>

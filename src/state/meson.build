@@ -6,12 +6,15 @@ subdir('etcd')
 subdir('commands')
 subdir('types')
 
+sections = ['-ffunction-sections', '-fdata-sections']
+
 # These directories form one library, because the lower ones call the others through the tables of
 # commands and value types.
 store_lib = static_library(
     'store',
     values_sources, access_sources, rdb_sources, etcd_sources, commands_sources, types_sources,
     include_directories: inc,
+    c_args: sections,
     dependencies: [base, command, tree, md, math],
 )
 store = declare_dependency(link_with: store_lib, include_directories: inc, dependencies: [base, command, tree, math])

@@ -2,6 +2,8 @@
 
 #include "base/memory.h"
 #include "client/client.h"
+#include "command/command_row.h"
+#include "state/commands/check.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -10,6 +10,7 @@
 #include "messages.h"
 
 #include "base/assert.h"
+#include "state/commands/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/prng.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/dump/load.h"
 #include "state/machine/kv.h"
 #include "state/rdb/crc64.h"

@@ -36,7 +36,7 @@ state_fuzz_args = ['-fno-sanitize=pointer-overflow', '-fno-sanitize-coverage=tra
 tiny_state = static_library(
     'tiny_state',
     base_sources, access_sources, tree_sources, values_sources, rdb_sources, etcd_sources,
-    commands_sources, kv_sources,
+    command_sources, commands_sources, types_sources, kv_sources,
     '../../src/protocol/resp/resp_write.c', '../../src/state/redis/syntax.c', '../../src/state/redis/translate.c',
     '../../src/sim/generated/arguments.c', '../../src/sim/generated/requests.c',
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',

@@ -35,16 +35,17 @@ ARROWS = {
     "io": [],
     "raft": [],
     "storage": ["io"],
-    "command": ["state/commands"],
-    "state/access": ["command"],
-    "state/tree": [],
-    "state/values": ["state/tree", "state/types"],
-    "state/rdb": [],
+    "command": [],
+    "state": [],
+    "state/access": ["command", "state/values"],
+    "state/tree": ["state"],
+    "state/values": ["state/tree"],
+    "state/rdb": ["state", "state/values"],
     "state/etcd": [
         "command", "state/tree", "state/values", "state/commands/admin/etcd_import.h",
         "state/commands/internal_call.h", "state/commands/store.h"],
     "state/commands": [
-        "command", "state/access", "state/rdb", "state/tree", "state/types", "state/values"],
+        "command", "state", "state/access", "state/rdb", "state/tree", "state/values"],
     "state/types": ["command", "state/commands", "state/rdb", "state/tree", "state/values"],
     "state/machine": ["command", "state/commands", "state/etcd", "state/tree", "state/values"],
     "state/redis": ["command", "protocol", "state/access", "state/commands", "state/tree"],
@@ -62,7 +63,8 @@ ARROWS = {
     "front": FOR_FRONTS + [
         "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",
         "state/redis", "config/option_table.h", "front/statistics/statistics.h",
-        "front/web/browse/browse.h", "state/etcd/auth.h", "state/machine/memory_scan.h"],
+        "front/web/browse/browse.h", "state/etcd/auth.h", "state/machine/memory_scan.h",
+        "state/values/value_kind.h"],
     "front/web/browse": FOR_FRONTS + [
         "front", "front/web/pages", "io", "protocol", "state/access", "state/redis", "state/types",
         "state/values", "state/etcd/auth.h", "state/etcd/keyspace.h", "state/etcd/versions.h",
@@ -72,8 +74,8 @@ ARROWS = {
         "config/option_table.h", "front/statistics/statistics.h", "state/types/string/growth.h",
         "state/values/events.h"],
     "front/etcd": FOR_FRONTS + [
-        "front", "io", "protocol", "state/access", "state/commands", "state/etcd", "state/tree",
-        "front/statistics/statistics.h", "storage/snapshot_format.h"],
+        "command", "front", "io", "protocol", "state/access", "state/commands", "state/etcd",
+        "state/tree", "front/statistics/statistics.h", "storage/snapshot_format.h"],
     "front/statistics": FOR_FRONTS + ["front", "front/etcd", "front/redis", "io", "state/etcd"],
     "config": [
         "kvapp/node.h", "state/commands/admin/settings.h", "state/commands/admin/users.h",
@@ -82,7 +84,8 @@ ARROWS = {
         "command", "front", "front/etcd", "front/redis", "io", "node", "peers",
         "config/option_table.h", "front/statistics/statistics.h", "protocol/http/browser_ports.h",
         "state/access/administrator.h", "state/commands/admin/settings.h",
-        "state/commands/admin/users.h", "state/commands/call.h", "state/tree/tree_memory.h"],
+        "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
+        "state/tree/tree_memory.h"],
     "server/process": [
         "config", "node", "server", "state/commands", "tools", "io/io.h", "io/tls.h"],
     "history": [

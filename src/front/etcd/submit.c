@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "base/protobuf.h"
+#include "command/command_row.h"
 #include "front/etcd/etcd_front.h"
 #include "front/etcd/notes.h"
 #include "front/etcd/rights.h"

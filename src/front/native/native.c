@@ -13,6 +13,7 @@
 #include "protocol/native/frame_reader.h"
 #include "protocol/native/native.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 
 #include <stdio.h>
 #include <stdlib.h>

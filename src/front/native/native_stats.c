@@ -1,5 +1,6 @@
 #include "front/native/native_stats.h"
 
+#include "command/command_row.h"
 #include "front/front.h"
 #include "front/statistics/statistics.h"
 #include "protocol/native/activity.h"

@@ -20,6 +20,7 @@
 #include "front/redis/large/large.h"
 #include "front/redis/request_job.h"
 #include "state/commands/admin/follow.h"
+#include "state/commands/check.h"
 #include "state/redis/message_limit.h"
 
 enum {

@@ -36,7 +36,7 @@ static uint8_t traits_of(const struct command_row *row, struct slice commands)
 static inline struct translation_context context_of(struct front *front,
                                                     const struct redis_request *record)
 {
-    const uint32_t flags = record->form.row->flags;
+    const uint64_t flags = record->form.row->flags;
     const uint64_t time_ms = (flags & ROW_USES_TIME) != 0 ? view_time_ms(front->node) : 0;
     const struct kv *keys = view_keys(front->node);
     return (struct translation_context){

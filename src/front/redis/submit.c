@@ -19,6 +19,7 @@
 #include "front/redis/large/large.h"
 #include "peers/messages.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/scripts/script.h"
 

@@ -11,6 +11,7 @@
 #include "protocol/native/native.h"
 #include "state/commands/admin/backups.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/operations.h"
 #include "state/redis/command_table.h"
 

@@ -3,6 +3,7 @@
 #include "base/json.h"
 #include "base/utf8.h"
 #include "front/activity.h"
+#include "state/values/value_kind.h"
 
 #include <inttypes.h>
 
@@ -29,6 +30,9 @@ static void put_entry(const struct activity_entry *entry, struct buf *out)
     json_put_name(out, "name");
     utf8_put_json_string(entry->name, out);
     json_put_number(out, "database", entry->database);
+    if (entry->kind == ACTIVITY_LARGE_KEY && entry->numbers[1] < VALUE_TYPES) {
+        json_put_text(out, "type", value_type_name((enum value_type)entry->numbers[1]));
+    }
     json_put_name(out, "numbers");
     buf_print(out, "[%" PRIu64 ",%" PRIu64 "]}", entry->numbers[0], entry->numbers[1]);
 }

@@ -1,5 +1,6 @@
 #include "node/interface/submit.h"
 
+#include "command/command_row.h"
 #include "node/node.h"
 
 struct front *front_of(const struct kvapp_node *node)

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "command/reply_value.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 
 enum { XREVRANGE = 1019 }; /* the number of its row */
 

@@ -3,6 +3,7 @@
 #include "node/node.h"
 #include "node/waits/own_wait.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 
 /* Returns the server that has the queue: the leader, or this one. */
 static uint64_t queue_server(const struct kvapp_node *node)

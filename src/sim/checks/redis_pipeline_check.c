@@ -7,6 +7,7 @@
  * proven to be committed.
  */
 #include "base/number.h"
+#include "command/command_row.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_pipeline.h"
 #include "sim/clients/redis_replies.h"

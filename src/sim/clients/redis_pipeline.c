@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "command/command_row.h"
 #include "protocol/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/redis_replies.h"

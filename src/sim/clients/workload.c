@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "command/command_row.h"
 #include "sim/checks/quorums.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"

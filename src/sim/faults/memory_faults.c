@@ -11,6 +11,7 @@
 #include "sim/faults/memory_faults.h"
 
 #include "base/memory.h"
+#include "command/command_row.h"
 #include "sim/cache/cache_client.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"

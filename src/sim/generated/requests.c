@@ -1,6 +1,7 @@
 #include "sim/generated/requests.h"
 
 #include "base/limits.h"
+#include "state/commands/call.h"
 #include "state/redis/syntax.h"
 
 /* Beyond this size, a request gets no more repeated arguments. */

@@ -6,6 +6,7 @@
 #include "sim/viewer/messages.h"
 
 #include "base/memory.h"
+#include "command/command_row.h"
 #include "protocol/native/frame_reader.h"
 #include "protocol/native/native.h"
 #include "protocol/peer/peer.h"

@@ -1,6 +1,7 @@
 #include "state/access/command_set.h"
 
 #include "base/assert.h"
+#include "state/values/value_kind.h"
 
 enum { CATEGORY_FAST = 14, CATEGORY_SLOW }; /* indexes of `categories` */
 
@@ -34,17 +35,28 @@ static const struct {
     {"scripting", .group = "scripting"},
 };
 
-enum { CATEGORIES = sizeof categories / sizeof categories[0] };
+/* Each type that Redis 7.0 lacks has a further category, with the name of its group. */
+enum {
+    OWN_CATEGORIES = sizeof categories / sizeof categories[0],
+    LATER_TYPE_FIRST = TYPE_STREAM + 1,
+    CATEGORIES = OWN_CATEGORIES + VALUE_TYPES - LATER_TYPE_FIRST,
+};
+
+STATIC_CHECK(CATEGORIES <= 32, "each has a bit");
 
 const char *access_category_name(size_t category)
 {
-    return category < CATEGORIES ? categories[category].name : NULL;
+    if (category < OWN_CATEGORIES) {
+        return categories[category].name;
+    }
+    const size_t type = category - OWN_CATEGORIES + LATER_TYPE_FIRST;
+    return type < VALUE_TYPES ? value_kinds[type]->group : NULL;
 }
 
 int access_category_named(struct slice name)
 {
     for (int i = 0; i < CATEGORIES; i++) {
-        if (slice_is_word(name, categories[i].name)) {
+        if (slice_is_word(name, access_category_name((size_t)i))) {
             return i;
         }
     }
@@ -66,7 +78,7 @@ static uint32_t read_categories(const char *names)
 
 uint32_t access_categories(const struct command_row *row)
 {
-    uint32_t flags = row->flags;
+    uint64_t flags = row->flags;
     uint32_t bits = UINT32_C(1) << ((flags & ROW_FAST) != 0 ? CATEGORY_FAST : CATEGORY_SLOW);
     if (row->categories != NULL) {
         bits |= read_categories(row->categories);
@@ -76,15 +88,19 @@ uint32_t access_categories(const struct command_row *row)
     }
     /* Users who may read or write keys may not manage the server or run scripts by that. */
     if ((flags & ROW_ADMIN) != 0) {
-        flags &= ~(uint32_t)(ROW_READS | ROW_WRITES);
+        flags &= ~(uint64_t)(ROW_READS | ROW_WRITES);
     } else if (strcmp(row->group, "scripting") == 0) {
-        flags &= ~(uint32_t)ROW_READS;
+        flags &= ~(uint64_t)ROW_READS;
     }
-    for (size_t i = 0; i < CATEGORIES; i++) {
+    for (size_t i = 0; i < OWN_CATEGORIES; i++) {
         const char *group = row->categories == NULL ? categories[i].group : NULL;
         const bool is_of_group =
             group != NULL && group[0] == row->group[0] && strcmp(row->group, group) == 0;
         bits |= (uint32_t)(is_of_group || (flags & categories[i].flag) != 0) << i;
+    }
+    for (size_t i = OWN_CATEGORIES; row->categories == NULL && access_category_name(i) != NULL;
+         i++) {
+        bits |= (uint32_t)(strcmp(row->group, access_category_name(i)) == 0) << i;
     }
     return bits;
 }

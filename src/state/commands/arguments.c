@@ -8,7 +8,7 @@
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/large_elements.h"
 #include "state/commands/translation.h"
-#include "state/types/hash/hash_fields.h"
+#include "state/values/field_expiry.h"
 
 #include <stdlib.h>
 
@@ -88,16 +88,6 @@ void note_expired_fields(struct store *store, const struct collection *hash)
     if (hash->expired_ms != 0) {
         note_work(store, elements_count(&hash->elements) * WORK_ELEMENT_READ);
     }
-}
-
-void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
-                      struct slice name, uint64_t expires_ms)
-{
-    if (field->expires_ms == expires_ms) {
-        return; /* A request may name a large field many times. */
-    }
-    note_work(store, field->value.size);
-    (void)hash_put(hash, name, element_value_keep(store, field_value(field)), expires_ms);
 }
 
 bool check_stored_key(const struct store *store, struct slice key, struct reply *reply)
@@ -377,7 +367,7 @@ void put_random_of_key(struct store *store, struct reader *arguments, enum value
     note_expired_fields(store, &collection);
     if (is_copy) {
         note_new_work(store, elements_count(&collection.elements) * WORK_ELEMENT);
-        collection = hash_without_expired(&collection);
+        collection = fields_without_expired(&collection);
     }
     const uint64_t size = elements_count(&collection.elements);
     if (has_count) {

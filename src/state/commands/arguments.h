@@ -75,10 +75,6 @@ bool collection_fits(struct store *store, const struct collection *collection, s
 /* Notes the work of looking at all fields of a hash, if some have expired and must be skipped. */
 void note_expired_fields(struct store *store, const struct collection *hash);
 
-/* Changes the expiry of a hash field (0: never). */
-void set_field_expiry(struct store *store, struct collection *hash, const struct element *field,
-                      struct slice name, uint64_t expires_ms);
-
 /* Whether the destination key of an option is absent or has a valid size. If not, sets the
  * status. */
 bool check_stored_key(const struct store *store, struct slice key, struct reply *reply);

@@ -1,13 +1,11 @@
 #include "state/commands/call.h"
 
+#include "base/amounts.h"
 #include "base/limits.h"
-#include "base/number.h"
 #include "command/plain_command.h"
 #include "command/reply_value.h"
 #include "state/access/user.h"
-#include "state/commands/admin/etcd_import.h"
-#include "state/commands/admin/settings.h"
-#include "state/commands/admin/source.h"
+#include "state/commands/dump/load.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
 #include "state/commands/large/large_elements.h"
@@ -16,58 +14,27 @@
 
 #include <strings.h>
 
-/* The rows of each file. The numbers of a file's calls begin with the same hundreds digit, which is
- * the file's place in this array. */
-static const struct command_rows *const files[] = {
-    [1] = &string_rows,
-    [2] = &keyspace_rows,
-    [3] = &hash_rows,
-    [4] = &set_rows,
-    [5] = &sorted_set_rows,
-    [6] = &list_rows,
-    [7] = &sorted_set_range_rows,
-    [8] = &sorted_set_algebra_rows,
-    [9] = &blocking_rows,
-    [10] = &stream_rows,
-    [11] = &user_rows,
-    [12] = &string_part_rows,
-    [13] = &string_number_rows,
-    [14] = &key_rows,
-    [15] = &expiry_rows,
-    [16] = &scan_rows,
-    [17] = &range_rows,
-    [18] = &string_lcs_rows,
-    [19] = &string_compare_rows,
-    [20] = &bitmap_rows,
-    [21] = &bitfield_rows,
-    [22] = &hyperloglog_rows,
-    [23] = &function_rows,
-    [24] = &hash_expiry_rows,
-    [25] = &geo_rows,
-    [26] = &dump_rows,
-    [27] = &backup_rows,
-    [28] = &setting_rows,
-    [29] = &follow_rows,
-    [30] = &source_rows,
-    [31] = &etcd_import_rows,
-};
+/* The rows of each file. Its place here is the block of its calls: the hundreds of their numbers.
+ */
+#define TABLE_BLOCK(block, rows) [block] = &(rows),
+static const struct command_rows *const files[] = {CALL_BLOCKS(TABLE_BLOCK)};
 
 enum { FILES = sizeof files / sizeof files[0], NUMBERS_PER_FILE = 100 };
 
-STATIC_CHECK(FILES *NUMBERS_PER_FILE < INTERNAL_CALL_FIRST,
-             "internal calls have their own numbers");
+STATIC_CHECK(FILES *NUMBERS_PER_FILE <= UINT16_MAX, "a row has room for its number");
 
 const struct command_row *call_row(int64_t number)
 {
-    if (number < NUMBERS_PER_FILE || number >= FILES * NUMBERS_PER_FILE) {
+    const struct command_rows *file =
+        number > 0 && number < FILES * NUMBERS_PER_FILE ? files[number / NUMBERS_PER_FILE] : NULL;
+    if (file == NULL) {
         return internal_call_row(number);
     }
-    const struct command_rows *file = files[number / NUMBERS_PER_FILE];
     const size_t place = (size_t)(number % NUMBERS_PER_FILE) - 1;
-    if (file != NULL && place < file->count && file->rows[place].number == number) {
+    if (place < file->count && file->rows[place].number == number) {
         return &file->rows[place]; /* The rows of most files have the order of their numbers. */
     }
-    for (size_t i = 0; file != NULL && i < file->count; i++) {
+    for (size_t i = 0; i < file->count; i++) {
         const struct command_row *row = &file->rows[i];
         if (row->number == number || row->newer.number == number || row->newest.number == number) {
             return row;
@@ -90,7 +57,7 @@ uint16_t call_number(const struct command_row *row, struct reader arguments, uin
 const struct command_row *call_at(size_t index)
 {
     for (size_t file = 1; file < FILES; file++) {
-        for (size_t i = 0; i < files[file]->count; i++) {
+        for (size_t i = 0; files[file] != NULL && i < files[file]->count; i++) {
             if (files[file]->rows[i].number != 0 && index-- == 0) {
                 return &files[file]->rows[i];
             }
@@ -105,7 +72,7 @@ const struct command_row *command_row_named(struct slice name)
         return NULL;
     }
     for (size_t file = 1; file < FILES; file++) {
-        for (size_t i = 0; i < files[file]->count; i++) {
+        for (size_t i = 0; files[file] != NULL && i < files[file]->count; i++) {
             const struct command_row *row = &files[file]->rows[i];
             if (row->name[name.size] == '\0' && row->name[name.size - 1] != '\0' &&
                 strncasecmp(row->name, (const char *)name.data, name.size) == 0) {
@@ -132,71 +99,24 @@ const struct command_row *command_row_of(struct slice name, struct slice subcomm
 
 const struct command_rows *command_rows_at(size_t index)
 {
-    return index < command_rows_count() ? files[index + 1] : NULL;
+    for (size_t file = 1; file < FILES; file++) {
+        if (files[file] != NULL && index-- == 0) {
+            return files[file];
+        }
+    }
+    return NULL;
 }
 
 size_t command_rows_count(void)
 {
-    return FILES - 1;
-}
-
-bool command_row_fits_arity(const struct command_row *row, size_t count)
-{
-    return row->arity >= 0 ? count == (size_t)row->arity : count >= (size_t)-row->arity;
+    size_t count = 0;
+    for (size_t file = 1; file < FILES; file++) {
+        count += files[file] != NULL;
+    }
+    return count;
 }
 
 /* ---- keys ---- */
-
-struct fixed_keys command_row_fixed_keys(const struct command_row *row)
-{
-    if (row->keys.first != 0 || row->syntax == NULL || strncmp(row->syntax, "key", 3) != 0) {
-        return row->keys;
-    }
-    const char *behind = row->syntax + 3;
-    const int place = strchr(row->name, '|') != NULL ? 2 : 1;
-    if (*behind == '\0' || *behind == ' ') {
-        return (struct fixed_keys){place, place, 1};
-    }
-    return strcmp(behind, "...") == 0 ? (struct fixed_keys){place, -1, 1} : row->keys;
-}
-
-/* Returns the places of the keys that are always at the same ones. */
-static struct key_range fixed_range(const struct command_row *row, size_t count)
-{
-    const struct fixed_keys keys = command_row_fixed_keys(row);
-    if (keys.first == 0) {
-        return (struct key_range){0};
-    }
-    const size_t first = (size_t)keys.first;
-    const size_t step = (size_t)keys.step;
-    const int last = keys.last;
-    const size_t end = last < 0 ? count - (size_t)-last + 1 : (size_t)last + 1;
-    CHECK(end <= count);
-    return (struct key_range){
-        .first = first,
-        .step = step,
-        .count = end > first ? (end - first + step - 1) / step : 0,
-    };
-}
-
-struct key_places command_row_keys(const struct command_row *row, size_t count,
-                                   struct slice key_count, size_t word_at)
-{
-    struct key_places places = {.ranges = {fixed_range(row, count)}};
-    const size_t step = row->counts_pairs ? 2 : 1;
-    int64_t number = 0;
-    /* The command itself rejects a wrong number. */
-    if (row->key_count_at != 0 && number_parse(key_count, &number) && number > 0 &&
-        (uint64_t)number <= (count - row->key_count_at - 1) / step) {
-        places.ranges[1] = (struct key_range){
-            .first = row->key_count_at + 1u, .step = step, .count = (size_t)number};
-    }
-    if (word_at != 0) {
-        places.ranges[1] =
-            (struct key_range){.first = word_at + 1, .step = 1, .count = (count - word_at - 1) / 2};
-    }
-    return places;
-}
 
 /* Counts arguments as clients do: the command's name, which is not logged, is the first. Returns 0
  * if the bytes are malformed. Also returns whether all arguments have sizes that keys may have. */
@@ -448,6 +368,9 @@ static uint32_t with_commands(uint32_t level, const struct command *command)
 static uint32_t number_level(const struct command *call)
 {
     const struct command_row *row = call_row(call->number);
+    if (call->number == LOAD_NUMBER) {
+        return (uint32_t)larger(row->level, load_type_level(reader_of(call->arguments)));
+    }
     return call->number == row->number         ? row->level
            : call->number == row->newer.number ? row->newer.level
                                                : row->newest.level;
@@ -499,6 +422,12 @@ uint32_t command_level(const struct command *command)
         return with_commands(LEVEL_SERIES, command);
     }
     return needs_databases(command) ? LEVEL_DATABASES : commands_level(command->commands);
+}
+
+uint32_t encoded_command_level(struct slice bytes)
+{
+    struct command command;
+    return command_decode(bytes, &command) == 0 ? command_level(&command) : 0;
 }
 
 /* Most commands of a batch are plain and use the first database. Only the others are decoded. */

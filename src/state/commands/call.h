@@ -10,6 +10,31 @@
 #define STATE_COMMANDS_CALL_H
 
 #include "command/command_row.h"
+#include "state/value_types.h"
+
+/* The files that have rows, each with its block of numbers. Block 40 is that of internal_call.h. */
+/* clang-format off */
+#define CALL_BLOCKS(CALLS) \
+    VALUE_TYPE_TABLE(TABLE_SKIP, CALLS) \
+    CALLS(2, keyspace_rows) CALLS(9, blocking_rows) CALLS(11, user_rows) CALLS(14, key_rows) \
+    CALLS(15, expiry_rows) CALLS(16, scan_rows) CALLS(17, range_rows) CALLS(23, function_rows) \
+    CALLS(26, dump_rows) CALLS(27, backup_rows) CALLS(28, setting_rows) CALLS(29, follow_rows) \
+    CALLS(30, source_rows) CALLS(31, etcd_import_rows)
+/* clang-format on */
+
+#define TABLE_ROWS(block, rows) extern const struct command_rows rows;
+CALL_BLOCKS(TABLE_ROWS)
+
+/* Returns the table at a zero-based index, or NULL past the last one. */
+const struct command_rows *command_rows_at(size_t index);
+
+size_t command_rows_count(void);
+
+/* Looks up a data command by name, ignoring case. Returns NULL if there is none. */
+const struct command_row *command_row_named(struct slice name);
+
+/* The same for a subcommand, such as XGROUP CREATE, whose row is named xgroup|create. */
+const struct command_row *command_row_of(struct slice name, struct slice subcommand);
 
 /* Returns the row with a number, or NULL. */
 const struct command_row *call_row(int64_t number);
@@ -22,9 +47,15 @@ static inline const struct command_row *command_row(const struct command *comman
 }
 
 /* Whether the row of a checked command has all of these flags: enum command_row_flag. */
-static inline bool command_has(const struct command *command, uint32_t flags)
+static inline bool command_has(const struct command *command, uint64_t flags)
 {
     return (command_row(command)->flags & flags) == flags;
+}
+
+/* Whether the row of a checked command has one of these traits: enum command_trait. */
+static inline bool command_has_trait(const struct command *command, uint32_t traits)
+{
+    return (command_row(command)->traits & traits) != 0;
 }
 
 /* Returns the name of the command's row, or that of its operation if it has no row. */

@@ -6,6 +6,7 @@
 #include "state/commands/operations.h"
 #include "state/commands/rendering.h"
 #include "state/values/usage.h"
+#include "state/values/value_kind.h"
 
 enum {
     FORM_SAME_KEY = 1 << 0, /* flag in reply_form: RENAME or RENAMENX names the same key twice */

@@ -12,6 +12,7 @@
 #include "state/commands/large/large_elements.h"
 #include "state/commands/rendering.h"
 #include "state/values/scan_cursor.h"
+#include "state/values/value_kind.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -27,16 +28,6 @@ enum {
 static bool has_key(const struct command_row *row)
 {
     return row->scanned != TYPE_STRING;
-}
-
-/* Returns the type with a name, plus 1. No key has an unknown type. */
-static int64_t find_type(struct slice name)
-{
-    int64_t type = 0;
-    while (type < VALUE_TYPES && !slice_is_word(name, value_type_name((enum value_type)type))) {
-        type++;
-    }
-    return type + 1;
 }
 
 /* Reads the options, from the argument at `from` on. */
@@ -61,7 +52,7 @@ static bool read_options(struct translation *translation, size_t from, int64_t *
         if (slice_is_word(option, "match")) {
             match->pattern = value;
         } else if (!has_key(translation->row) && slice_is_word(option, "type")) {
-            match->number = find_type(value);
+            match->number = value_type_named(value) + 1 /* No key has an unknown type. */;
         } else if (!slice_is_word(option, "count")) {
             return translation_fail_syntax(translation);
         } else if (!translation_integer(translation, value, count)) {

@@ -15,6 +15,7 @@
 #include "base/prefault.h"
 #include "command/plain_command.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/dump/load.h"
 #include "state/tree/item.h"
 

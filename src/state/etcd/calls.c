@@ -18,12 +18,38 @@ STATIC_CHECK((int)ETCD_CALL_END == (int)INTERNAL_CALL_END, "each internal call h
 struct call {
     struct command_row row;
     enum etcd_kind kind; /* as which the request is checked */
-    enum etcd_error (*execute)(struct writer *writer, struct slice request);
 };
+
+typedef enum etcd_error call_function(struct writer *writer, struct slice request);
 
 static void execute_call(struct store *store, struct reader *arguments, struct reply *reply);
 
-#define CALL(call, text, row_flags, request_kind, function)                                        \
+enum {
+    GROWS = ROW_WRITES | ROW_DENYOOM,
+    /* The call changes no key and no lease, so it also works while the keyspace follows an etcd. */
+    MAINTAINS = ROW_WRITES | ROW_ADMIN,
+};
+
+#define CALLS(CALL)                                                                                \
+    CALL(ETCD_CALL_PUT, "put", GROWS, ETCD_PUT, etcd_execute_put)                                  \
+    CALL(ETCD_CALL_DELETE_RANGE, "delete", ROW_WRITES, ETCD_DELETE_RANGE,                          \
+         etcd_execute_delete_range)                                                                \
+    CALL(ETCD_CALL_TXN, "txn", GROWS, ETCD_TXN, etcd_execute_txn)                                  \
+    CALL(ETCD_CALL_TXN_WITHOUT_PUTS, "txn-delete", ROW_WRITES, ETCD_TXN, etcd_execute_txn)         \
+    CALL(ETCD_CALL_TXN_READ, "txn-read", ROW_READS, ETCD_TXN, etcd_execute_txn)                    \
+    /* Watches first get a turn for the changes that it will remove. */                            \
+    CALL(ETCD_CALL_COMPACT, "compact", MAINTAINS | ROW_BEGINS_BATCH, ETCD_COMPACT,                 \
+         etcd_execute_compact)                                                                     \
+    CALL(ETCD_CALL_LEASE_GRANT, "grant", GROWS, ETCD_LEASE_GRANT, etcd_execute_grant)              \
+    CALL(ETCD_CALL_LEASE_REVOKE, "revoke", ROW_WRITES, ETCD_LEASE_REVOKE, etcd_execute_revoke)     \
+    CALL(ETCD_CALL_LEASE_KEEP_ALIVE, "keep-alive", ROW_WRITES, ETCD_LEASE_KEEP_ALIVE,              \
+         etcd_execute_keep_alive)                                                                  \
+    CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_INTERNAL, etcd_execute_end_leases)   \
+    CALL(ETCD_CALL_SWEEP, "sweep", MAINTAINS, ETCD_INTERNAL, etcd_execute_sweep)                   \
+    /* A full cluster can still revoke permissions. See also etcd_import_would_undo. */            \
+    CALL(ETCD_CALL_AUTH, "auth", MAINTAINS, ETCD_INTERNAL, etcd_execute_auth)
+
+#define CALL_ROW(call, text, row_flags, request_kind, function)                                    \
     [(call)-ETCD_CALL_FIRST] = {                                                                   \
         .row = {.name = "etcd." text,                                                              \
                 .number = (call),                                                                  \
@@ -32,34 +58,13 @@ static void execute_call(struct store *store, struct reader *arguments, struct r
                 .flags = (row_flags),                                                              \
                 .execute = execute_call},                                                          \
         .kind = (request_kind),                                                                    \
-        .execute = (function),                                                                     \
-    }
+    },
+#define CALL_FUNCTION(call, text, row_flags, request_kind, function)                               \
+    [(call)-ETCD_CALL_FIRST] = (function),
 
-enum {
-    GROWS = ROW_WRITES | ROW_DENYOOM,
-    /* The call changes no key and no lease, so it also works while the keyspace follows an etcd. */
-    MAINTAINS = ROW_WRITES | ROW_ADMIN,
-};
-
-static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {
-    CALL(ETCD_CALL_PUT, "put", GROWS, ETCD_PUT, etcd_execute_put),
-    CALL(ETCD_CALL_DELETE_RANGE, "delete", ROW_WRITES, ETCD_DELETE_RANGE,
-         etcd_execute_delete_range),
-    CALL(ETCD_CALL_TXN, "txn", GROWS, ETCD_TXN, etcd_execute_txn),
-    CALL(ETCD_CALL_TXN_WITHOUT_PUTS, "txn-delete", ROW_WRITES, ETCD_TXN, etcd_execute_txn),
-    CALL(ETCD_CALL_TXN_READ, "txn-read", ROW_READS, ETCD_TXN, etcd_execute_txn),
-    /* Watches first get a turn for the changes that it will remove. */
-    CALL(ETCD_CALL_COMPACT, "compact", MAINTAINS | ROW_BEGINS_BATCH, ETCD_COMPACT,
-         etcd_execute_compact),
-    CALL(ETCD_CALL_LEASE_GRANT, "grant", GROWS, ETCD_LEASE_GRANT, etcd_execute_grant),
-    CALL(ETCD_CALL_LEASE_REVOKE, "revoke", ROW_WRITES, ETCD_LEASE_REVOKE, etcd_execute_revoke),
-    CALL(ETCD_CALL_LEASE_KEEP_ALIVE, "keep-alive", ROW_WRITES, ETCD_LEASE_KEEP_ALIVE,
-         etcd_execute_keep_alive),
-    CALL(ETCD_CALL_END_LEASES, "end-leases", ROW_WRITES, ETCD_INTERNAL, etcd_execute_end_leases),
-    CALL(ETCD_CALL_SWEEP, "sweep", MAINTAINS, ETCD_INTERNAL, etcd_execute_sweep),
-    /* A full cluster can still revoke permissions. See also etcd_import_would_undo. */
-    CALL(ETCD_CALL_AUTH, "auth", MAINTAINS, ETCD_INTERNAL, etcd_execute_auth),
-};
+/* These are two arrays, because the client library needs only the first. */
+static const struct call calls[ETCD_CALL_END - ETCD_CALL_FIRST] = {CALLS(CALL_ROW)};
+static call_function *const functions[ETCD_CALL_END - ETCD_CALL_FIRST] = {CALLS(CALL_FUNCTION)};
 
 const struct command_row *internal_call_row(int64_t number)
 {
@@ -168,7 +173,7 @@ static enum etcd_error execute_checked(const struct call *call, struct writer *w
     if (summary.writes && (call->row.flags & ROW_WRITES) == 0) {
         return ETCD_ERR_MALFORMED;
     }
-    error = call->execute(writer, request);
+    error = functions[call - calls](writer, request);
     const bool fits = writer->store->page.size <= writer->store->room;
     return error == ETCD_OK && !fits ? ETCD_ERR_RESPONSE_TOO_LARGE : error;
 }

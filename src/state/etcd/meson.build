@@ -1,11 +1,10 @@
-etcd_sources = files(
+etcd_row_sources = files('calls.c', 'import.c')
+etcd_sources = etcd_row_sources + files(
     'auth.c',
     'auth_changes.c',
-    'calls.c',
     'compact.c',
     'describe.c',
     'errors.c',
-    'import.c',
     'keyspace.c',
     'layout.c',
     'leases.c',

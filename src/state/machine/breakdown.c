@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/limits.h"
 #include "state/values/collection.h"
+#include "state/values/value_kind.h"
 
 const char *breakdown_type_name(unsigned type)
 {

@@ -3,6 +3,8 @@
  * They are a client's request or transaction, or the effects of a script. Either all are executed,
  * or none.
  */
+#include "command/command_row.h"
+#include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
 #include "state/machine/state.h"
 

@@ -20,6 +20,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "state/commands/admin/follow.h"
+#include "state/commands/check.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/operations.h"

@@ -252,10 +252,10 @@ static uint8_t put_element_part(struct kv_snapshot *snapshot, const struct eleme
 static bool put_elements(struct kv_snapshot *snapshot, const struct item *item, struct buf *chunk)
 {
     const struct collection collection = collection_of_item(item, 0);
-    const bool is_stream = collection.type == TYPE_STREAM;
+    const bool has_members = collection_stores_members(&collection);
     /* A stream may have no elements. */
     snapshot->is_at_members =
-        snapshot->is_at_members || (is_stream && elements_count(&collection.elements) == 0);
+        snapshot->is_at_members || (has_members && elements_count(&collection.elements) == 0);
     const struct elements *elements =
         snapshot->is_at_members ? &collection.members : &collection.elements;
     const size_t record = chunk->size;
@@ -275,7 +275,7 @@ static bool put_elements(struct kv_snapshot *snapshot, const struct item *item, 
         return false;
     }
     snapshot->rank = 0;
-    snapshot->is_at_members = is_stream && !snapshot->is_at_members;
+    snapshot->is_at_members = has_members && !snapshot->is_at_members;
     return !snapshot->is_at_members;
 }
 

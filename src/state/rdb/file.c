@@ -11,6 +11,7 @@
 
 #include "base/number.h"
 #include "state/rdb/crc64.h"
+#include "state/rdb/module.h"
 #include "state/rdb/template.h"
 
 /* What is known of the next key. */
@@ -113,6 +114,7 @@ static bool read_key(struct file_reading *reading, uint8_t type)
     key->kind = rdb_kind_of(input, type);
     input->skipped = 0;
     key->name = rdb_read_string(input, &reading->rooms[0]);
+    key->kind = key->kind == RDB_KIND_MODULE ? rdb_open_module_value(input) : key->kind;
     const bool goes_on = !input->has_error && reading->visitor->key(reading->visitor, input, key);
     key->expires_ms = 0;
     return goes_on;

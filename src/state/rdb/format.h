@@ -50,6 +50,16 @@ enum rdb_valkey_type {
     RDB_VALKEY_SET_EXPIRING = 24,
 };
 
+/* In the data of a module, one of these precedes each number or string. */
+enum rdb_module_opcode {
+    RDB_MODULE_END = 0,
+    RDB_MODULE_SIGNED = 1,
+    RDB_MODULE_UNSIGNED = 2,
+    RDB_MODULE_FLOAT = 3,
+    RDB_MODULE_DOUBLE = 4,
+    RDB_MODULE_STRING = 5,
+};
+
 /* In a file, one of these opcodes may appear in place of a type byte. */
 enum rdb_opcode {
     RDB_NO_EVICTION = 241, /* Redis 8.12 never evicts the next key. */

@@ -26,7 +26,9 @@ struct rdb_input {
     uint64_t skipped;
     uint64_t packed_max; /* the limit for packed strings; exceeding it is an error */
 
-    bool is_valkey; /* Valkey 9 or later wrote the bytes: some types mean something else. */
+    bool is_valkey;     /* Valkey 9 or later wrote the bytes: some types mean something else. */
+    bool has_module_id; /* rdb_open_value has read it for the next value. */
+    uint64_t module_id;
     struct rdb_templates templates; /* rdb_read_file frees them. */
 
     uint64_t position; /* offset of the window's end in the whole input */

@@ -4,6 +4,7 @@ rdb_sources = files(
     'foreign.c',
     'input.c',
     'lzf.c',
+    'module.c',
     'packed.c',
     'stream.c',
     'template.c',

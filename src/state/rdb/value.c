@@ -1,8 +1,10 @@
 #include "state/rdb/value.h"
 
 #include "state/rdb/foreign.h"
+#include "state/rdb/module.h"
 #include "state/rdb/packed.h"
 #include "state/rdb/template.h"
+#include "state/values/value_kind.h"
 
 #include <math.h>
 
@@ -54,9 +56,10 @@ static const struct type_row {
 
 const char *rdb_kind_name(enum rdb_kind kind)
 {
-    static const char *const names[RDB_KINDS] = {"string", "list",   "set",    "zset",   "hash",
-                                                 "hash",   "stream", "module", "foreign"};
-    return names[kind];
+    static const char *const names[] = {"string", "list",   "set",    "zset",   "hash",
+                                        "hash",   "stream", "module", "foreign"};
+    return kind < RDB_KIND_KNOWN_MODULE ? names[kind]
+                                        : value_type_name(kind - RDB_KIND_KNOWN_MODULE);
 }
 
 enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type)
@@ -81,6 +84,12 @@ enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type)
         rdb_fail(input, "a value has type %u, which this version of kvapp does not support", type);
     }
     return input->has_error ? RDB_KIND_STRING : types[type].kind;
+}
+
+enum rdb_kind rdb_open_value(struct rdb_input *input, uint8_t type)
+{
+    const enum rdb_kind kind = rdb_kind_of(input, type);
+    return kind == RDB_KIND_MODULE ? rdb_open_module_value(input) : kind;
 }
 
 /* ---- scores and expiries ---- */
@@ -249,40 +258,6 @@ static bool read_packed_lists(struct rdb_input *input, uint8_t type, struct rdb_
     return goes_on && !input->has_error;
 }
 
-/* ---- modules ---- */
-
-/* The name has nine letters of six bits each, and the last ten bits are a version. */
-void rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE])
-{
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    uint64_t id = rdb_read_length(input) >> 10;
-    for (size_t i = MODULE_NAME_SIZE - 1; i > 0; i--) {
-        name[i - 1] = letters[id & 63];
-        id >>= 6;
-    }
-    name[MODULE_NAME_SIZE - 1] = '\0';
-}
-
-void rdb_skip_module_data(struct rdb_input *input)
-{
-    enum { END = 0, SIGNED = 1, UNSIGNED = 2, FLOAT = 3, DOUBLE = 4, STRING = 5 };
-    for (uint64_t kind = rdb_read_length(input); kind != END && !input->has_error;
-         kind = rdb_read_length(input)) {
-        if (kind == SIGNED || kind == UNSIGNED) {
-            (void)rdb_read_length(input);
-        } else if (kind == FLOAT) {
-            (void)rdb_read_u32(input);
-        } else if (kind == DOUBLE) {
-            (void)rdb_read_u64(input);
-        } else if (kind == STRING) {
-            rdb_skip_string(input);
-        } else {
-            rdb_fail(input, "the data of a module is damaged");
-        }
-    }
-}
-
 /* ---- all ---- */
 
 bool rdb_read_value(struct rdb_input *input, uint8_t type, struct rdb_sink *sink)
@@ -292,10 +267,7 @@ bool rdb_read_value(struct rdb_input *input, uint8_t type, struct rdb_sink *sink
         return false;
     }
     if (kind == RDB_KIND_MODULE) {
-        char name[MODULE_NAME_SIZE];
-        rdb_read_module_name(input, name);
-        rdb_skip_module_data(input);
-        return !input->has_error;
+        return rdb_read_module_value(input, sink);
     }
     if (kind == RDB_KIND_FOREIGN) {
         rdb_foreign_of(input, type)->skip(input);

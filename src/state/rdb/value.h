@@ -15,6 +15,7 @@
 
 #include "state/rdb/format.h"
 #include "state/rdb/input.h"
+#include "state/value_types.h"
 
 /* The type of a value as users see it, regardless of its encoding. */
 enum rdb_kind {
@@ -25,9 +26,10 @@ enum rdb_kind {
     RDB_KIND_HASH,
     RDB_KIND_HASH_EXPIRING, /* Some fields expire. */
     RDB_KIND_STREAM,
-    RDB_KIND_MODULE,  /* Its elements are not returned. */
-    RDB_KIND_FOREIGN, /* The same for a type that kvapp does not have: foreign.h. */
-    RDB_KINDS,
+    RDB_KIND_MODULE,       /* of a module that kvapp lacks. Its elements are not returned. */
+    RDB_KIND_FOREIGN,      /* The same for a type that kvapp does not have: foreign.h. */
+    RDB_KIND_KNOWN_MODULE, /* plus the enum value_type of a row that has a module */
+    RDB_KINDS = RDB_KIND_KNOWN_MODULE + VALUE_TYPES,
 };
 
 /*
@@ -58,19 +60,14 @@ struct rdb_sink {
 /* Returns the kind of an RDB type. Records an error if the type is unknown. */
 enum rdb_kind rdb_kind_of(struct rdb_input *input, uint8_t type);
 
+/* The same, directly before the value. Reads a module's id, to find out whether kvapp has it. */
+enum rdb_kind rdb_open_value(struct rdb_input *input, uint8_t type);
+
 /* "string", "zset", as Redis's TYPE says it. */
 const char *rdb_kind_name(enum rdb_kind kind);
 
 /* Reads a value of this type. Returns false if the bytes are damaged, or the sink wants no more. */
 bool rdb_read_value(struct rdb_input *input, uint8_t type, struct rdb_sink *sink);
-
-enum { MODULE_NAME_SIZE = 10 }; /* with the NUL */
-
-/* Reads the name of a module's type, with which its values and data begin. */
-void rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE]);
-
-/* Skips what follows the name. */
-void rdb_skip_module_data(struct rdb_input *input);
 
 /* ---- for value.c ---- */
 

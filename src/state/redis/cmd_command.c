@@ -93,11 +93,11 @@ static size_t subcommands_of(const struct redis_index *index, const struct comma
 
 static void put_flags(const struct command_row *row, const struct resp_writer *writer)
 {
-    uint32_t known = 0;
+    uint64_t known = 0;
     for (size_t i = 0; i < sizeof flag_names / sizeof flag_names[0]; i++) {
         known |= flag_names[i].flag;
     }
-    resp_set(writer, (size_t)__builtin_popcount(row->flags & known));
+    resp_set(writer, (size_t)__builtin_popcountll(row->flags & known));
     for (size_t i = 0; i < sizeof flag_names / sizeof flag_names[0]; i++) {
         if (row->flags & flag_names[i].flag) {
             resp_status(writer, flag_names[i].name);

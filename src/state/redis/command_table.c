@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/number.h"
+#include "state/commands/call.h"
 #include "state/commands/translation.h"
 
 #include <stdio.h>

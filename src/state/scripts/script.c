@@ -6,6 +6,7 @@
 #include "base/number.h"
 #include "base/prefault.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/functions.h"
 #include "state/machine/kv.h"

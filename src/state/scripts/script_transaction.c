@@ -5,6 +5,7 @@
 #include "base/limits.h"
 #include "base/prefault.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/operations.h"
 #include "state/machine/kv.h"
 #include "state/scripts/script.h"

@@ -6,8 +6,10 @@
 #ifndef STATE_TREE_ITEM_H
 #define STATE_TREE_ITEM_H
 
+#include "base/assert.h"
 #include "base/bytes.h"
 #include "state/tree/elements.h"
+#include "state/value_types.h"
 
 /* A key's metadata. state/machine/README.md explains revisions. */
 struct item_facts {
@@ -17,22 +19,13 @@ struct item_facts {
     uint64_t expires_ms; /* cluster time; 0: never */
 };
 
-/* The type of a key's value. These numbers are stored in snapshots. */
-enum value_type {
-    TYPE_STRING = 0,
-    TYPE_HASH = 1,
-    TYPE_SET = 2,
-    TYPE_SORTED_SET = 3,
-    TYPE_LIST = 4,
-    TYPE_STREAM = 5,
-    VALUE_TYPES,
-};
-
 enum {
-    ITEM_TYPE = 0x07,      /* the bits of an item's type that have the enum value_type */
+    ITEM_TYPE = 0x1f,      /* the bits of an item's type that have the enum value_type */
     ITEM_HAS_TREES = 0x80, /* The value is large: `value` is a struct item_trees. */
     TYPE_LARGE_STRING = TYPE_STRING | ITEM_HAS_TREES, /* state/values/string_value.h */
 };
+
+STATIC_CHECK((int)VALUE_TYPES <= ITEM_TYPE + 1, "snapshots use the other bits of the type");
 
 /* A value outside the tree's nodes. Items share it by counting references. */
 struct outside_value {

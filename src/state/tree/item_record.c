@@ -35,9 +35,11 @@ size_t record_write(const struct item *item, uint8_t out[RECORD_SIZE_MAX])
     const bool is_rewritten = facts->create != facts->modify || facts->version != 1;
     const bool is_wide = (facts->modify | facts->version) > UINT32_MAX;
     const bool has_fields = item->fields_ms != 0;
+    const unsigned type = item->type & ITEM_TYPE;
+    const unsigned code = has_fields ? TYPE_OF_FIELDS : type < TYPE_OF_FIELDS ? type : TYPE_FOLLOWS;
     uint8_t *at = out;
-    *at++ = (uint8_t)((has_fields ? TYPE_OF_FIELDS | (item->type & ITEM_HAS_TREES) : item->type) |
-                      (is_wide ? RECORD_WIDE : 0) | (is_rewritten ? RECORD_REWRITTEN : 0) |
+    *at++ = (uint8_t)(code | (item->type & ITEM_HAS_TREES) | (is_wide ? RECORD_WIDE : 0) |
+                      (is_rewritten ? RECORD_REWRITTEN : 0) |
                       (facts->expires_ms != 0 ? RECORD_EXPIRES : 0) |
                       (item->outside != NULL ? RECORD_OUTSIDE : 0));
     at = write_number(at, facts->modify, is_wide);
@@ -52,6 +54,8 @@ size_t record_write(const struct item *item, uint8_t out[RECORD_SIZE_MAX])
     if (has_fields) {
         put_u64(at, item->fields_ms);
         at += 8;
+    } else if (code == TYPE_FOLLOWS) {
+        *at++ = item->type;
     }
     if (item->outside != NULL) {
         memcpy(at, &item->outside, sizeof item->outside);
@@ -66,6 +70,18 @@ size_t record_write(const struct item *item, uint8_t out[RECORD_SIZE_MAX])
         at += item->value.size;
     }
     return (size_t)(at - out);
+}
+
+/* Reads what follows TYPE_OF_FIELDS or TYPE_FOLLOWS. */
+static inline const uint8_t *read_long_type(const uint8_t *at, unsigned marks, struct item *item)
+{
+    if ((marks & RECORD_TYPE) == TYPE_FOLLOWS) {
+        item->type = *at;
+        return at + 1;
+    }
+    item->type = (uint8_t)(TYPE_HASH | (marks & RECORD_HAS_TREES));
+    item->fields_ms = get_u64(at);
+    return at + 8;
 }
 
 void record_read(const struct element *element, struct item *ret_item)
@@ -91,10 +107,8 @@ void record_read(const struct element *element, struct item *ret_item)
         ret_item->facts.expires_ms = get_u64(at);
         at += 8;
     }
-    if ((marks & RECORD_TYPE) == TYPE_OF_FIELDS) {
-        ret_item->type = (uint8_t)(TYPE_HASH | (marks & RECORD_HAS_TREES));
-        ret_item->fields_ms = get_u64(at);
-        at += 8;
+    if ((marks & RECORD_TYPE) >= TYPE_OF_FIELDS) {
+        at = read_long_type(at, marks, ret_item);
     }
     if ((marks & RECORD_OUTSIDE) == 0) {
         ret_item->value = slice_of(at, (size_t)(end - at));
@@ -143,10 +157,10 @@ void outside_drop(struct outside_value *outside, bool has_trees, struct elements
 /* Returns where a record has the address of its outside value. */
 static inline size_t outside_offset(unsigned marks)
 {
+    static const uint8_t after_type[] = {[TYPE_OF_FIELDS] = 8, [TYPE_FOLLOWS] = 1};
     const size_t numbers = (marks & RECORD_REWRITTEN) != 0 ? 3 : 1;
     return 1 + numbers * ((marks & RECORD_WIDE) != 0 ? 8 : 4) +
-           ((marks & RECORD_EXPIRES) != 0 ? 8 : 0) +
-           ((marks & RECORD_TYPE) == TYPE_OF_FIELDS ? 8 : 0);
+           ((marks & RECORD_EXPIRES) != 0 ? 8 : 0) + after_type[marks & RECORD_TYPE];
 }
 
 /* Returns the outside value of a record, or NULL. Unlike record_read, it does not load that value,

@@ -2,7 +2,7 @@
  * How an item is packed: as an element (elements.h) with the key, and a record as its value.
  *
  *     marks u8 │ modify │ [REWRITTEN: create, version] │ [EXPIRES: expires_ms u64]
- *     │ [TYPE_OF_FIELDS: fields_ms u64] │ value
+ *     │ [TYPE_OF_FIELDS: fields_ms u64] │ [TYPE_FOLLOWS: type u8] │ value
  *
  * Revisions and versions have four bytes, or eight in a WIDE record. Most keys were written once
  * and never expire, so their record takes five bytes besides the value.
@@ -14,13 +14,13 @@
 #ifndef STATE_TREE_ITEM_RECORD_H
 #define STATE_TREE_ITEM_RECORD_H
 
-#include "base/assert.h"
 #include "state/tree/elements_node.h"
 #include "state/tree/item.h"
 
 enum {
-    RECORD_TYPE = ITEM_TYPE,
-    TYPE_OF_FIELDS = VALUE_TYPES, /* in place of the type: a hash, some of whose fields expire */
+    RECORD_TYPE = 0x07, /* the type if it is below these two codes: */
+    TYPE_OF_FIELDS = 6, /* a hash, some of whose fields expire */
+    TYPE_FOLLOWS = 7,   /* a later type, whose number takes another byte */
     RECORD_REWRITTEN = 0x08,
     RECORD_EXPIRES = 0x10,
     RECORD_OUTSIDE = 0x20,
@@ -78,7 +78,5 @@ void records_relocate(struct elements_leaf *leaf, struct relocation *relocation)
 /* The same for the top two levels of a collection's tree (elements_pack.c). Returns its root. */
 struct elements_node *elements_relocate_small(struct elements_node *root,
                                               struct relocation *relocation);
-
-STATIC_CHECK((int)TYPE_OF_FIELDS <= (int)RECORD_TYPE, "the marks have room for it");
 
 #endif

@@ -2,10 +2,7 @@
 
 #include "base/mutation.h"
 #include "base/number.h"
-#include "state/types/stream/stream.h"
 #include "state/values/map.h"
-
-enum { NO_DATABASE = -1 };
 
 void changes_done(struct change_notes *changes)
 {
@@ -24,29 +21,7 @@ bool changes_is_stream(const struct map *map, unsigned database, struct slice ke
     return map_has_change_stream(map) && database == 0 && slice_equal(key, changes_name(map));
 }
 
-struct changes_size changes_size(const struct map *map)
-{
-    struct item room;
-    const struct item *item = map_has_change_stream(map)
-                                  ? items_get(&map->databases[0].items, changes_name(map), &room)
-                                  : NULL;
-    if (item == NULL || (item->type & ITEM_TYPE) != TYPE_STREAM) {
-        return (struct changes_size){0};
-    }
-    const struct collection collection = collection_of_item(item, map->time_ms);
-    return (struct changes_size){.length = stream_of(&collection).length,
-                                 .memory = item_value_memory(item)};
-}
-
 /* ---- noting ---- */
-
-struct change {
-    int64_t database;
-    const char *event;
-    struct slice key;
-    uint64_t revision;
-    const unsigned *with; /* of swapdb; else NULL */
-};
 
 /* Sets the size that stands at `at` to that of all bytes behind it. */
 static void set_size(struct buf *out, size_t at)
@@ -68,7 +43,7 @@ static void put_number_field(struct buf *out, const char *name, int64_t number)
     set_size(out, at);
 }
 
-static void put_change(struct buf *out, const struct change *change)
+void change_encode(struct buf *out, const struct change_note *change)
 {
     const size_t at = out->size;
     buf_put_u32(out, 0);
@@ -82,10 +57,10 @@ static void put_change(struct buf *out, const struct change *change)
     set_size(out, at);
 }
 
-static void note(struct map *map, const struct change *change)
+static void note(struct map *map, const struct change_note *change)
 {
     if (map_has_change_stream(map) && !map->changes.is_fork) {
-        put_change(&map->changes.notes, change);
+        change_encode(&map->changes.notes, change);
     }
 }
 
@@ -104,123 +79,20 @@ void changes_note(struct map *map, enum map_change kind, struct slice key)
                !(is_deleted && (map->event.is_replacing || MUTATION(unstreamed_deletes)))) {
         const char *event = is_deleted ? map->event.deleted : map->event.written;
         const char *unnamed = is_deleted ? "del" : "set";
-        note(map, &(struct change){.database = map_selected(map),
-                                   .event = event != NULL ? event : unnamed,
-                                   .key = key,
-                                   .revision = is_deleted ? 0 : map->revision});
+        note(map, &(struct change_note){.database = map_selected(map),
+                                        .event = event != NULL ? event : unnamed,
+                                        .key = key,
+                                        .revision = is_deleted ? 0 : map->revision});
     }
 }
 
 void changes_note_flush(struct map *map, int database)
 {
-    note(map,
-         &(struct change){.database = database, .event = database < 0 ? "flushall" : "flushdb"});
+    note(map, &(struct change_note){.database = database,
+                                    .event = database < 0 ? "flushall" : "flushdb"});
 }
 
 void changes_note_swap(struct map *map, unsigned first, unsigned second)
 {
-    note(map, &(struct change){.database = first, .event = "swapdb", .with = &second});
-}
-
-/* ---- appending ---- */
-
-/* Ids must rise, even if a client has added one that is above the revision. */
-static void append_notes(struct stream *stream, struct slice notes, uint64_t revision,
-                         struct buf *scratch)
-{
-    for (struct reader reader = reader_of(notes); reader.left > 0;) {
-        const struct reader fields = reader_of(reader_sized(&reader));
-        struct stream_id id = stream->last;
-        if (id.ms < revision) {
-            id = (struct stream_id){revision, 0};
-        } else if (!stream_id_next(&id)) {
-            return;
-        }
-        stream_append(stream, id, fields, reader_count_sized(fields) / 2, scratch);
-    }
-}
-
-static void append_to(struct map *map, struct stream *stream)
-{
-    struct change_notes *changes = &map->changes;
-    if (changes->needs_reset || !stream->exists) {
-        struct buf reset = {0};
-        put_change(&reset, &(struct change){.database = NO_DATABASE, .event = "reset"});
-        append_notes(stream, buf_slice(&reset), map->revision, &changes->scratch);
-        buf_done(&reset);
-    }
-    const struct slice notes = buf_slice(&changes->notes);
-    if (notes.size > changes->appended) {
-        append_notes(stream,
-                     slice_of(notes.data + changes->appended, notes.size - changes->appended),
-                     map->revision, &changes->scratch);
-    }
-    const struct stream_trim trim = {
-        .by = TRIM_LENGTH, .length = (uint64_t)map->settings[SETTING_CHANGES_STREAM_LENGTH].number};
-    (void)stream_trim(stream, &trim, &changes->scratch);
-    const uint32_t notify = map->notify;
-    map->notify = 0; /* Subscribers do not hear of this write. */
-    stream_close(map, stream);
-    map->notify = notify;
-}
-
-/* Keeps the notes, because a rollback to a savepoint needs them again. */
-static bool append_new(struct map *map)
-{
-    struct change_notes *changes = &map->changes;
-    if (changes->notes.size == changes->appended && !changes->needs_reset) {
-        return false;
-    }
-    struct stream stream;
-    map_select(map, 0);
-    const bool is_stream = stream_open(map, changes_name(map), &stream);
-    if (is_stream) {
-        append_to(map, &stream);
-    }
-    changes->needs_reset = false;
-    changes->appended = changes->notes.size;
-    return is_stream;
-}
-
-bool changes_append(struct map *map)
-{
-    enum { KEPT_SIZE = 64 * 1024 };
-    struct change_notes *changes = &map->changes;
-    if (changes->notes.size == 0 && !changes->needs_reset) {
-        return false;
-    }
-    const bool has_appended = append_new(map);
-    changes->appended = 0;
-    buf_clear(&changes->notes);
-    buf_shrink(&changes->notes, KEPT_SIZE);
-    return has_appended;
-}
-
-/* ---- the name ---- */
-
-const char *changes_refuse_name(struct map *map, struct slice name)
-{
-    struct item room;
-    map_select(map, 0);
-    const struct item *item = name.size == 0 ? NULL : map_find(map, name, &room);
-    if (item == NULL) {
-        return NULL;
-    }
-    if ((item->type & ITEM_TYPE) != TYPE_STREAM) {
-        return "the key has another type of value than a stream: delete it, or choose another name";
-    }
-    const struct collection collection = collection_of_item(item, map->time_ms);
-    return stream_of(&collection).last.ms > map->revision
-               ? "the stream has ids above the cluster's revision: delete it, or choose another "
-                 "name"
-               : NULL;
-}
-
-void changes_will_rename(struct map *map, struct slice name)
-{
-    if (!slice_equal(name, changes_name(map)) && !map->changes.is_fork) {
-        note(map, &(struct change){.database = NO_DATABASE, .event = "stop"});
-        (void)append_new(map);
-        map->changes.needs_reset = name.size > 0;
-    }
+    note(map, &(struct change_note){.database = first, .event = "swapdb", .with = &second});
 }

@@ -44,22 +44,7 @@ struct slice changes_name(const struct map *map);
 
 bool changes_is_stream(const struct map *map, unsigned database, struct slice key);
 
-struct changes_size {
-    uint64_t length; /* entries */
-    uint64_t memory; /* bytes */
-};
-
-/* Returns zeros if the change stream is off, or its key holds no stream. */
-struct changes_size changes_size(const struct map *map);
-
-/* Returns the reason why the stream cannot use this name, or NULL. Selects the first database. */
-const char *changes_refuse_name(struct map *map, struct slice name);
-
-/* Call this before renaming the stream. If the name changes, appends `stop` to the current
- * stream. */
-void changes_will_rename(struct map *map, struct slice name);
-
-/* The remaining functions do nothing while there is no stream. */
+/* These functions do nothing while there is no stream. */
 
 /* Makes the next entry a `reset`. */
 void changes_note_gap(struct map *map);
@@ -76,6 +61,34 @@ void changes_note(struct map *map, enum map_change kind, struct slice key);
 /* Notes that a database was emptied, or all of them if `database` is negative. */
 void changes_note_flush(struct map *map, int database);
 void changes_note_swap(struct map *map, unsigned first, unsigned second);
+
+struct change_note {
+    int64_t database;
+    const char *event;
+    struct slice key;
+    uint64_t revision;
+    const unsigned *with; /* of swapdb; else NULL */
+};
+
+/* Appends the fields of an entry, with their size. */
+void change_encode(struct buf *out, const struct change_note *change);
+
+/* ---- state/types/stream/change_stream.c ---- */
+
+struct changes_size {
+    uint64_t length; /* entries */
+    uint64_t memory; /* bytes */
+};
+
+/* Returns zeros if the change stream is off, or its key holds no stream. */
+struct changes_size changes_size(const struct map *map);
+
+/* Returns the reason why the stream cannot use this name, or NULL. Selects the first database. */
+const char *changes_refuse_name(struct map *map, struct slice name);
+
+/* Call this before renaming the stream. If the name changes, appends `stop` to the current
+ * stream. */
+void changes_will_rename(struct map *map, struct slice name);
 
 /* Appends the noted changes, and trims the stream. While the key holds a value of another type, the
  * notes are dropped, and a later `reset` reports the gap. Returns whether anything was appended. */

@@ -5,38 +5,38 @@
 #include "state/values/collection.h"
 
 #include "base/assert.h"
-#include "state/types/sorted_set/sorted_set.h"
-#include "state/types/stream/stream.h"
 #include "state/values/element_value.h"
 #include "state/values/map.h"
 #include "state/values/string_value.h"
 #include "state/values/usage.h"
+#include "state/values/value_kind.h"
 
 /* The digest of a stream's members is multiplied by this, so that it differs from that of the same
  * elements in the other tree. */
 static const uint64_t MEMBERS_FACTOR = UINT64_C(0x9e3779b97f4a7c15);
 
-static const char *const names[] = {
-    [TYPE_STRING] = "string",   [TYPE_HASH] = "hash", [TYPE_SET] = "set",
-    [TYPE_SORTED_SET] = "zset", [TYPE_LIST] = "list", [TYPE_STREAM] = "stream",
-};
+/* ---- the form of a value ---- */
 
-const char *value_type_name(enum value_type type)
+static const struct value_shape *shape_of(const struct collection *collection)
 {
-    return names[type];
+    return &value_kinds[collection->type]->shape;
 }
 
-/* ---- the form of a value ---- */
+bool collection_stores_members(const struct collection *collection)
+{
+    return shape_of(collection)->second_tree == SECOND_TREE_STORED;
+}
 
 struct collection collection_new(enum value_type type)
 {
-    const bool is_stream = type == TYPE_STREAM;
+    const struct value_shape *shape = &value_kinds[type]->shape;
+    const bool has_digest = shape->second_tree == SECOND_TREE_STORED;
     return (struct collection){
         .type = type,
-        .elements = {.is_sorted = type != TYPE_LIST,
-                     .has_values = type == TYPE_HASH || type == TYPE_STRING || is_stream,
-                     .has_digest = is_stream},
-        .members = {.is_sorted = true, .has_values = true, .has_digest = is_stream},
+        .elements = {.is_sorted = shape->is_sorted,
+                     .has_values = shape->has_values,
+                     .has_digest = has_digest},
+        .members = {.is_sorted = true, .has_values = true, .has_digest = has_digest},
     };
 }
 
@@ -68,7 +68,7 @@ static struct collection collection_of(unsigned type, struct slice value)
 static bool is_stored_as_run(const struct collection *collection, uint8_t room[RUN_SIZE_MAX],
                              struct slice *ret_run)
 {
-    return collection->type != TYPE_STREAM && collection->type != TYPE_STRING &&
+    return !shape_of(collection)->needs_trees &&
            elements_as_run(&collection->elements, room, ret_run);
 }
 
@@ -80,6 +80,11 @@ struct collection collection_of_item(const struct item *item, uint64_t time_ms)
         collection.expired_ms = item->fields_ms <= time_ms ? time_ms : 0;
     }
     return collection;
+}
+
+uint64_t collection_length(const struct collection *collection)
+{
+    return elements_count(&collection->elements);
 }
 
 const struct elements *collection_by_key(const struct collection *collection)
@@ -99,9 +104,9 @@ static uint64_t digest_of(const struct collection *collection)
 
 static uint64_t recompute_digest(const struct collection *collection)
 {
-    const bool is_stream = collection->type == TYPE_STREAM;
-    return elements_digest(&collection->elements) +
-           (is_stream ? MEMBERS_FACTOR * elements_digest(&collection->members) : 0);
+    const uint64_t members =
+        collection_stores_members(collection) ? elements_digest(&collection->members) : 0;
+    return elements_digest(&collection->elements) + MEMBERS_FACTOR * members;
 }
 
 uint64_t collection_digest(unsigned type, struct slice value)
@@ -120,36 +125,37 @@ uint64_t collection_digest_recompute(unsigned type, struct slice value)
     return recompute_digest(&collection);
 }
 
-/* Asserts the invariants of a stream. The digest covers both trees. */
-static void check_stream(struct collection *stream)
+static bool is_sound(const struct collection *collection)
 {
-    CHECK(stream->elements.digest == recompute_digest(stream));
-    stream->elements.has_digest = false;
-    stream->members.has_digest = false;
-    elements_check(&stream->elements);
-    elements_check(&stream->members);
-    CHECK(stream_is_sound(stream));
+    const struct value_kind *kind = value_kinds[collection->type];
+    return kind->is_sound == NULL || kind->is_sound(collection);
 }
 
 void collection_check(const struct item *item)
 {
-    if (item_has_trees(item)) {
-        struct collection collection = collection_of(item->type, item->value);
-        if (collection.type == TYPE_STREAM) {
-            check_stream(&collection);
-            return;
-        }
-        uint8_t room[RUN_SIZE_MAX];
-        struct slice run;
-        elements_check(&collection.elements);
-        CHECK(!is_stored_as_run(&collection, room, &run));
-        CHECK(collection.type != TYPE_STRING ||
-              string_value_check(&collection.elements) > VALUE_SIZE_MAX);
-        CHECK((collection.type == TYPE_SORTED_SET) == (collection.members.root != NULL));
-        if (collection.members.root != NULL) {
-            elements_check(&collection.members);
-            sorted_set_check(&collection);
-        }
+    if (!item_has_trees(item)) {
+        return;
+    }
+    struct collection collection = collection_of(item->type, item->value);
+    const enum second_tree second_tree = shape_of(&collection)->second_tree;
+    uint8_t room[RUN_SIZE_MAX];
+    struct slice run;
+    if (second_tree == SECOND_TREE_STORED) {
+        /* The digest covers both trees, so neither can check it. */
+        CHECK(collection.elements.digest == recompute_digest(&collection));
+        collection.elements.has_digest = false;
+        collection.members.has_digest = false;
+    } else {
+        CHECK((second_tree == SECOND_TREE_INDEX) == (collection.members.root != NULL));
+    }
+    elements_check(&collection.elements);
+    if (second_tree != SECOND_TREE_NONE) {
+        elements_check(&collection.members);
+    }
+    CHECK(!is_stored_as_run(&collection, room, &run));
+    CHECK(is_sound(&collection));
+    if (second_tree == SECOND_TREE_INDEX) {
+        value_kinds[collection.type]->check_index(&collection);
     }
 }
 
@@ -197,8 +203,7 @@ void collection_prefetch(const struct items *items, struct slice key, const stru
 {
     struct item room;
     const struct item *item = items_get(items, key, &room);
-    const unsigned type = item == NULL ? TYPE_STRING : item->type;
-    if (type == (TYPE_HASH | ITEM_HAS_TREES) || type == (TYPE_SET | ITEM_HAS_TREES)) {
+    if (item != NULL && item_has_trees(item) && value_is_sorted_by_name(value_kind(item->type))) {
         const struct collection collection = collection_of_item(item, 0);
         elements_prefetch(&collection.elements, elements, count);
     }
@@ -310,8 +315,8 @@ static bool append(struct collection *collection, struct elements *elements,
                elements_rank(elements, &place) != elements_count(elements)) {
         return false;
     }
-    if (collection->type == TYPE_SORTED_SET) {
-        return sorted_set_append(collection, element);
+    if (shape_of(collection)->second_tree == SECOND_TREE_INDEX) {
+        return value_kinds[collection->type]->append(collection, element);
     }
     elements_insert(elements, &place, element);
     return true;
@@ -322,10 +327,10 @@ bool collection_append_run(struct collection *collection, struct slice run, bool
     struct reader reader = reader_of(run);
     struct element element;
     struct elements *elements = to_members ? &collection->members : &collection->elements;
-    if (to_members && collection->type != TYPE_STREAM) {
+    if (to_members && !collection_stores_members(collection)) {
         return false;
     }
-    const bool has_members = collection->type != TYPE_LIST && collection->type != TYPE_STRING;
+    const bool has_members = shape_of(collection)->is_sorted && collection->type != TYPE_STRING;
     const size_t size_max = has_members ? MEMBER_SIZE_MAX + COMMAND_SIZE_MAX : COMMAND_SIZE_MAX;
     while (run_next(&reader, elements->has_values, &element)) {
         if (element.key.size + element.value.size > size_max ||
@@ -341,13 +346,12 @@ bool collection_append_large(struct collection *collection, struct slice run, bo
                              const struct elements *blocks)
 {
     struct elements *elements = to_members ? &collection->members : &collection->elements;
-    const bool may_be_large = to_members
-                                  ? collection->type == TYPE_STREAM
-                                  : collection->type == TYPE_LIST || collection->type == TYPE_HASH;
+    const bool may_be_large = to_members ? collection_stores_members(collection)
+                                         : shape_of(collection)->has_large_elements;
     const struct string_value string = {.size = string_value_check(blocks), .blocks = *blocks};
     struct reader reader = reader_of(run);
     struct element element;
-    if (!may_be_large || string.size <= (collection->type == TYPE_LIST ? VALUE_SIZE_MAX : 0) ||
+    if (!may_be_large || string.size <= (elements->has_values ? 0 : VALUE_SIZE_MAX) ||
         !run_next(&reader, elements->has_values, &element) || reader.left > 0) {
         return false;
     }
@@ -369,25 +373,22 @@ bool collection_load_end(struct map *map, struct items_loader *loader,
     struct elements_garbage garbage = {0};
     uint8_t room[RUN_SIZE_MAX];
     struct slice run = {0};
-    const bool is_sound =
-        collection->type == TYPE_STRING
-            ? map != NULL && string_value_check(&collection->elements) > VALUE_SIZE_MAX
-            : collection->type != TYPE_STREAM || stream_is_sound(collection);
-    if (map != NULL && is_sound && !is_stored_as_run(collection, room, &run)) {
+    const bool is_stored = map != NULL && is_sound(collection);
+    if (is_stored && !is_stored_as_run(collection, room, &run)) {
         collection->elements.digest = elements_digest(&collection->elements);
         const struct item_trees trees = trees_of(collection);
         map_load(map, loader, key, slice_of(&trees, sizeof trees),
                  collection->type | ITEM_HAS_TREES, facts, first_expiry(collection));
         return true;
     }
-    if (map != NULL && is_sound) {
+    if (is_stored) {
         map_load(map, loader, key, run, collection->type, facts, first_expiry(collection));
     }
     elements_drop(collection->elements.root, &garbage);
     elements_drop(collection->members.root, &garbage);
     size_t nodes = SIZE_MAX;
     (void)elements_free_step(&garbage, &nodes);
-    return is_sound;
+    return is_stored;
 }
 
 uint64_t collection_replace(struct map *map, struct collection *collection)

@@ -84,10 +84,13 @@ uint64_t collection_replace(struct map *map, struct collection *collection);
 void collection_prefetch(const struct items *items, struct slice key, const struct slice elements[],
                          size_t count);
 
-/* "hash", "zset", as Redis's TYPE returns it. */
-const char *value_type_name(enum value_type type);
+/* Returns the number of elements, including expired ones that are still stored. */
+uint64_t collection_length(const struct collection *collection);
 
 /* ---- for map.c and snapshots ---- */
+
+/* Whether `members` has data of its own: SECOND_TREE_STORED in value_kind.h. */
+bool collection_stores_members(const struct collection *collection);
 
 /* Returns the digest of a collection's elements. `type` and `value` are those of its item. */
 uint64_t collection_digest(unsigned type, struct slice value);

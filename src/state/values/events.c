@@ -1,6 +1,7 @@
 #include "state/values/events.h"
 
 #include "state/values/map.h"
+#include "state/values/value_kind.h"
 
 static const char letters[] = "KEg$lshzxetnd";
 
@@ -8,11 +9,6 @@ enum {
     /* what the letter A stands for */
     EVENTS_ALL = EVENT_GENERIC | EVENT_STRING | EVENT_LIST | EVENT_SET | EVENT_HASH |
                  EVENT_SORTED_SET | EVENT_EXPIRED | EVENT_EVICTED | EVENT_STREAM | EVENT_MODULE,
-};
-
-static const enum event_class class_of_type[VALUE_TYPES] = {
-    [TYPE_STRING] = EVENT_STRING,         [TYPE_HASH] = EVENT_HASH, [TYPE_SET] = EVENT_SET,
-    [TYPE_SORTED_SET] = EVENT_SORTED_SET, [TYPE_LIST] = EVENT_LIST, [TYPE_STREAM] = EVENT_STREAM,
 };
 
 /* ---- letters ---- */
@@ -76,7 +72,7 @@ void event_note(struct map *map, enum event_class class, const char *name, struc
 
 void event_written(struct map *map, unsigned type, struct slice key, bool is_new)
 {
-    const enum event_class class = class_of_type[type & ITEM_TYPE];
+    const enum event_class class = value_kind(type)->event_class;
     if (is_new && !map->event.is_replacing) {
         event_note(map, EVENT_NEW, "new", key);
     }

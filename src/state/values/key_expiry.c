@@ -7,7 +7,7 @@
  * leader logs a PURGE when a key expires and nothing else is written (node/writes/propose.c). The
  * commands that set an expiry are in state/commands/expiry.c and hash_expiry.c.
  */
-#include "state/types/hash/hash_fields.h"
+#include "state/values/field_expiry.h"
 #include "state/values/map.h"
 
 /* A source deletes its expired keys itself. */
@@ -42,7 +42,7 @@ static uint64_t purge_database(struct map *map, uint64_t count_max)
             map->counts.expired += map_is_for_clients(map);
             count++;
         } else {
-            count += hash_purge(map, item->key, count_max - count);
+            count += fields_purge(map, item->key, count_max - count);
         }
     }
     return count;

@@ -6,6 +6,7 @@
 #include "state/values/collection.h"
 #include "state/values/item_digest.h"
 #include "state/values/usage.h"
+#include "state/values/value_kind.h"
 
 enum {
     /* Nodes that a clear frees at once. So small trees do not add up, even if a batch fills and
@@ -179,11 +180,10 @@ static void note_for(struct map *map, enum map_waits waits, struct slice key)
 /* Notes a key for which clients may wait. */
 static void note_written(struct map *map, unsigned type, struct slice key)
 {
-    const unsigned kind = type & ITEM_TYPE;
-    if (kind == TYPE_LIST || kind == TYPE_SORTED_SET || kind == TYPE_STREAM) {
+    if (value_kind(type)->shape.is_awaited) {
         note_for(map, WAITS_FOR_ELEMENTS, key);
     }
-    if (kind == TYPE_STREAM) {
+    if ((type & ITEM_TYPE) == TYPE_STREAM) {
         note_for(map, WAITS_FOR_ENTRIES, key);
     }
 }

@@ -262,7 +262,7 @@ uint64_t map_flush(struct map *map);
 void map_swap(struct map *map, unsigned first, unsigned second);
 
 /* Removes up to `count_max` expired keys from all databases, and returns the count. Expired hash
- * fields count by the work of removing them (hash_purge). */
+ * fields count by the work of removing them (fields_purge). */
 uint64_t map_purge(struct map *map, uint64_t count_max);
 
 /* Returns the earliest expiry of a key or field in all databases, or UINT64_MAX if there is none.

@@ -3,6 +3,7 @@ values_sources = files(
     'collection.c',
     'element_value.c',
     'events.c',
+    'field_expiry.c',
     'held_values.c',
     'item_digest.c',
     'key_expiry.c',
@@ -13,5 +14,6 @@ values_sources = files(
     'settings.c',
     'string_value.c',
     'usage.c',
+    'value_kind.c',
     'victims.c',
 )

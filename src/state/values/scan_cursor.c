@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "state/values/collection.h"
 #include "state/values/map.h"
+#include "state/values/value_kind.h"
 
 enum {
     AFTER_BITS = 20, /* of which the last ones are an exponent */
@@ -40,8 +41,7 @@ static struct elements keys_of(const struct map *map, const struct scanned *scan
     if (item == NULL) {
         return scanned->has_target ? none : items->elements;
     }
-    const unsigned type = item->type & ITEM_TYPE;
-    if (type != TYPE_HASH && type != TYPE_SET && type != TYPE_SORTED_SET) {
+    if (!value_kind(item->type)->shape.has_members) {
         return none;
     }
     const struct collection collection = collection_of_item(item, map->time_ms);

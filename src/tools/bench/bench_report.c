@@ -13,7 +13,7 @@ static double entries_per_sync(const struct bench_result *result)
     return result->log_syncs == 0 ? 0 : (double)result->log_entries / (double)result->log_syncs;
 }
 
-static void operation_name(const struct bench_plan *plan, char ret_name[16])
+static void workload_name(const struct bench_plan *plan, char ret_name[16])
 {
     const char *name = bench_operations;
     for (unsigned i = 0; i < plan->operation; i++) {
@@ -26,7 +26,7 @@ static void print_text(FILE *out, const struct bench_plan *plan, const struct be
 {
     const struct histogram *latencies = result->latencies;
     char name[16];
-    operation_name(plan, name);
+    workload_name(plan, name);
     (void)fprintf(out,
                   "%s: %llu requests, %llu clients, %llu in flight each, values of %llu bytes, "
                   "%llu keys\n",
@@ -78,7 +78,7 @@ static void print_json(struct output *output, const struct bench_plan *plan,
                        const struct bench_result *result)
 {
     char name[16];
-    operation_name(plan, name);
+    workload_name(plan, name);
     json_t *object = json_object();
     output_set(object, "operation", json_string(name));
     output_set_number(object, "clients", plan->clients);

@@ -6,6 +6,7 @@
 #include "protocol/peer/membership.h"
 #include "protocol/peer/quarantine.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/describe.h"
 #include "storage/log_walk.h"

@@ -10,6 +10,7 @@
 #include "base/escape.h"
 #include "protocol/peer/membership.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "tools/history/directory_history.h"
 #include "tools/shell/output.h"
 

@@ -4,6 +4,7 @@
 #include "base/glob.h"
 #include "base/memory.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/messages.h"

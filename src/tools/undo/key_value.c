@@ -5,6 +5,7 @@
 #include "state/etcd/layout.h"
 #include "state/types/hash/hash_fields.h"
 #include "state/types/sorted_set/sorted_set.h"
+#include "state/types/stream/stream.h"
 #include "state/values/element_value.h"
 
 static bool has_fields(const struct item *item, uint64_t time_ms)
@@ -13,7 +14,7 @@ static bool has_fields(const struct item *item, uint64_t time_ms)
     struct elements_place place;
     elements_seek(&hash.elements, 0, &place);
     for (struct element field; elements_next(&hash.elements, &place, &field);) {
-        if (hash_has(&hash, &field)) {
+        if (field_exists(&hash, &field)) {
             return true;
         }
     }
@@ -61,7 +62,7 @@ void key_value_store_shifted(struct map *map, struct key_name key, const struct 
     struct elements_place place;
     elements_seek(&hash.elements, 0, &place);
     for (struct element field; elements_next(&hash.elements, &place, &field);) {
-        if (hash_has(&hash, &field)) {
+        if (field_exists(&hash, &field)) {
             (void)hash_put(&copy, field.key, field_value(&field),
                            shifted(field.expires_ms, shift_ms));
         }
@@ -116,14 +117,15 @@ bool key_values_are_identical(const struct item *a, const struct item *b)
                              : slice_equal(a->value, b->value);
 }
 
-static bool streams_are_equal(const struct collection *a, const struct collection *b)
+static bool streams_are_equal(const struct item *a, const struct item *b)
 {
-    if (stream_of(a).length != stream_of(b).length) {
+    const struct collection streams[] = {collection_of_item(a, 0), collection_of_item(b, 0)};
+    if (stream_of(&streams[0]).length != stream_of(&streams[1]).length) {
         return false;
     }
     struct buf dumps[2] = {{0}};
-    dump_stream(a, &dumps[0]);
-    dump_stream(b, &dumps[1]);
+    dump_value(a, 0, dump_type(a, 0), &dumps[0]);
+    dump_value(b, 0, dump_type(b, 0), &dumps[1]);
     const bool are_equal = slice_equal(buf_slice(&dumps[0]), buf_slice(&dumps[1]));
     buf_done(&dumps[0]);
     buf_done(&dumps[1]);
@@ -158,7 +160,7 @@ bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t t
     const struct collection first = collection_of_item(a, time_ms);
     const struct collection second = collection_of_item(b, time_ms);
     if (type == TYPE_STREAM) {
-        return streams_are_equal(&first, &second);
+        return streams_are_equal(a, b);
     }
     const bool has_expired = first.expired_ms != 0 || second.expired_ms != 0;
     return (has_expired || elements_count(&first.elements) == elements_count(&second.elements)) &&
@@ -202,7 +204,7 @@ struct named_element named_element_get(const struct collection *collection, stru
         element.exists = sorted_set_score(collection, name, &element.score);
     } else if (collection->type == TYPE_SET) {
         element.exists = elements_find(&collection->elements, name, &place);
-    } else if (hash_get(collection, name, &field)) {
+    } else if (field_find(collection, name, &field)) {
         element = (struct named_element){
             .exists = true, .value = field_value(&field), .expires_ms = field.expires_ms};
     }

@@ -1,6 +1,7 @@
 #include "tools/undo/patch.h"
 
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/translation.h"
 #include "state/types/list/list_commands.h"
 

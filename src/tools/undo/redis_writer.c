@@ -75,7 +75,7 @@ static bool write_value(struct redis_writer *writer, const struct planned_key *p
                                 .name = planned->key.name,
                                 .expires_ms = item->facts.expires_ms,
                                 .type = (uint8_t)type,
-                                .kind = rdb_kind_of(&input, (uint8_t)type)};
+                                .kind = rdb_open_value(&input, (uint8_t)type)};
     struct import_keys *keys = &writer->keys;
     keys->now_ms = plan->now_ms;
     keys->expected_revision =

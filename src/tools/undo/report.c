@@ -5,9 +5,8 @@
 #include "state/commands/store.h"
 #include "state/etcd/versions.h"
 #include "state/rdb/format.h"
-#include "state/types/sorted_set/sorted_set.h"
-#include "state/types/stream/stream.h"
 #include "state/values/element_value.h"
+#include "state/values/value_kind.h"
 #include "tools/common/shell_quote.h"
 #include "tools/common/time_text.h"
 #include "tools/transfer/export_file.h"
@@ -72,15 +71,14 @@ static void put_elements(const struct collection *collection, struct buf *out)
             buf_print(out, "...");
             return;
         }
-        if (collection->type == TYPE_SORTED_SET) {
-            put_quoted(sorted_set_decode(&element).member, VALUE_SHOWN_MAX, out);
-            buf_print(out, "=%.17g", sorted_set_decode(&element).score);
-        } else if (collection->type == TYPE_HASH) {
-            put_quoted(element.key, VALUE_SHOWN_MAX, out);
+        const struct shown_element shown = value_kind(collection->type)->show(&element);
+        if (shown.has_name) {
+            put_quoted(shown.name, VALUE_SHOWN_MAX, out);
             buf_put_u8(out, '=');
-            put_string(element_value_string(field_value(&element)), out);
-        } else {
-            put_string(element_value_string(list_element_value(&element)), out);
+        }
+        put_string(shown.content, out);
+        if (shown.has_score) {
+            buf_print(out, "=%.17g", shown.score);
         }
     }
 }
@@ -100,11 +98,10 @@ static void put_old_value(const struct planned_key *key, struct buf *out)
         put_string(string_value_of(item), out);
     } else {
         const struct collection collection = collection_of_item(item, 0);
-        const bool is_stream = collection.type == TYPE_STREAM;
-        buf_print(out, "%s of %" PRIu64 "%s", value_type_name(collection.type),
-                  is_stream ? stream_of(&collection).length : elements_count(&collection.elements),
-                  is_stream ? "" : ":");
-        if (!is_stream) {
+        const struct value_kind *kind = value_kind(item->type);
+        buf_print(out, "%s of %" PRIu64, kind->name, kind->length(&collection));
+        if (kind->show != NULL) {
+            buf_put_u8(out, ':');
             put_elements(&collection, out);
         }
     }

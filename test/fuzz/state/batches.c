@@ -273,15 +273,18 @@ struct command generate_operation(struct run *run, struct operation_strings *str
     }
     struct command command = {.operation = (enum operation)generate_below(generator, count)};
     const struct command_row *row = operation_row(command.operation);
-    unsigned parts = (unsigned)prng_next(&run->random) & row->native.optional;
-    parts = (parts & (unsigned)prng_next(&run->random)) | row->native.required;
+    unsigned parts =
+        (unsigned)prng_next(&run->random) & operation_parts[row - operation_rows].optional;
+    parts = (parts & (unsigned)prng_next(&run->random)) |
+            operation_parts[row - operation_rows].required;
     choose_strings(run, parts, strings, &command);
     if ((parts & COMMAND_EXPECT) != 0) {
         command.has_expected = true;
         command.expected_revision = kv_applied_index(run->leader) * generate_below(generator, 2);
     }
     if ((parts & COMMAND_OPTIONS) != 0) {
-        command.options = (uint32_t)prng_next(&run->random) & row->native.options;
+        command.options =
+            (uint32_t)prng_next(&run->random) & operation_parts[row - operation_rows].options;
         command.options &= (uint32_t)prng_next(&run->random);
     }
     if ((parts & COMMAND_EXPIRY) != 0) {

@@ -3,6 +3,7 @@
 
 #include "base/protobuf.h"
 #include "state/commands/admin/etcd_import.h"
+#include "state/commands/call.h"
 #include "state/etcd/auth.h"
 #include "state/etcd/calls.h"
 #include "state/etcd/import.h"

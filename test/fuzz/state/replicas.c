@@ -3,6 +3,7 @@
 
 #include "base/relocation.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
 #include "state/etcd/calls.h"
 #include "state/tree/tree_memory.h"

@@ -6,6 +6,7 @@
 #include "state.h"
 
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/dump/dump.h"
 #include "state/commands/large/uploads.h"
 #include "state/machine/fork_result.h"
@@ -21,7 +22,7 @@ static bool has_only_expired_fields(const struct map *map, const struct item *it
         return false;
     }
     const struct collection hash = collection_of_item(item, map->time_ms);
-    return hash_count(&hash) == 0;
+    return fields_count(&hash) == 0;
 }
 
 /* Appends a key's value as clients see it; nothing if it has expired. */

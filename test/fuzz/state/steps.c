@@ -4,6 +4,7 @@
 
 #include "protocol/peer/peer.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/operations.h"
 
 #include <stdio.h>

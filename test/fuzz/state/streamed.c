@@ -2,6 +2,7 @@
  */
 #include "state.h"
 
+#include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/drain.h"
 #include "state/commands/executor/fork_notes.h"

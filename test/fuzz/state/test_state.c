@@ -8,6 +8,7 @@
 #include "state.h"
 
 #include "base/number.h"
+#include "state/commands/call.h"
 #include "state/commands/operations.h"
 #include "state/etcd/calls.h"
 

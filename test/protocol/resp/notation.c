@@ -1,4 +1,5 @@
 #include "notation.h"
+#include "command/command_row.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -22,6 +22,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "state/commands/check.h"
 #include "state/redis/translate.h"
 
 #include <setjmp.h>

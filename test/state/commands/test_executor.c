@@ -2,6 +2,7 @@
 #include "../machine/kv_snapshots.h"
 #include "../machine/kv_words.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/large/loans.h"

@@ -3,6 +3,8 @@
 #include "base/memory.h"
 #include "base/prng.h"
 #include "command/command.h"
+#include "command/command_row.h"
+#include "state/commands/check.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

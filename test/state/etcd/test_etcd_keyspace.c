@@ -1,5 +1,6 @@
 /* What etcd's clients count on, case by case. */
 #include "etcd_driver.h"
+#include "state/commands/check.h"
 #include "state/commands/store.h"
 #include "state/etcd/describe.h"
 

@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "kv_words.h"
+#include "state/commands/call.h"
 
 enum {
     KEYS = 12,

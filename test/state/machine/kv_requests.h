@@ -4,6 +4,7 @@
 #define TEST_KV_REQUESTS_H
 
 #include "kv_driver.h"
+#include "state/commands/call.h"
 #include "state/commands/rendering.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
 #include "command/reply_value.h"
 #include "kv_driver.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 
 enum { KV_SWAP = 101 };
 

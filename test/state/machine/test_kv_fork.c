@@ -1,6 +1,7 @@
 /* A fork of the state machine: its writes, and what it notes of them. */
 #include "kv_words.h"
 
+#include "state/commands/check.h"
 #include "state/machine/fork_result.h"
 
 #include <stdio.h>

@@ -3,6 +3,7 @@
 #include "command/reply_value.h"
 #include "kv_snapshots.h"
 #include "kv_words.h"
+#include "state/commands/call.h"
 #include "state/commands/large/loans.h"
 #include "state/commands/store.h"
 

@@ -4,6 +4,7 @@
 #include "state/rdb/file.h"
 
 #include "kv_words.h"
+#include "state/commands/check.h"
 
 #include <math.h>
 

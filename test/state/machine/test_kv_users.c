@@ -5,6 +5,7 @@
 #include "kv_snapshots.h"
 #include "state/commands/admin/users.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/machine/state.h"
 
 enum { DELUSER = 1101, SETUSER = 1102 };

@@ -6,6 +6,7 @@
 #include "state/commands/call.h"
 #include "state/machine/kv.h"
 #include "state/values/collection.h"
+#include "state/values/value_kind.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -4,6 +4,7 @@
  */
 #include "undo_driver.h"
 
+#include "state/commands/call.h"
 #include "state/types/sorted_set/sorted_set.h"
 
 struct example {

@@ -3,6 +3,7 @@
 #define TEST_UNDO_DRIVER_H
 
 #include "../../state/etcd/etcd_driver.h"
+#include "state/commands/call.h"
 #include "state/commands/dump/dump.h"
 #include "state/commands/translation.h"
 #include "state/etcd/versions.h"

@@ -7,6 +7,7 @@
 
 #include "front/front.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/executor/executor.h"
 #include "state/scripts/script.h"
 #include "state/types/string/growth.h"

@@ -11,6 +11,7 @@
 #include "front/web/browse/scan.h"
 #include "state/etcd/versions.h"
 #include "state/values/collection.h"
+#include "state/values/value_kind.h"
 
 #include <stdio.h>
 
@@ -267,16 +268,18 @@ static enum route_step list_one(struct query *query, struct slice key)
 static bool needs_type(struct query *query)
 {
     const struct slice name = query_text(query, PARAMETER_TYPE);
-    bool is_valid = name.size == 0;
-    for (size_t type = 0; type < VALUE_TYPES && !query->viewer.is_etcd; type++) {
-        is_valid = is_valid || slice_is_word(name, value_type_name((enum value_type)type));
+    if (name.size == 0 || (!query->viewer.is_etcd && value_type_named(name) < VALUE_TYPES)) {
+        return true;
     }
-    if (!is_valid) {
-        reply_fail(query, 400,
-                   query->viewer.is_etcd ? "etcd keys have no type"
-                                         : "type must be string, hash, list, set, zset or stream");
+    struct buf text = {0};
+    for (enum value_type type = 0; type < VALUE_TYPES; type++) {
+        const char *before = type == 0 ? "type must be " : type + 1 < VALUE_TYPES ? ", " : " or ";
+        buf_print(&text, "%s%s", before, value_type_name(type));
     }
-    return is_valid;
+    buf_put_u8(&text, '\0');
+    reply_fail(query, 400, query->viewer.is_etcd ? "etcd keys have no type" : (char *)text.data);
+    buf_done(&text);
+    return false;
 }
 
 enum route_step route_keys(struct query *query)

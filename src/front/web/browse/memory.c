@@ -10,6 +10,7 @@
 #include "front/users/login.h"
 #include "front/web/browse/reply.h"
 #include "state/machine/memory_scan.h"
+#include "state/values/value_kind.h"
 
 enum { RECORDS_MAX = 50 * 1000 };
 
@@ -21,8 +22,9 @@ static enum scan_verdict filter(void *context, struct slice key, unsigned type,
     if (!viewer_may_read(viewer, key)) {
         return viewer_next_readable(viewer, key, ret_bound) ? SCAN_SKIP : SCAN_STOP;
     }
-    return viewer->is_etcd || viewer_may_run(viewer, viewer_read_commands[type], key) ? SCAN_COUNT
-                                                                                      : SCAN_SKIP;
+    return viewer->is_etcd || viewer_may_run(viewer, value_kind(type)->read_command, key)
+               ? SCAN_COUNT
+               : SCAN_SKIP;
 }
 
 static struct memory_scan *begin(struct query *query)

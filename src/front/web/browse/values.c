@@ -13,10 +13,8 @@
 #include "base/number.h"
 #include "front/web/browse/reply.h"
 #include "front/web/browse/scan.h"
-#include "state/types/hash/hash_fields.h"
-#include "state/types/sorted_set/sorted_set.h"
-#include "state/types/stream/stream.h"
-#include "state/values/element_value.h"
+#include "state/values/field_expiry.h"
+#include "state/values/value_kind.h"
 
 #include <inttypes.h>
 
@@ -30,7 +28,7 @@ void values_put_facts(struct query *query, const struct item *item)
     const struct viewer *viewer = &query->viewer;
     struct buf *out = &query->out;
     json_put_text(out, "type", value_type_name(type_of(item)));
-    if (!viewer_may_run(viewer, viewer_read_commands[type_of(item)], item->key)) {
+    if (!viewer_may_run(viewer, value_kind(type_of(item))->read_command, item->key)) {
         return;
     }
     if (item_is_string(item)) {
@@ -38,9 +36,7 @@ void values_put_facts(struct query *query, const struct item *item)
     } else {
         const struct collection collection = collection_of_item(item, query->map->time_ms);
         json_put_number(out, "size", item_weight(item));
-        json_put_number(out, "length",
-                        type_of(item) == TYPE_STREAM ? stream_of(&collection).length
-                                                     : elements_count(&collection.elements));
+        json_put_number(out, "length", value_kind(item->type)->length(&collection));
     }
     json_put_number(out, "revision", item->facts.modify);
     if (item->facts.expires_ms != 0 && viewer_may_run(viewer, "ttl", item->key)) {
@@ -57,35 +53,29 @@ const struct item *values_find(struct query *query, struct item *room)
     /* A user who can read no type of value here must not learn whether the key exists. */
     bool may_read_some = false;
     for (size_t type = 0; type < VALUE_TYPES && !may_read_some; type++) {
-        may_read_some = viewer_may_run(viewer, viewer_read_commands[type], key);
+        may_read_some = viewer_may_run(viewer, value_kinds[type]->read_command, key);
     }
     if (!may_read_some || exists) {
-        const char *command = viewer_read_commands[may_read_some ? type_of(item) : TYPE_STRING];
+        const char *command = value_kind(may_read_some ? type_of(item) : TYPE_STRING)->read_command;
         return reply_needs(query, command, key) ? item : NULL;
     }
     reply_fail(query, 404, "this key does not exist");
     return NULL;
 }
 
-/* ---- hashes, sets, sorted sets and lists ---- */
+/* ---- the types whose row has `show` ---- */
 
-static struct string_value content_of(const struct collection *collection,
-                                      const struct element *element)
+/* Returns what identifies an element: its name if it has one. */
+static struct string_value text_of(const struct shown_element *shown)
 {
-    if (collection->type == TYPE_SORTED_SET) {
-        return string_value_of_bytes(sorted_set_decode(element).member);
-    }
-    return element_value_string(collection->type == TYPE_HASH ? field_value(element)
-                                                              : list_element_value(element));
+    return shown->has_name ? string_value_of_bytes(shown->name) : shown->content;
 }
 
 /* Lets the page notice that another element has taken a rank. A hash field is identified by its
  * name. To bound the work, the hash covers only the size and the first bytes. */
-static uint64_t fingerprint_of(const struct collection *collection, const struct element *element)
+static uint64_t fingerprint_of(const struct shown_element *shown)
 {
-    const struct string_value value = collection->type == TYPE_HASH
-                                          ? string_value_of_bytes(element->key)
-                                          : content_of(collection, element);
+    const struct string_value value = text_of(shown);
     const size_t end = value.size < RANGE_SIZE_MAX ? value.size : RANGE_SIZE_MAX;
     uint64_t hash = value.size;
     for (size_t at = 0; at < end;) {
@@ -97,15 +87,15 @@ static uint64_t fingerprint_of(const struct collection *collection, const struct
 }
 
 /* Appends what an element has besides its content. */
-static void put_label(struct query *query, const struct collection *collection,
-                      const struct element *element)
+static void put_label(struct query *query, const struct shown_element *shown)
 {
-    json_put_hash(&query->out, "fingerprint", fingerprint_of(collection, element));
-    if (collection->type == TYPE_HASH) {
-        reply_put_preview(&query->out, "name", string_value_of_bytes(element->key));
-    } else if (collection->type == TYPE_SORTED_SET) {
+    json_put_hash(&query->out, "fingerprint", fingerprint_of(shown));
+    if (shown->has_name) {
+        reply_put_preview(&query->out, "name", string_value_of_bytes(shown->name));
+    }
+    if (shown->has_score) {
         char score[DOUBLE_TEXT_SIZE_MAX];
-        const size_t size = number_format_double(sorted_set_decode(element).score, score);
+        const size_t size = number_format_double(shown->score, score);
         json_put_name(&query->out, "score"); /* a string, since JSON has no infinity */
         buf_print(&query->out, "\"%.*s\"", (int)size, score);
     }
@@ -130,7 +120,7 @@ static struct ranks candidates(const struct query *query, const struct collectio
 {
     const struct slice prefix = glob_prefix(query_text(query, PARAMETER_MATCH));
     struct ranks ranks = {.end = elements_count(&collection->elements)};
-    if (prefix.size > 0 && (collection->type == TYPE_HASH || collection->type == TYPE_SET)) {
+    if (prefix.size > 0 && value_is_sorted_by_name(value_kind(collection->type))) {
         struct buf end = {0};
         buf_append_slice(&end, prefix);
         ranks.first = rank_of(&collection->elements, prefix, false);
@@ -182,21 +172,20 @@ static void set_cursor(struct key_scan *scan, const struct elements *elements,
 static void visit(struct query *query, const struct collection *collection,
                   const struct element *element, uint64_t rank)
 {
-    const bool is_hash = collection->type == TYPE_HASH;
-    const struct string_value text =
-        is_hash ? string_value_of_bytes(element->key) : content_of(collection, element);
+    const struct shown_element shown = value_kind(collection->type)->show(element);
     size_t budget = SEARCHED_SIZE_MAX;
-    const bool is_match = (!is_hash || hash_has(collection, element)) &&
-                          (query->scan.glob == NULL || scan_matches(query, text, &budget));
+    const bool is_match =
+        field_exists(collection, element) &&
+        (query->scan.glob == NULL || scan_matches(query, text_of(&shown), &budget));
     if (is_match) {
         json_next_object(&query->out);
         json_put_number(&query->out, "item", rank);
-        put_label(query, collection, element);
+        put_label(query, &shown);
         if (element->expires_ms != 0 &&
             viewer_may_run(&query->viewer, "httl", query_text(query, PARAMETER_KEY))) {
             reply_put_expiry(query, element->expires_ms);
         }
-        reply_put_preview(&query->out, "value", content_of(collection, element));
+        reply_put_preview(&query->out, "value", shown.content);
         buf_put_u8(&query->out, '}');
     }
     /* Expired fields take up room on a plain page, which bounds its work. */
@@ -242,12 +231,13 @@ static void put_element(struct query *query, const struct collection *collection
     if (rank < length) {
         element = elements_nth(&collection->elements, is_backward ? length - 1 - rank : rank);
     }
-    if (rank >= length || (collection->type == TYPE_HASH && !hash_has(collection, &element))) {
+    if (rank >= length || !field_exists(collection, &element)) {
         reply_fail(query, 404, "this element does not exist");
         return;
     }
-    put_label(query, collection, &element);
-    reply_put_range(query, content_of(collection, &element));
+    const struct shown_element shown = value_kind(collection->type)->show(&element);
+    put_label(query, &shown);
+    reply_put_range(query, shown.content);
 }
 
 static enum route_step put_content(struct query *query, const struct item *item)

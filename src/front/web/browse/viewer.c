@@ -6,11 +6,7 @@
 #include "front/users/login_etcd.h"
 #include "state/access/check.h"
 #include "state/redis/command_table.h"
-
-const char *const viewer_read_commands[VALUE_TYPES] = {
-    [TYPE_STRING] = "get",        [TYPE_HASH] = "hgetall", [TYPE_SET] = "smembers",
-    [TYPE_SORTED_SET] = "zrange", [TYPE_LIST] = "lrange",  [TYPE_STREAM] = "xrange",
-};
+#include "state/values/value_kind.h"
 
 static uint64_t users_version(const struct viewer *viewer, const struct map *map)
 {
@@ -30,7 +26,7 @@ void viewer_begin(struct viewer *viewer, const struct map *map)
     viewer->users_version = users_version(viewer, map);
     add_revealing(viewer, "scan");
     for (size_t type = 0; type < VALUE_TYPES; type++) {
-        add_revealing(viewer, viewer_read_commands[type]);
+        add_revealing(viewer, value_kinds[type]->read_command);
     }
 }
 

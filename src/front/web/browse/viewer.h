@@ -11,9 +11,6 @@
 
 struct client_connection;
 
-/* The command that a user needs to see a value of each type. */
-extern const char *const viewer_read_commands[VALUE_TYPES];
-
 struct viewer {
     struct client_connection *connection;
     bool is_etcd;        /* The request is for etcd's keyspace, */

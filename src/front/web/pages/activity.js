@@ -5,7 +5,6 @@ import { element, fetchData, formatBytes, formatCount, show, sleep } from './com
 const PERIOD_MS = 1000;
 const ROWS_MAX = 10;
 const ETCD_DATABASE = 255;
-const TYPES = ['string', 'hash', 'set', 'zset', 'list', 'stream'];
 
 function makeTable(title, heads, rows) {
     return element('section', {},
@@ -36,7 +35,7 @@ function makeSizes({ entries }) {
     const progress = scanned < all ? ` (${Math.floor(100 * scanned / all)} % scanned)` : '';
     const section = makeTable(`Largest keys${progress}`, ['', 'size', 'type'], large.map((entry) =>
         (entry.kind === 'large key'
-            ? [nameOf(entry), formatBytes(entry.numbers[0]), TYPES[entry.numbers[1]] || '']
+            ? [nameOf(entry), formatBytes(entry.numbers[0]), entry.type ?? '']
             : [entry.name, formatBytes(entry.numbers[0]), 'etcd'])));
     section.append(element('a', { href: 'memory.html' }, 'Memory by prefix and type ›'));
     return section;

@@ -2,7 +2,7 @@
 import { element, formatAge, formatAmount, formatCount } from './common.js';
 import { decode, link } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
-import { ELEMENTS, expiryOf, formatDuration, formatMoment } from './keys_list.js';
+import { elementNames, expiryOf, formatDuration, formatMoment } from './keys_list.js';
 import { drawLabel, drawWarning, isCut, quiet } from './keys_range.js';
 import { drawHeads, drawPager, drawRows, entryRow, keyState, pill, valueRow } from './keys_rows.js';
 
@@ -17,9 +17,14 @@ const TYPES = {
 
 // ---- hashes, sets, sorted sets and lists ----
 
+function headsOf(type, [first]) {
+    const label = ['name', 'score'].find((field) => first?.[field] !== undefined) ?? 'index';
+    return TYPES[type]?.heads ?? [label, 'value'];
+}
+
 function drawElements({ type, items }, state) {
     const { order } = state;
-    return drawRows(TYPES[type].heads, items.map((one) => {
+    return drawRows(headsOf(type, items), items.map((one) => {
         const { id, item, fingerprint, name, score, ttl_ms: ttl } = one;
         const whole = { ...keyState(state), order, item, fingerprint };
         const { summary, detail } = valueRow(one.value, whole);
@@ -97,11 +102,12 @@ export function drawPending(answer, state) {
 function drawTools({ type }, state) {
     const usual = type === 'stream' ? 'desc' : 'asc';
     const current = state.unread === undefined ? state.order ?? usual : null;
-    const [one, several = `${one}s`] = ELEMENTS[type];
+    const [one, several = `${one}s`] = elementNames(type);
     return element('div', { class: 'tools' },
         element('nav', { class: 'tabs', 'aria-label': 'Order' }, ['asc', 'desc'].map((order) =>
             link({ ...keyState(state), find: state.find, order },
-                { 'aria-current': order === current && 'true' }, TYPES[type][order]))),
+                { 'aria-current': order === current && 'true' },
+                (TYPES[type] ?? TYPES.list)[order]))),
         element('input', { type: 'search', id: 'find', 'aria-label': `Search ${several}`,
             placeholder: `Search ${several}`, autocomplete: 'off', autocapitalize: 'off',
             spellcheck: 'false' }));
@@ -111,7 +117,8 @@ function drawSearchStatus({ type, items, length, searched, next, isSearching }, 
     const found = formatAmount(items.length, 'match', 'matches');
     if (isSearching) {
         return [element('progress', { max: length, value: searched }),
-            `Searched ${formatCount(searched)} of ${formatAmount(length, ...ELEMENTS[type])}: ` +
+            `Searched ${formatCount(searched)} of ` +
+            `${formatAmount(length, ...elementNames(type))}: ` +
             found];
     }
     return items.length === 0

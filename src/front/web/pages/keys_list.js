@@ -4,10 +4,13 @@ import { Refusal, ask, decode, link, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 
 const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys end.
-export const ELEMENTS = {
+const ELEMENTS = {
     hash: ['field'], set: ['member'], zset: ['member'], list: ['element'],
     stream: ['entry', 'entries'],
 };
+
+// Returns the word for an element of this type, and its plural if that is irregular.
+export const elementNames = (type) => ELEMENTS[type] ?? ['element'];
 
 const isPattern = (search) => /[*?[]/.test(search);
 const quote = (text) => text.replace(/\\/g, '\\\\');
@@ -39,7 +42,7 @@ export function expiryOf({ ttl_ms: ttl, expires_ms: expires }, hasMoment = true)
 export function factsOf(key, hasMoment = false) {
     const { type, length, size, ttl_ms: ttl, revision } = key;
     return [
-        length === undefined ? null : formatAmount(length, ...ELEMENTS[type]),
+        length === undefined ? null : formatAmount(length, ...elementNames(type)),
         size === undefined ? null : formatBytes(size),
         ttl === undefined ? null : expiryOf(key, hasMoment),
         revision === undefined ? null : `revision ${revision}`,

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/memory.h"
+#include "command/command_row.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/workload.h"
 

@@ -9,8 +9,6 @@ struct map;
 
 enum { ETCD_IMPORT_NUMBER = 3101 };
 
-extern const struct command_rows etcd_import_rows;
-
 /* Whether the call changes etcd's users or roles in a way that the next import would undo. */
 bool etcd_import_would_undo(const struct command *call);
 

@@ -37,6 +37,4 @@ bool cluster_setting_parse(size_t id, struct slice value, char ret_text[SETTING_
 void execute_kv_config(struct store *store, struct reader *arguments, struct reply *reply);
 void execute_kv_notify(struct store *store, struct reader *arguments, struct reply *reply);
 
-extern const struct command_rows setting_rows;
-
 #endif

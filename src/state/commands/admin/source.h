@@ -32,8 +32,6 @@ struct source {
     uint64_t written_ms;       /* and its cluster time */
 };
 
-extern const struct command_rows source_rows;
-
 /* Returns the stream, or a zeroed struct. */
 struct source source_of(const struct map *map);
 

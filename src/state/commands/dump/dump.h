@@ -6,7 +6,8 @@
 #define STATE_COMMANDS_DUMP_DUMP_H
 
 #include "state/rdb/format.h"
-#include "state/types/stream/stream.h"
+#include "state/values/collection.h"
+#include "state/values/element_value.h"
 
 /* Returns the type of an item's value at this cluster time. It is RDB_HASH_EXPIRING if fields
  * expire, which only Redis 7.4 and later can read. */
@@ -21,11 +22,24 @@ void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, s
  * that. */
 bool dump_key(const struct item *item, uint64_t time_ms, unsigned version, struct buf *out);
 
-/* ---- for dump.c ---- */
+/* Returns the reply to OBJECT ENCODING. */
+const char *dump_encoding(const struct item *item, uint64_t time_ms);
 
-enum { DUMP_ELEMENT_WORK = 50 }; /* for pause_point (base/pause.h) */
+/* ---- for the types ---- */
 
-/* dump_stream.c: as dump_value. */
-void dump_stream(const struct collection *collection, struct buf *out);
+enum {
+    DUMP_ELEMENT_WORK = 50,  /* for pause_point (base/pause.h) */
+    PACKED_ELEMENT_MAX = 64, /* Redis packs a collection only if no element has more bytes. */
+};
+
+/* Whether the elements are few and short enough for Redis to pack them into one string. */
+bool dump_is_small(const struct collection *collection, size_t key_max, uint64_t count_max);
+
+/* These append a string. One that is in blocks is not compressed. */
+void dump_large_string(const struct string_value *string, struct buf *out);
+void dump_element(struct element_value value, struct buf *out);
+
+/* Appends a listpack that has `count` elements, and clears its buffer. */
+void dump_listpack(struct buf *listpack, size_t count, struct buf *out);
 
 #endif

@@ -7,7 +7,7 @@
 #include "state/commands/functions.h"
 #include "state/rdb/crc64.h"
 #include "state/rdb/write.h"
-#include "state/types/hash/hash_fields.h"
+#include "state/values/field_expiry.h"
 #include "state/values/string_value.h"
 
 #include <inttypes.h>
@@ -71,7 +71,7 @@ static bool is_gone(const struct map *map, const struct item *item)
         return map_is_expired(map, item);
     }
     const struct collection hash = collection_of_item(item, map->time_ms);
-    return hash_count(&hash) == 0;
+    return fields_count(&hash) == 0;
 }
 
 static bool is_omitted(const struct dump_file *file, unsigned database, const struct item *item)

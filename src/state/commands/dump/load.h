@@ -7,7 +7,7 @@
  *     mode      NEW       the key must not exist
  *               REPLACE   the value replaces another one, of whatever type
  *               MORE      adds elements to the value of an earlier call
- *     type      string, list, set, zset, hash, expiring-hash or stream
+ *     type      the word of a struct load_form: the name of a type, or expiring-hash
  *     expiry    milliseconds since 1970, or +N for N milliseconds from now; 0: never
  *     element   the strings that src/state/rdb/value.h describes
  *
@@ -19,6 +19,7 @@
 #include "base/limits.h"
 #include "state/commands/arguments.h"
 #include "state/rdb/value.h"
+#include "state/values/value_kind.h"
 
 enum { LOAD_NUMBER = 2602 }; /* of the row */
 
@@ -31,14 +32,14 @@ bool load_is_string(struct reader arguments);
  * this feature level. In a hash or stream, an upload may be just a large value. */
 bool load_may_upload_members(struct reader arguments, uint32_t level);
 
+/* Returns the feature level of the type that a call with these arguments creates. */
+uint32_t load_type_level(struct reader arguments);
+
 /* Whether a call with these arguments has the mode MORE. */
 bool load_is_continuation(struct reader arguments);
 
 /* As large_elements_fit, for a call with these arguments. */
 bool load_elements_fit(struct reader arguments, size_t member_max);
-
-/* The same for one part of a stream, which is an entry. */
-bool load_entry_fits(struct slice part, size_t member_max);
 
 /* Encodes a key's idle seconds or frequency, for eviction, as the call's `last`. An argument of -1
  * means not given. Usage is not part of the state, so older servers may ignore it. */
@@ -49,6 +50,34 @@ static inline int64_t load_use(int64_t idle_s, int64_t frequency)
 
 /* The error that KV.LOAD returns if the key exists, as RESTORE does. */
 extern const char load_busy_error[];
+
+/* Returns the form with this word, or NULL. */
+const struct load_form *load_form_named(struct slice word, enum value_type *ret_type);
+
+/* Whether a string is small enough for this place of an element. */
+bool load_string_fits(const struct load_form *form, size_t place, struct slice string,
+                      size_t member_max);
+
+/* ---- for the types ---- */
+
+enum load_mode { LOAD_NEW, LOAD_REPLACE, LOAD_MORE };
+
+/* A call whose elements are valid. With LOAD_MORE the key exists; otherwise it does not. */
+struct load {
+    struct slice key;
+    enum load_mode mode;
+    enum value_type type;
+    const struct load_form *form;
+    uint64_t expires_ms;
+    struct reader elements;
+};
+
+/* Reads the strings of one element, and adds it. */
+typedef void load_element_function(struct store *store, struct collection *collection,
+                                   struct reader *strings);
+
+/* Creates or extends a collection, as the function `load` of a struct load_form. */
+bool load_collection(struct store *store, struct load *load, load_element_function *add);
 
 /* ---- load_arguments.c: the arguments of such calls, from a serialised value ---- */
 
@@ -70,6 +99,7 @@ struct load_arguments {
     struct rdb_sink sink;
     struct load_words words;
     enum rdb_kind kind;
+    const struct load_form *form; /* of that kind */
     /* If set, reading stops at the first element that is too large. If NULL, it continues. */
     const struct rdb_input *strict;
     uint64_t now_ms;      /* Fields of a hash that expire by this time are skipped. */

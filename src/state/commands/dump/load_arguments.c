@@ -14,14 +14,24 @@ STATIC_CHECK((int)COMMAND_SIZE_MAX > (int)LOAD_PART_SIZE + 2 * SHORT_KEY_SIZE_MA
 STATIC_CHECK((int)COMMAND_SIZE_MAX > (int)VALUE_SIZE_MAX + 2 * GROUP_SIZE_MAX + 2 * KEY_SIZE_MAX,
              "and so does a call with a single element");
 
+static struct slice word_of(enum rdb_kind kind)
+{
+    return slice_of_string(kind == RDB_KIND_HASH_EXPIRING ? "expiring-hash" : rdb_kind_name(kind));
+}
+
+/* Returns NULL for a type that kvapp lacks. */
+static const struct load_form *form_of(enum rdb_kind kind)
+{
+    enum value_type type;
+    return load_form_named(word_of(kind), &type);
+}
+
 static void put_words(struct load_arguments *load, struct slice mode)
 {
     buf_clear(&load->arguments);
     buf_put_sized(&load->arguments, load->words.key);
     buf_put_sized(&load->arguments, mode);
-    buf_put_sized(&load->arguments, slice_of_string(load->kind == RDB_KIND_HASH_EXPIRING
-                                                        ? "expiring-hash"
-                                                        : rdb_kind_name(load->kind)));
+    buf_put_sized(&load->arguments, word_of(load->kind));
     buf_put_sized(&load->arguments, load->words.expiry);
     load->part_count = 0;
 }
@@ -61,27 +71,25 @@ static void note_part(struct load_arguments *load, struct slice part)
 
 bool load_has_large_elements(enum rdb_kind kind)
 {
-    return kind == RDB_KIND_LIST || kind == RDB_KIND_HASH || kind == RDB_KIND_HASH_EXPIRING ||
-           kind == RDB_KIND_STREAM;
+    const struct load_form *form = form_of(kind);
+    return form != NULL && form->large != 0;
 }
 
 /* Whether a call can have the element that consists of these strings. */
-static bool fits_call(enum rdb_kind kind, const struct slice *strings)
+static bool fits_call(const struct load_arguments *load, const struct slice *strings, size_t count)
 {
-    switch (kind) {
-    case RDB_KIND_STRING:
-    case RDB_KIND_LIST:
+    if (load->kind == RDB_KIND_STRING) {
         return strings[0].size <= STRING_SIZE_MAX;
-    case RDB_KIND_HASH:
-    case RDB_KIND_HASH_EXPIRING:
-        return strings[0].size <= MEMBER_SIZE_MAX && strings[1].size <= STRING_SIZE_MAX;
-    case RDB_KIND_STREAM:
-        return strings[0].data[0] == STREAM_PART_ENTRY
-                   ? load_entry_fits(strings[0], MEMBER_SIZE_MAX)
-                   : strings[0].size <= GROUP_SIZE_MAX;
-    default:
-        return strings[0].size <= MEMBER_SIZE_MAX;
     }
+    if (load->kind == RDB_KIND_STREAM && strings[0].data[0] != STREAM_PART_ENTRY) {
+        return strings[0].size <= GROUP_SIZE_MAX;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (!load_string_fits(load->form, i, strings[i], MEMBER_SIZE_MAX)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Returns the size of an element with that of each string, and notes if it is too large. */
@@ -91,7 +99,7 @@ static size_t measure(struct load_arguments *load, const struct slice *strings, 
     for (size_t i = 0; i < count; i++) {
         size += sizeof(uint32_t) + strings[i].size;
     }
-    if (!fits_call(load->kind, strings)) {
+    if (!fits_call(load, strings, count)) {
         load->too_large = size > load->too_large ? size : load->too_large;
     }
     return size;
@@ -127,6 +135,7 @@ static bool take(struct rdb_sink *sink, const struct slice *strings, size_t coun
 void load_arguments_begin(struct load_arguments *load)
 {
     load->sink.take = take;
+    load->form = form_of(load->kind);
     load->count = 0;
     load->too_large = 0;
     buf_clear(&load->group);

@@ -19,7 +19,6 @@
 
 enum {
     SHARED_INTEGER_MAX = 9999, /* Redis has one object for each of these numbers. */
-    EMBEDDED_STRING_MAX = 44,  /* bytes of a string that Redis stores together with its object */
 };
 
 /* ---- DUMP ---- */
@@ -177,7 +176,7 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     input.string_max = restoring->size_max;
     input.packed_max = restoring->size_max;
     struct load_arguments *load = &restoring->load;
-    load->kind = rdb_kind_of(&input, type);
+    load->kind = rdb_open_value(&input, type);
     if (!input.has_error && load->kind == RDB_KIND_MODULE) {
         return translation_fail(
             translation,
@@ -300,31 +299,6 @@ static void render_restore(struct rendering *rendering)
 
 /* ---- OBJECT ---- */
 
-static const char *encoding_of(const struct item *item, uint64_t time_ms)
-{
-    int64_t number;
-    switch (dump_type(item, time_ms)) {
-    case RDB_STRING:
-        return item_has_trees(item)                      ? "raw"
-               : rdb_is_integer(item->value, &number)    ? "int"
-               : item->value.size <= EMBEDDED_STRING_MAX ? "embstr"
-                                                         : "raw";
-    case RDB_LIST_LISTPACKS:
-        return "quicklist";
-    case RDB_SET_INTSET:
-        return "intset";
-    case RDB_SORTED_SET:
-        return "skiplist";
-    case RDB_HASH_LISTPACK:
-    case RDB_SORTED_SET_LISTPACK:
-        return "listpack";
-    case RDB_STREAM_2:
-        return "stream";
-    default:
-        return "hashtable";
-    }
-}
-
 /* Looks the key up, or puts null. It does not count as read, as in Redis. */
 static const struct item *find(struct store *store, struct reader *arguments, struct item *room)
 {
@@ -343,7 +317,7 @@ static void execute_object_encoding(struct store *store, struct reader *argument
     const struct item *item = find(store, arguments, &room);
     (void)reply;
     if (item != NULL) {
-        reply_put_bytes(&store->page, slice_of_string(encoding_of(item, store->map.time_ms)));
+        reply_put_bytes(&store->page, slice_of_string(dump_encoding(item, store->map.time_ms)));
     }
 }
 

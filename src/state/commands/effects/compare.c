@@ -1,10 +1,9 @@
-/* Compares databases, keys, strings and function libraries. */
 #include "state/commands/effects/compare.h"
 
 #include "state/commands/dump/dump.h"
 #include "state/rdb/write.h"
-#include "state/tree/elements_diff.h"
 #include "state/tree/item_record.h"
+#include "state/values/value_kind.h"
 
 /* ---- whole values ---- */
 
@@ -14,17 +13,6 @@ void emit_expiry(struct emitter *out, struct emitter_key key, const struct item 
         emitter_key_command(out, "PERSIST", key);
     } else {
         emitter_key_command(out, "PEXPIREAT", key);
-        emitter_number(out, (int64_t)item->facts.expires_ms);
-    }
-}
-
-static void emit_string(struct emitter *out, struct emitter_key key, const struct item *item)
-{
-    const struct string_value string = string_value_of(item);
-    emitter_key_command(out, "SET", key);
-    emitter_string(out, &string, 0, string.size);
-    if (item->facts.expires_ms != 0) {
-        emitter_word(out, "PXAT");
         emitter_number(out, (int64_t)item->facts.expires_ms);
     }
 }
@@ -47,14 +35,12 @@ static void emit_restore(struct emitter *out, struct emitter_key key, const stru
 }
 
 /* Emits nothing and returns false if the whole value must be sent instead. */
-static bool try_to_compare(struct emitter *out, struct emitter_key key,
-                           const struct collection *before, const struct item *item)
+static bool try_to_compare(struct emitter *out, struct emitter_key key, const struct item *before,
+                           const struct item *after)
 {
-    const struct collection after = collection_of_item(item, 0);
+    const struct value_kind *kind = value_kind(after->type);
     const struct emitter_state mark = emitter_mark(out);
-    const bool is_expressed = after.type == TYPE_STREAM
-                                  ? compare_stream(out, key, before, &after)
-                                  : compare_collection(out, key, before, &after);
+    const bool is_expressed = kind->emit_diff != NULL && kind->emit_diff(out, key, before, after);
     if (!is_expressed) {
         emitter_rewind(out, &mark);
     }
@@ -64,59 +50,12 @@ static bool try_to_compare(struct emitter *out, struct emitter_key key,
 
 void emit_value(struct emitter *out, struct emitter_key key, const struct item *item)
 {
-    if (item_is_string(item)) {
-        emit_string(out, key, item);
-        return;
-    }
-    const struct collection empty = collection_new(item->type & ITEM_TYPE);
-    if (!try_to_compare(out, key, &empty, item)) {
+    if (!try_to_compare(out, key, NULL, item)) {
         emit_restore(out, key, item);
     }
-    if (item->facts.expires_ms != 0) {
+    if (item->facts.expires_ms != 0 && !item_is_string(item)) { /* SET includes the expiry. */
         emit_expiry(out, key, item);
     }
-}
-
-/* ---- strings ---- */
-
-static void emit_range(struct emitter *out, struct emitter_key key,
-                       const struct string_value *string, size_t from, size_t size)
-{
-    emitter_key_command(out, "SETRANGE", key);
-    emitter_number(out, (int64_t)from);
-    emitter_string(out, string, from, size < string->size - from ? size : string->size - from);
-}
-
-/* Emits the changed blocks of a large string. Returns false if the string must be sent whole. A
- * small one always is: a replica may have changed the cached count of a HyperLogLog. */
-static bool compare_strings(struct emitter *out, struct emitter_key key, const struct item *before,
-                            const struct item *after)
-{
-    if (!item_has_trees(before) || !item_has_trees(after)) {
-        return before->type == after->type && slice_equal(before->value, after->value);
-    }
-    const struct string_value old = string_value_of(before);
-    const struct string_value new = string_value_of(after);
-    if (new.size < old.size) {
-        return false;
-    }
-    if (new.size > old.size) {
-        emit_range(out, key, &new, new.size - 1, 1); /* Blocks of zeros have no elements. */
-    }
-    struct elements_diff diff;
-    elements_diff_begin(&diff, &old.blocks, &new.blocks);
-    while (!out->state.is_lost && elements_diff_next(&diff)) {
-        const struct slice number =
-            diff.after.has_element ? diff.after.element.key : diff.before.element.key;
-        size_t block = 0;
-        for (size_t i = 0; i < number.size; i++) {
-            block = block << 8 | number.data[i];
-        }
-        if (number.size > 0) {
-            emit_range(out, key, &new, block * STRING_BLOCK_SIZE, STRING_BLOCK_SIZE);
-        }
-    }
-    return true;
 }
 
 /* ---- keys ---- */
@@ -124,15 +63,8 @@ static bool compare_strings(struct emitter *out, struct emitter_key key, const s
 static bool compare_values(struct emitter *out, struct emitter_key key, const struct item *before,
                            const struct item *after)
 {
-    if ((before->type & ITEM_TYPE) != (after->type & ITEM_TYPE) ||
-        before->facts.create != after->facts.create) {
-        return false;
-    }
-    if (item_is_string(after)) {
-        return compare_strings(out, key, before, after);
-    }
-    const struct collection old = collection_of_item(before, 0);
-    return try_to_compare(out, key, &old, after);
+    return (before->type & ITEM_TYPE) == (after->type & ITEM_TYPE) &&
+           before->facts.create == after->facts.create && try_to_compare(out, key, before, after);
 }
 
 /* `before` is NULL if the key is new. */
@@ -266,5 +198,44 @@ void compare_database(struct emitter *out, unsigned number,
         compare_keys(out, (uint8_t)number, before, after);
     } else if (number == LIBRARIES_DATABASE) {
         compare_libraries(out, before->items, after->items);
+    }
+}
+
+/* ---- for the types ---- */
+
+bool element_values_equal(struct element_value a, struct element_value b)
+{
+    if (a.is_large == b.is_large && slice_equal(a.bytes, b.bytes)) {
+        return true;
+    }
+    return (a.is_large || b.is_large) && element_value_size(a) == element_value_size(b) &&
+           element_value_compare(a, b, false) == 0;
+}
+
+struct collection compared_collection(const struct item *item, enum value_type type)
+{
+    return item == NULL ? collection_new(type) : collection_of_item(item, 0);
+}
+
+void compare_members(struct emitter *out, struct emitter_key key, const struct item *before,
+                     const struct item *after, const struct member_effects *effects)
+{
+    const struct collection new = collection_of_item(after, 0);
+    const struct collection old = compared_collection(before, new.type);
+    struct elements_diff diff;
+    bool has_removals = false;
+    elements_diff_begin(&diff, &old.elements, &new.elements);
+    while (!out->state.is_lost && elements_diff_next(&diff)) {
+        if (diff.after.has_element) {
+            effects->add(out, key, &diff);
+        } else {
+            has_removals = true;
+        }
+    }
+    elements_diff_begin(&diff, &old.elements, &new.elements);
+    while (has_removals && !out->state.is_lost && elements_diff_next(&diff)) {
+        if (!diff.after.has_element) {
+            effects->remove(out, key, &new, &diff.before.element);
+        }
     }
 }

@@ -6,6 +6,7 @@
 #define STATE_COMMANDS_EFFECTS_COMPARE_H
 
 #include "state/commands/effects/emitter.h"
+#include "state/tree/elements_diff.h"
 #include "state/values/collection.h"
 
 /* A version of a database, as a replica has it. */
@@ -24,17 +25,22 @@ void compare_database(struct emitter *out, unsigned number,
 void emit_value(struct emitter *out, struct emitter_key key, const struct item *item);
 void emit_expiry(struct emitter *out, struct emitter_key key, const struct item *item);
 
-/* ---- for compare.c ---- */
+/* ---- for the function `emit_diff` of a type ---- */
 
-/*
- * These two compare collections of the same type. `before` is empty if the replica lacks the key.
- * They return false if the change cannot be expressed as commands, or would take too many. The
- * caller then drops what they have emitted, and sends the whole value.
- */
-bool compare_collection(struct emitter *out, struct emitter_key key,
-                        const struct collection *before, const struct collection *after);
-bool compare_stream(struct emitter *out, struct emitter_key key, const struct collection *before,
-                    const struct collection *after);
+/* Returns the collection of an item, or an empty one for NULL. */
+struct collection compared_collection(const struct item *item, enum value_type type);
+
+struct member_effects {
+    /* Emits the element diff->after, which is new or has changed. */
+    void (*add)(struct emitter *out, struct emitter_key key, const struct elements_diff *diff);
+    void (*remove)(struct emitter *out, struct emitter_key key, const struct collection *after,
+                   const struct element *element);
+};
+
+/* Compares sorted elements. Additions come before removals, or a replica could delete a temporarily
+ * empty key and lose its expiry. */
+void compare_members(struct emitter *out, struct emitter_key key, const struct item *before,
+                     const struct item *after, const struct member_effects *effects);
 
 /* Whether two values have the same bytes. */
 bool element_values_equal(struct element_value a, struct element_value b);

@@ -3,7 +3,7 @@
 #include "base/amounts.h"
 #include "base/number.h"
 #include "base/pause.h"
-#include "state/types/hash/hash_fields.h"
+#include "state/values/field_expiry.h"
 
 enum {
     PREFIX_ROOM = 64,     /* for the first SELECT and MULTI, which are known last */
@@ -205,7 +205,7 @@ static void put_field_expiry(struct emitter *out, const struct map *map, struct 
         return;
     }
     const struct collection hash = collection_of_item(item, 0);
-    if (hash_get(&hash, name, &field) && field.expires_ms != 0) {
+    if (field_find(&hash, name, &field) && field.expires_ms != 0) {
         emitter_key_command(out, "HPEXPIREAT", key);
         emitter_number(out, (int64_t)least(field.expires_ms, FIELD_EXPIRY_SENT_MAX));
         emitter_word(out, "FIELDS");

@@ -27,11 +27,11 @@
 #include "base/amounts.h"
 #include "base/limits.h"
 #include "base/prefault.h"
+#include "state/commands/call.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
-#include "state/types/string/bitmap.h"
 
 STATIC_CHECK(REPLY_SIZE_MAX - BATCH_COUNT_MAX * BATCH_EMPTY_REPLY_SIZE >= VALUE_SIZE_MAX,
              "the first value of a batch always fits");
@@ -167,8 +167,8 @@ static uint64_t noted_work_max(const struct store *store, const struct command *
 /* In a JOIN without a budget, only the work of BITOP is limited. */
 static uint64_t own_work(const struct store *store, const struct command *command)
 {
-    const bool is_unlimited =
-        store->is_joined && !executor_has_budget(store) && !command_is_bitop(command);
+    const bool is_unlimited = store->is_joined && !executor_has_budget(store) &&
+                              !command_has_trait(command, LIMITS_OWN_WORK);
     return is_unlimited ? UINT64_MAX : WORK_OWN_MAX;
 }
 

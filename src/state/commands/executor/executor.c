@@ -13,7 +13,6 @@
 #include "state/commands/internal_call.h"
 #include "state/commands/large/uploads.h"
 #include "state/commands/operations.h"
-#include "state/types/stream/stream_commands.h"
 #include "state/values/savepoint.h"
 
 enum {
@@ -55,7 +54,7 @@ static bool is_heavy(const struct command *command)
     /* KV.FOLLOW begins each transaction of a migration. With ROW_FAST, +@fast would allow it. */
     const bool is_light =
         (row->flags & (ROW_FAST | ROW_BLOCKING)) != 0 || row->number == FOLLOW_NUMBER;
-    return !is_light || row_delivers_entries(row);
+    return !is_light || (row->traits & DELIVERS_ENTRIES) != 0;
 }
 
 /* Whether the transaction needs a savepoint. A savepoint may double the state's memory, and deletes
@@ -120,8 +119,7 @@ static bool may_hold_too_much(const struct store *store, const struct command *t
 static bool may_overflow(const struct store *store, const struct command *call)
 {
     return store->room < SHORT_ROOM ||
-           ((call->number == XCLAIM_NUMBER || call->number == XAUTOCLAIM_NUMBER) &&
-            !reply_may_be_cut(store));
+           (command_has_trait(call, MAY_OVERFLOW) && !reply_may_be_cut(store));
 }
 
 bool reply_exceeds_limit(const struct reply *reply)

@@ -6,6 +6,7 @@
  * key they were logged and then failed, so they have new call numbers.
  */
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/dump/load.h"
 #include "state/commands/large/large_elements.h"
 

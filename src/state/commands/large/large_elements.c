@@ -7,18 +7,8 @@
 #include "state/commands/executor/drain.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/commands/large/uploads.h"
-#include "state/types/stream/stream_commands.h"
 
 #include <stdlib.h>
-
-enum {
-    /* Below LEVEL_LARGE_MEMBERS, a stream's entry must fit a chunk of a snapshot. That is so for
-       every entry that one log entry can add, since a call has more than 24 bytes besides the
-       fields. */
-    ENTRY_INLINE_MAX = COMMAND_SIZE_MAX - 24,
-    /* In a larger entry, the values above this size are stored in blocks. */
-    ENTRY_VALUE_INLINE_MAX = LIMIT(4096, 256),
-};
 
 /* ---- which arguments are elements ---- */
 
@@ -71,7 +61,7 @@ bool large_elements_fit(const struct command_row *row, struct reader arguments, 
             return false;
         }
     }
-    if (row->execute != execute_xadd) {
+    if ((row->traits & ADDS_ENTRY) == 0) {
         return true;
     }
     /* The arguments before the fields count as fields, too. */
@@ -89,7 +79,7 @@ bool row_has_members(const struct command_row *row)
             return true;
         }
     }
-    return row->number == LOAD_NUMBER || row->execute == execute_xadd;
+    return row->number == LOAD_NUMBER || (row->traits & ADDS_ENTRY) != 0;
 }
 
 bool call_has_large_members(const struct command *call)
@@ -158,32 +148,6 @@ void large_values_release(struct store *store)
     }
 }
 
-void append_entry(struct store *store, struct stream *stream, struct stream_id id,
-                  struct reader fields)
-{
-    const size_t count = reader_count_sized(fields) / 2;
-    if (store->held == NULL && fields.left <= VALUE_SIZE_MAX) {
-        stream_append(stream, id, fields, count, &store->value);
-        return;
-    }
-    const size_t inline_max =
-        fields.left > ENTRY_INLINE_MAX ? ENTRY_VALUE_INLINE_MAX : VALUE_SIZE_MAX;
-    struct element_value *values = memory_new(count, sizeof *values);
-    struct reader rest = fields;
-    bool has_large = false;
-    for (size_t i = 0; i < count; i++) {
-        (void)reader_sized(&rest);
-        values[i] = large_argument_value(store, reader_sized(&rest), inline_max);
-        has_large = has_large || values[i].is_large;
-    }
-    if (has_large) {
-        stream_append_large(stream, id, fields, values, count, &store->value);
-    } else {
-        stream_append(stream, id, fields, count, &store->value);
-    }
-    free(values);
-}
-
 /* ---- replies ---- */
 
 /* A script gets all bytes at once, so they are limited. But a command that delivers entries
@@ -192,7 +156,7 @@ bool can_lend_elements(const struct store *store, uint64_t size)
 {
     const struct fork_notes *notes = store->notes;
     if (!store->elements_may_lend || notes == NULL || !notes->is_for_script ||
-        (store->row != NULL && row_delivers_entries(store->row))) {
+        (store->row != NULL && (store->row->traits & DELIVERS_ENTRIES) != 0)) {
         return store->elements_may_lend;
     }
     return store->lent_size + size <= notes->room;

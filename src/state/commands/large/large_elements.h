@@ -19,9 +19,6 @@
 #include "state/commands/operations.h"
 #include "state/values/element_value.h"
 
-struct stream;
-struct stream_id;
-
 /* ---- which arguments are elements ---- */
 
 struct element_places {
@@ -40,7 +37,16 @@ bool element_places_next(struct element_places *places, struct slice argument);
  * elements may have `member_max` bytes. */
 bool large_elements_fit(const struct command_row *row, struct reader arguments, size_t member_max);
 
-/* The same for the fields of a stream's entry: alternating names and values. */
+enum {
+    /* Below LEVEL_LARGE_MEMBERS, a stream's entry must fit a chunk of a snapshot. That is so for
+       every entry that one log entry can add, since a call has more than 24 bytes besides the
+       fields. */
+    ENTRY_INLINE_MAX = COMMAND_SIZE_MAX - 24,
+    /* In a larger entry, the values above this size are stored in blocks. */
+    ENTRY_VALUE_INLINE_MAX = LIMIT(4096, 256),
+};
+
+/* As large_elements_fit, for the fields of a stream's entry: alternating names and values. */
 bool stream_fields_fit(struct reader fields, size_t member_max);
 
 /* Whether the command's arguments may include members or field names. */
@@ -76,10 +82,6 @@ static inline struct element_value field_argument(struct store *store, struct sl
                                 field.size > VALUE_SIZE_MAX ? VALUE_SIZE_MAX
                                                             : COMMAND_SIZE_MAX - field.size);
 }
-
-/* As stream_append, for fields that are arguments. */
-void append_entry(struct store *store, struct stream *stream, struct stream_id id,
-                  struct reader fields);
 
 /* Takes over a string in blocks, and returns it as a value. If `argument.data` is not NULL, that
  * argument is a reference to the string. */

@@ -46,7 +46,7 @@ static void execute_hsetnx(struct store *store, struct reader *arguments, struct
         return;
     }
     const struct slice field = reader_sized(arguments);
-    const bool is_new = !hash_get(&hash, field, &before);
+    const bool is_new = !field_find(&hash, field, &before);
     if (is_new) {
         (void)hash_put(&hash, field, field_argument(store, field, reader_sized(arguments)), 0);
         collection_close(&store->map, &hash);
@@ -75,7 +75,7 @@ static void execute_hincrby(struct store *store, struct reader *arguments, struc
         !open_collection(store, key, TYPE_HASH, &hash)) {
         return;
     }
-    if (hash_get(&hash, field, &before) &&
+    if (field_find(&hash, field, &before) &&
         (before.is_large || !number_parse(before.value, &value))) {
         (void)fail(store, "ERR hash value is not an integer");
         return;
@@ -111,7 +111,7 @@ static void execute_hincrbyfloat(struct store *store, struct reader *arguments, 
     if (!open_collection(store, key, TYPE_HASH, &hash)) {
         return;
     }
-    if (hash_get(&hash, field, &before) &&
+    if (field_find(&hash, field, &before) &&
         (before.is_large || !extended_parse(before.value, &value))) {
         (void)fail(store, "ERR hash value is not a float");
         return;
@@ -135,7 +135,7 @@ void put_outlined_field(struct store *store, struct slice key, struct slice name
 {
     struct collection hash;
     struct element field;
-    CHECK(collection_read(&store->map, key, TYPE_HASH, &hash) && hash_get(&hash, name, &field));
+    CHECK(collection_read(&store->map, key, TYPE_HASH, &hash) && field_find(&hash, name, &field));
     put_element_value(store, field_value(&field));
 }
 
@@ -148,7 +148,7 @@ static bool read_hash(struct store *store, struct reader *arguments, struct coll
 static void put_field(struct store *store, const struct collection *hash, struct slice field)
 {
     struct element element;
-    if (hash_get(hash, field, &element)) {
+    if (field_find(hash, field, &element)) {
         put_element_value(store, field_value(&element));
     } else {
         reply_put_null(&store->page);
@@ -182,7 +182,7 @@ static void execute_hexists(struct store *store, struct reader *arguments, struc
     struct element element;
     (void)reply;
     if (read_hash(store, arguments, &hash)) {
-        reply_put_integer(&store->page, hash_get(&hash, reader_sized(arguments), &element));
+        reply_put_integer(&store->page, field_find(&hash, reader_sized(arguments), &element));
     }
 }
 
@@ -192,7 +192,7 @@ static void execute_hstrlen(struct store *store, struct reader *arguments, struc
     struct element element;
     (void)reply;
     if (read_hash(store, arguments, &hash)) {
-        const bool exists = hash_get(&hash, reader_sized(arguments), &element);
+        const bool exists = field_find(&hash, reader_sized(arguments), &element);
         reply_put_integer(&store->page,
                           exists ? (int64_t)element_value_size(field_value(&element)) : 0);
     }
@@ -204,7 +204,7 @@ static void execute_hlen(struct store *store, struct reader *arguments, struct r
     (void)reply;
     if (read_hash(store, arguments, &hash)) {
         note_expired_fields(store, &hash);
-        reply_put_integer(&store->page, (int64_t)hash_count(&hash));
+        reply_put_integer(&store->page, (int64_t)fields_count(&hash));
     }
 }
 
@@ -245,7 +245,7 @@ static void execute_all(struct store *store, struct reader *arguments, struct re
     note_expired_fields(store, &hash);
     elements_seek(&hash.elements, 0, &place);
     while (elements_next(&hash.elements, &place, &element) && !reply_is_too_large(store)) {
-        if (hash_has(&hash, &element)) {
+        if (field_exists(&hash, &element)) {
             put(store, &element);
             count++;
         }

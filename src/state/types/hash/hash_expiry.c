@@ -197,7 +197,7 @@ static bool values_fit(const struct store *store, const struct collection *hash,
     uint64_t large_size = 0;
     while (fields.left > 0) {
         struct element field;
-        const bool exists = hash_get(hash, reader_sized(&fields), &field);
+        const bool exists = field_find(hash, reader_sized(&fields), &field);
         size += VALUE_SIZE_SMALL +
                 (exists ? field.value.size : 0); /* A handle is larger than a loan. */
         large_size += exists && field.is_large ? element_value_size(field_value(&field)) : 0;
@@ -239,7 +239,7 @@ static void execute_hexpire(struct store *store, struct reader *arguments, struc
         const struct slice name = reader_sized(&request.fields);
         struct element field;
         int result = MISSING;
-        if (hash_get(&hash, name, &field)) {
+        if (field_find(&hash, name, &field)) {
             result = !allows(&request, field.expires_ms) ? REFUSED : deletes ? DELETED : SET;
         }
         if (result == SET) {
@@ -268,7 +268,7 @@ static void execute_hpersist(struct store *store, struct reader *arguments, stru
     while (request.fields.left > 0) {
         const struct slice name = reader_sized(&request.fields);
         struct element field;
-        const bool exists = hash_get(&hash, name, &field);
+        const bool exists = field_find(&hash, name, &field);
         const bool changes = exists && field.expires_ms != 0;
         if (changes) {
             set_field_expiry(store, &hash, &field, name, 0);
@@ -296,7 +296,7 @@ static void get_and_change(struct store *store, struct slice key, struct request
         const struct slice name = reader_sized(&request->fields);
         struct element field;
         (void)reply_is_too_large(store); /* values_fit has checked that, but it drains the page. */
-        if (!hash_get(&hash, name, &field)) {
+        if (!field_find(&hash, name, &field)) {
             reply_put_null(&store->page);
             continue;
         }
@@ -341,7 +341,7 @@ static bool may_set(const struct collection *hash, const struct request *request
     bool may = !(request->given & (elements_count(&hash->elements) > 0 ? IF_NEW_KEY : IF_OLD_KEY));
     while ((request->given & CONDITIONS) != 0 && fields.left > 0) {
         struct element field;
-        const bool exists = hash_get(hash, reader_sized(&fields), &field);
+        const bool exists = field_find(hash, reader_sized(&fields), &field);
         (void)reader_sized(&fields);
         may = may && exists == ((request->given & IF_PRESENT) != 0);
     }
@@ -389,7 +389,7 @@ static void execute_hsetex(struct store *store, struct reader *arguments, struct
             continue;
         }
         if ((request.given & KEEP) != 0) {
-            (void)hash_get(&hash, name, &before);
+            (void)field_find(&hash, name, &before);
         }
         (void)hash_put(&hash, name, field_argument(store, name, value),
                        expires ? request.expires_ms : before.expires_ms);
@@ -425,7 +425,7 @@ static void execute_httl(struct store *store, struct reader *arguments, struct r
     (void)reply_put_many(&store->page, VALUE_ARRAY, request.count);
     while (request.fields.left > 0) {
         struct element field;
-        if (!hash_get(&hash, reader_sized(&request.fields), &field)) {
+        if (!field_find(&hash, reader_sized(&request.fields), &field)) {
             reply_put_integer(&store->page, MISSING);
         } else if (field.expires_ms == 0) {
             reply_put_integer(&store->page, NEVER);

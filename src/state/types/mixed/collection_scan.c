@@ -7,8 +7,9 @@
 #include "base/glob.h"
 #include "state/commands/large/large_elements.h"
 #include "state/commands/operations.h"
-#include "state/types/hash/hash_fields.h"
 #include "state/types/sorted_set/sorted_set.h"
+#include "state/values/field_expiry.h"
+#include "state/values/value_kind.h"
 
 /* Returns a member of a small sorted set as an element of `members`. */
 static struct element member_of(const struct element *element, double *score)
@@ -68,7 +69,7 @@ static struct slice fill_page(struct store *store, const struct command *command
         }
         const bool matches = glob_fits(glob, element.key) &&
                              slice_compare(element.key, command->key) >= 0 &&
-                             hash_has(collection, &element);
+                             field_exists(collection, &element);
         const size_t size = matches ? entry_size(store, &element, has_values) : 0;
         /* A page does not have a large member twice. */
         const size_t last_size =
@@ -99,7 +100,7 @@ void collection_match(struct store *store, const struct command *command, struct
     store->elements_may_lend = store->reads_may_lend;
     store->lent_size = 0;
     const unsigned type = item == NULL ? TYPE_STRING : item->type & ITEM_TYPE;
-    const bool can_be_scanned = type == TYPE_HASH || type == TYPE_SET || type == TYPE_SORTED_SET;
+    const bool can_be_scanned = value_kind(type)->shape.has_members;
     if (item != NULL && (!can_be_scanned || command->number != type + 1)) {
         reply->status = KV_ERR_WRONG_TYPE;
         return;

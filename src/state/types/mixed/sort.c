@@ -17,9 +17,9 @@
 #include "state/commands/admin/follow.h"
 #include "state/commands/arguments.h"
 #include "state/commands/large/large_elements.h"
-#include "state/types/hash/hash_fields.h"
 #include "state/types/list/list_commands.h"
 #include "state/types/sorted_set/sorted_set.h"
+#include "state/values/field_expiry.h"
 
 struct sort_options {
     struct slice by;     /* pattern of the keys with the weights; no data: the elements are these */
@@ -95,7 +95,7 @@ static bool find_field(const struct store *store, const struct item *item, struc
 {
     const struct collection hash = collection_of_item(item, map_expiry_time(&store->map));
     struct element element;
-    const bool exists = hash.type == TYPE_HASH && hash_get(&hash, field, &element);
+    const bool exists = hash.type == TYPE_HASH && field_find(&hash, field, &element);
     *ret_value = exists ? element_value_string(field_value(&element)) : (struct string_value){0};
     return exists;
 }

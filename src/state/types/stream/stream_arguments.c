@@ -4,6 +4,7 @@
 #include "state/commands/large/large_elements.h"
 #include "state/types/stream/stream_commands.h"
 
+#include "base/memory.h"
 #include "base/number.h"
 #include "base/pause.h"
 
@@ -389,4 +390,30 @@ uint64_t put_entries(struct store *store, const struct stream *stream, struct st
     }
     reply_close(store, at, put);
     return put;
+}
+
+void append_entry(struct store *store, struct stream *stream, struct stream_id id,
+                  struct reader fields)
+{
+    const size_t count = reader_count_sized(fields) / 2;
+    if (store->held == NULL && fields.left <= VALUE_SIZE_MAX) {
+        stream_append(stream, id, fields, count, &store->value);
+        return;
+    }
+    const size_t inline_max =
+        fields.left > ENTRY_INLINE_MAX ? ENTRY_VALUE_INLINE_MAX : VALUE_SIZE_MAX;
+    struct element_value *values = memory_new(count, sizeof *values);
+    struct reader rest = fields;
+    bool has_large = false;
+    for (size_t i = 0; i < count; i++) {
+        (void)reader_sized(&rest);
+        values[i] = large_argument_value(store, reader_sized(&rest), inline_max);
+        has_large = has_large || values[i].is_large;
+    }
+    if (has_large) {
+        stream_append_large(stream, id, fields, values, count, &store->value);
+    } else {
+        stream_append(stream, id, fields, count, &store->value);
+    }
+    free(values);
 }

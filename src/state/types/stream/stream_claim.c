@@ -33,12 +33,6 @@ struct claims {
 
 enum { ID_REPLY_SIZE = 48 }; /* more than an id takes in a reply */
 
-bool row_delivers_entries(const struct command_row *row)
-{
-    return row->execute == execute_xreadgroup || row->execute == execute_xclaim ||
-           row->execute == execute_xautoclaim || row->execute == execute_xnack;
-}
-
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries)
 {
     const bool saturates = executor_logs_budget(store);

@@ -126,11 +126,11 @@ struct stream_message message_of(struct store *store, const struct idempotence *
  * INT64_MAX, the value with which XNACK FATAL marks an entry. */
 uint64_t one_more_delivery(const struct store *store, uint64_t deliveries);
 
-enum { XAUTOCLAIM_NUMBER = 1003, XCLAIM_NUMBER = 1004 }; /* of their rows */
+/* As stream_append, for fields that are arguments. */
+void append_entry(struct store *store, struct stream *stream, struct stream_id id,
+                  struct reader fields);
 
-/* Whether the row is XREADGROUP, XCLAIM, XAUTOCLAIM or XNACK. These are allowed when memory is
- * full, so that queues can drain, but they add pending entries and consumers. */
-bool row_delivers_entries(const struct command_row *row);
+enum { XAUTOCLAIM_NUMBER = 1003, XCLAIM_NUMBER = 1004 }; /* of their rows */
 
 enum { PENDING_WEIGHT = 100 }; /* about the weight of the two records of a pending entry */
 

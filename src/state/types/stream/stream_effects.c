@@ -10,6 +10,7 @@
 #include "base/pause.h"
 #include "state/tree/elements_diff.h"
 #include "state/types/stream/stream_groups.h"
+#include "state/types/stream/stream_kind.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -337,16 +338,18 @@ static bool compare_records(struct comparison *streams)
     return true;
 }
 
-bool compare_stream(struct emitter *out, struct emitter_key key, const struct collection *before,
-                    const struct collection *after)
+bool stream_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
+                      const struct item *after)
 {
-    const struct stream old = stream_of(before);
+    const struct collection collections[] = {compared_collection(before, TYPE_STREAM),
+                                             collection_of_item(after, 0)};
+    const struct stream old = stream_of(&collections[0]);
     struct comparison streams = {
         .out = out,
         .commands_before = out->state.count,
         .key = key,
         .before = old,
-        .after = stream_of(after),
+        .after = stream_of(&collections[1]),
         .length = old.length,
         .added = old.added,
         .last = old.last,

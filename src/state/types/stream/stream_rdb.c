@@ -12,6 +12,7 @@
 #include "base/pause.h"
 #include "state/rdb/write.h"
 #include "state/types/stream/stream_groups.h"
+#include "state/types/stream/stream_kind.h"
 #include "state/values/element_value.h"
 
 #include <stdlib.h>
@@ -181,9 +182,25 @@ static void put_group(const struct stream *stream, struct slice name,
     }
 }
 
-void dump_stream(const struct collection *collection, struct buf *out)
+uint8_t stream_rdb_type(const struct item *item, uint64_t time_ms)
 {
-    const struct stream stream = stream_of(collection);
+    (void)item;
+    (void)time_ms;
+    return RDB_STREAM_2;
+}
+
+const char *stream_encoding(const struct item *item, uint8_t rdb_type)
+{
+    (void)item;
+    (void)rdb_type;
+    return "stream";
+}
+
+void stream_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
+{
+    const struct collection collection = collection_of_item(item, time_ms);
+    const struct stream stream = stream_of(&collection);
+    (void)rdb_type;
     struct record_range groups = groups_of(&stream);
     struct slice name;
     struct stream_group group;

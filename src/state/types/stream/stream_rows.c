@@ -69,6 +69,7 @@ static const struct command_row rows[] = {
          "key [NOMKSTREAM] [KEEPREF | DELREF | ACKED] [IDMPAUTO pid | IDMP {pid iid}] [{MAXLEN | "
          "MINID} [=:equal | "
          "~:approximately] threshold [LIMIT count:integer]] {*:auto_id | id} {field value}...",
+     .traits = ADDS_ENTRY,
      .execute = execute_xadd},
     {.name = "xautoclaim",
      .number = XAUTOCLAIM_NUMBER,
@@ -82,6 +83,7 @@ static const struct command_row rows[] = {
      .complexity = "O(m log n) for m examined entries",
      .summary = "Claims pending entries that have been idle for a given time",
      .syntax = "key group consumer min-idle-time start:string [COUNT count:integer] [JUSTID]",
+     .traits = DELIVERS_ENTRIES | MAY_OVERFLOW,
      .execute = execute_xautoclaim},
     {.name = "xcfgset",
      .number = 1028,
@@ -109,6 +111,7 @@ static const struct command_row rows[] = {
      .syntax = "key group consumer min-idle-time id... [IDLE ms:integer] [TIME "
                "unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] "
                "[LASTID id]",
+     .traits = DELIVERS_ENTRIES | MAY_OVERFLOW,
      .execute = execute_xclaim},
     {.name = "xdel",
      .number = 1005,
@@ -269,6 +272,7 @@ static const struct command_row rows[] = {
      .summary = "Releases pending entries, so that other consumers can claim them",
      .syntax = "key group {SILENT | FAIL | FATAL} IDS {numids:integer id...} [RETRYCOUNT "
                "count:integer] [FORCE]",
+     .traits = DELIVERS_ENTRIES,
      .execute = execute_xnack},
     {.name = "xpending",
      .number = 1015,
@@ -323,6 +327,7 @@ static const struct command_row rows[] = {
      .summary = "Delivers entries to a consumer in a group, optionally blocking",
      .syntax = "GROUP {group consumer} [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM "
                "min-idle-time:integer] [NOACK] STREAMS {key... id...}",
+     .traits = DELIVERS_ENTRIES,
      .execute = execute_xreadgroup},
     {.name = "xrevrange",
      .number = 1019,

@@ -376,7 +376,7 @@ static const struct command_row rows[] = {
      .verbatim = {.emit = verbatim_call,
                   .number_max = BITOP_NEWER_NUMBER,
                   .accepts = bitop_is_classic},
-     .traits = IS_COSTLY,
+     .traits = LIMITS_OWN_WORK | IS_COSTLY,
      .group = "bitmap",
      .since = "2.6.0",
      .complexity = "O(N), N bytes of all values",

@@ -2,6 +2,7 @@
 #include "tools/migrate/redis/source.h"
 
 #include "base/number.h"
+#include "state/values/value_kind.h"
 #include "tools/migrate/redis/cycle.h"
 #include "tools/migrate/redis/memory_estimate.h"
 #include "tools/migrate/redis/mirror.h"
@@ -38,24 +39,23 @@ static void report_key(struct check *check, struct slice key, const char *proble
     }
 }
 
-/* The types, and how to list the elements that are limited to 32 MiB: every `step`th string. */
+/* How to list the elements that are limited to 32 MiB: every `step`th string of a scan. */
 static const struct key_type {
     const char *name;
     const char *scan;
     int step;
-} key_types[] = {
-    {"none", NULL, 0},   {"string", NULL, 0},  {"list", NULL, 0},    {"stream", NULL, 0},
-    {"set", "SSCAN", 1}, {"zset", "ZSCAN", 2}, {"hash", "HSCAN", 2},
-};
+} key_types[] = {{"set", "SSCAN", 1}, {"zset", "ZSCAN", 2}, {"hash", "HSCAN", 2}};
 
+/* Returns NULL if kvapp lacks the type. */
 static const struct key_type *find_type(struct slice name)
 {
+    static const struct key_type unscanned = {0};
     for (size_t i = 0; i < sizeof key_types / sizeof key_types[0]; i++) {
         if (slice_is_word(name, key_types[i].name)) {
             return &key_types[i];
         }
     }
-    return NULL;
+    return value_type_named(name) < VALUE_TYPES || slice_is_word(name, "none") ? &unscanned : NULL;
 }
 
 static bool check_members(struct check *check, struct slice key, const struct key_type *type)

@@ -60,7 +60,7 @@ static uint64_t hash_string(struct slice string)
                slice_of(string.data + COUNTER_HEADER_SIZE, string.size - COUNTER_HEADER_SIZE));
 }
 
-static uint64_t hash_element(struct hashing *hashing, const struct slice *strings)
+static uint64_t hash_element(struct hashing *hashing, const struct slice *strings, size_t count)
 {
     switch (hashing->kind) {
     case RDB_KIND_STREAM:
@@ -82,16 +82,20 @@ static uint64_t hash_element(struct hashing *hashing, const struct slice *string
         const bool is_zero = score << 1 == 0; /* kvapp has no -0 */
         return mix(mix(hashing->kind, strings[0]) + (is_zero ? 0 : score), strings[0]);
     }
-    default:
-        return mix(hashing->kind, strings[0]);
+    default: {
+        uint64_t hash = hashing->kind;
+        for (size_t i = 0; i < count; i++) {
+            hash = mix(hash, strings[i]);
+        }
+        return hash;
+    }
     }
 }
 
 static bool on_element(struct rdb_sink *sink, const struct slice *strings, size_t count)
 {
     struct hashing *hashing = CONTAINER_OF(sink, struct hashing, sink);
-    (void)count;
-    hashing->sum += hash_element(hashing, strings);
+    hashing->sum += hash_element(hashing, strings, count);
     hashing->count++;
     return true;
 }
@@ -106,7 +110,7 @@ bool fingerprint_of_dump(struct slice dump, uint64_t now_ms, uint64_t *ret_finge
     }
     input.string_max = STRING_SIZE_MAX;
     input.packed_max = STRING_SIZE_MAX;
-    hashing.kind = rdb_kind_of(&input, type);
+    hashing.kind = rdb_open_value(&input, type);
     if (input.has_error || !rdb_read_value(&input, type, &hashing.sink)) {
         return false;
     }

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "state/commands/call.h"
+#include "state/commands/check.h"
 #include "state/commands/dump/load.h"
 #include "state/machine/kv.h"
 #include "state/rdb/file.h"
@@ -79,7 +80,7 @@ void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uin
     input.string_max = input.packed_max = STRING_SIZE_MAX;
     struct loading loading = {
         .load = {.words = {buf_slice(&name), slice_of_string("REPLACE"), slice_of_string("0")},
-                 .kind = rdb_kind_of(&input, type),
+                 .kind = rdb_open_value(&input, type),
                  .part = apply_part},
         .kv = estimate->kv,
     };

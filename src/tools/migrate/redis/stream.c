@@ -5,6 +5,7 @@
 #include "tools/migrate/redis/follower.h"
 
 #include "command/command_row.h"
+#include "state/commands/call.h"
 
 /* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
  * is passed on unchanged. */

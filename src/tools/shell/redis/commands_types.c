@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "base/memory.h"
 #include "state/commands/call.h"
+#include "state/values/value_kind.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -285,20 +286,6 @@ const struct cli_command *commands_types_find(struct slice name, struct cli_row_
 void commands_types_explain(struct cli *cli, const char *group, struct slice key, char *clause,
                             size_t clause_size)
 {
-    static const struct {
-        const char *type;  /* in the words of TYPE */
-        const char *group; /* of the commands for it */
-        const char *name;
-        const char *command;
-        const char *options;
-    } types[] = {
-        {"string", "string", "a string", "get", ""},
-        {"hash", "hash", "a hash", "hgetall", ""},
-        {"set", "set", "a set", "smembers", ""},
-        {"zset", "sorted-set", "a sorted set", "zrange", " 0 -1 withscores"},
-        {"list", "list", "a list", "lrange", " 0 -1"},
-        {"stream", "stream", "a stream", "xrange", " - +"},
-    };
     const struct kvapp_word words[] = {KVAPP_WORD("type"), {key.data, key.size}};
     struct kvapp_reply reply;
     struct kvapp_value value;
@@ -307,15 +294,14 @@ void commands_types_explain(struct cli *cli, const char *group, struct slice key
         !kvapp_reply_value(&reply, &cursor, &value)) {
         return;
     }
-    for (size_t i = 0; i < sizeof types / sizeof types[0]; i++) {
-        if (slice_equal(slice_of(value.bytes, value.size), slice_of_string(types[i].type)) &&
-            strcmp(types[i].group, group) != 0) {
-            struct buf shown = {0};
-            escape_text(key, &shown);
-            (void)snprintf(clause, clause_size, "it is %s: '%s%s %.*s%s' prints it", types[i].name,
-                           output_program(&cli->output), types[i].command, (int)shown.size,
-                           (const char *)shown.data, types[i].options);
-            buf_done(&shown);
-        }
+    const enum value_type type = value_type_named(slice_of(value.bytes, value.size));
+    if (type < VALUE_TYPES && strcmp(value_kinds[type]->group, group) != 0) {
+        const struct value_kind *kind = value_kinds[type];
+        struct buf shown = {0};
+        escape_text(key, &shown);
+        (void)snprintf(clause, clause_size, "it is %s: '%s%s %.*s%s' prints it", kind->noun,
+                       output_program(&cli->output), kind->read_command, (int)shown.size,
+                       (const char *)shown.data, kind->read_arguments);
+        buf_done(&shown);
     }
 }

@@ -1,6 +1,7 @@
 #include "tools/shell/top/top_output.h"
 
 #include "base/escape.h"
+#include "state/values/value_kind.h"
 #include "tools/common/text_table.h"
 
 enum {
@@ -21,9 +22,8 @@ static const char *const titles[TABLES][COLUMNS_MAX] = {
 
 static const char *type_name(const struct top_row *row)
 {
-    static const char *const names[] = {"string", "hash", "set", "zset", "list", "stream"};
-    const size_t type = (size_t)row->numbers[1];
-    return type < sizeof names / sizeof names[0] ? names[type] : "unknown";
+    return row->numbers[1] < VALUE_TYPES ? value_type_name((enum value_type)row->numbers[1])
+                                         : "unknown";
 }
 
 static bool is_etcd(const struct top_row *row)

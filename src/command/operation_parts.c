@@ -1,0 +1,68 @@
+/* The parts of each operation. They must not change, because released versions use them. */
+#include "command/command.h"
+
+const struct operation_parts operation_parts[OPERATIONS] = {
+    [OPERATION_GET] = {COMMAND_KEY, 0, 0, .is_batched = true},
+    [OPERATION_PUT] = {COMMAND_KEY | COMMAND_VALUE,
+                       COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS | COMMAND_EXPIRY,
+                       OPTION_ABSENT | OPTION_PRESENT | OPTION_RETURN | OPTION_LARGE |
+                           OPTION_UPLOADED,
+                       .is_batched = true},
+    [OPERATION_DELETE] = {COMMAND_KEY, COMMAND_SESSION | COMMAND_EXPECT | COMMAND_OPTIONS,
+                          OPTION_RETURN | OPTION_LARGE, .is_batched = true},
+    [OPERATION_LIST] = {0, COMMAND_LIMIT | COMMAND_RANGE, 0, .is_batched = true},
+    [OPERATION_SCAN] = {0, COMMAND_LIMIT | COMMAND_RANGE, 0, .is_batched = true},
+    [OPERATION_DELETE_RANGE] = {0, COMMAND_SESSION | COMMAND_RANGE, 0, .is_batched = true},
+    [OPERATION_OPEN_SESSION] = {0, 0, 0},
+    [OPERATION_CLOSE_SESSION] = {COMMAND_SESSION, 0, 0},
+    [OPERATION_OUTCOME] = {COMMAND_SESSION, 0, 0},
+    [OPERATION_ADD] = {COMMAND_KEY | COMMAND_NUMBER, COMMAND_SESSION, 0, .is_batched = true},
+    [OPERATION_ADD_FLOAT] = {COMMAND_KEY | COMMAND_VALUE, 0, 0, .is_batched = true},
+    [OPERATION_APPEND] = {COMMAND_KEY | COMMAND_VALUE, COMMAND_SESSION | COMMAND_OPTIONS,
+                          OPTION_LARGE | OPTION_UPLOADED, .is_batched = true},
+    [OPERATION_SET_RANGE] = {COMMAND_KEY | COMMAND_VALUE | COMMAND_NUMBER,
+                             COMMAND_OPTIONS | COMMAND_BUDGET, OPTION_LARGE | OPTION_UPLOADED,
+                             .is_batched = true},
+    [OPERATION_EXPIRE] = {COMMAND_KEY | COMMAND_EXPIRY, COMMAND_SESSION | COMMAND_OPTIONS,
+                          OPTION_UNLIMITED | OPTION_LIMITED | OPTION_LATER | OPTION_EARLIER |
+                              OPTION_RETURN | OPTION_LARGE,
+                          .is_batched = true},
+    [OPERATION_RENAME] = {COMMAND_KEY | COMMAND_TARGET, COMMAND_OPTIONS | COMMAND_NUMBER,
+                          OPTION_ABSENT, .is_batched = true},
+    [OPERATION_COPY] = {COMMAND_KEY | COMMAND_TARGET,
+                        COMMAND_OPTIONS | COMMAND_NUMBER | COMMAND_BUDGET, OPTION_REPLACE,
+                        .is_batched = true},
+    [OPERATION_CLEAR] = {0, 0, 0, .is_batched = true},
+    [OPERATION_PURGE] = {0, 0, 0},
+    [OPERATION_BATCH] = {COMMAND_COMMANDS, COMMAND_SESSION | COMMAND_OPTIONS | COMMAND_BUDGET,
+                         OPTION_RETURN | OPTION_PARTLY | OPTIONS_OF_SERIES | OPTION_LARGE |
+                             OPTION_UPLOADED},
+    [OPERATION_GUARD] = {COMMAND_KEY | COMMAND_NUMBER, COMMAND_EXPECT | COMMAND_OPTIONS,
+                         OPTION_PRESENT, .is_batched = true},
+    [OPERATION_STAT] = {COMMAND_KEY, 0, 0, .is_batched = true},
+    [OPERATION_GET_RANGE] = {COMMAND_KEY | COMMAND_NUMBER | COMMAND_LAST, 0, 0, .is_batched = true},
+    [OPERATION_COUNT] = {0, 0, 0, .is_batched = true},
+    [OPERATION_RANDOM] = {COMMAND_NUMBER, 0, 0, .is_batched = true},
+    [OPERATION_MATCH] = {COMMAND_PATTERN,
+                         COMMAND_KEY | COMMAND_LIMIT | COMMAND_NUMBER | COMMAND_TARGET |
+                             COMMAND_OPTIONS,
+                         OPTION_EMPTY_TARGET, .is_batched = true},
+    [OPERATION_LCS] = {COMMAND_KEY | COMMAND_TARGET, COMMAND_OPTIONS | COMMAND_NUMBER,
+                       OPTION_MATCHES, .is_batched = true},
+    [OPERATION_READ_BATCH] = {COMMAND_COMMANDS, COMMAND_OPTIONS, OPTION_PARTLY},
+    [OPERATION_CALL] = {COMMAND_NUMBER | COMMAND_ARGUMENTS,
+                        COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS | COMMAND_VALUE |
+                            COMMAND_BUDGET,
+                        OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS, .is_batched = true},
+    [OPERATION_READ_CALL] = {COMMAND_NUMBER | COMMAND_ARGUMENTS, COMMAND_LAST | COMMAND_OPTIONS,
+                             OPTION_LARGE | OPTION_LARGE_MEMBERS, .is_batched = true},
+    [OPERATION_PART] = {COMMAND_VALUE | COMMAND_LAST,
+                        COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS |
+                            COMMAND_NUMBER,
+                        OPTION_MAY_FREE, .is_batched = true},
+    [OPERATION_DROP_PARTS] = {COMMAND_LAST, COMMAND_SESSION, 0, .is_batched = true},
+    [OPERATION_JOIN] = {COMMAND_VALUE,
+                        COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_OPTIONS | COMMAND_NUMBER |
+                            COMMAND_BUDGET,
+                        OPTION_MAY_FREE | OPTION_EFFECTS},
+};

@@ -1,0 +1,84 @@
+#include "state/rdb/module.h"
+
+#include "state/rdb/write.h"
+#include "state/values/value_kind.h"
+
+enum { VERSION_BITS = 10, LETTER_BITS = 6 };
+
+static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+static void decode_name(uint64_t id, char name[MODULE_NAME_SIZE])
+{
+    id >>= VERSION_BITS;
+    for (size_t i = MODULE_NAME_SIZE - 1; i > 0; i--) {
+        name[i - 1] = letters[id % (1 << LETTER_BITS)];
+        id >>= LETTER_BITS;
+    }
+    name[MODULE_NAME_SIZE - 1] = '\0';
+}
+
+void rdb_put_module_id(struct buf *out, const char *name, unsigned version)
+{
+    uint64_t id = 0;
+    for (size_t i = 0; i < MODULE_NAME_SIZE - 1; i++) {
+        id = id << LETTER_BITS | (uint64_t)(strchr(letters, name[i]) - letters);
+    }
+    rdb_put_length(out, id << VERSION_BITS | version);
+}
+
+void rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE])
+{
+    decode_name(rdb_read_length(input), name);
+}
+
+void rdb_skip_module_data(struct rdb_input *input)
+{
+    for (uint64_t kind = rdb_read_length(input); kind != RDB_MODULE_END && !input->has_error;
+         kind = rdb_read_length(input)) {
+        if (kind == RDB_MODULE_SIGNED || kind == RDB_MODULE_UNSIGNED) {
+            (void)rdb_read_length(input);
+        } else if (kind == RDB_MODULE_FLOAT) {
+            (void)rdb_read_u32(input);
+        } else if (kind == RDB_MODULE_DOUBLE) {
+            (void)rdb_read_u64(input);
+        } else if (kind == RDB_MODULE_STRING) {
+            rdb_skip_string(input);
+        } else {
+            rdb_fail(input, "the data of a module is damaged");
+        }
+    }
+}
+
+enum rdb_kind rdb_open_module_value(struct rdb_input *input)
+{
+    char name[MODULE_NAME_SIZE];
+    if (!input->has_module_id) {
+        input->module_id = rdb_read_length(input);
+        input->has_module_id = true;
+    }
+    decode_name(input->module_id, name);
+    for (unsigned type = 0; type < VALUE_TYPES; type++) {
+        if (value_kinds[type]->module != NULL && strcmp(value_kinds[type]->module, name) == 0) {
+            return RDB_KIND_KNOWN_MODULE + type;
+        }
+    }
+    return RDB_KIND_MODULE;
+}
+
+bool rdb_read_module_value(struct rdb_input *input, struct rdb_sink *sink)
+{
+    const enum rdb_kind kind = rdb_open_module_value(input);
+    input->has_module_id = false;
+    if (kind == RDB_KIND_MODULE) {
+        rdb_skip_module_data(input);
+        return !input->has_error;
+    }
+    const unsigned version = input->module_id % (1 << VERSION_BITS);
+    if (!value_kinds[kind - RDB_KIND_KNOWN_MODULE]->read_module(input, version, sink)) {
+        return false;
+    }
+    if (rdb_read_length(input) != RDB_MODULE_END) {
+        rdb_fail(input, "the data of a module is damaged");
+    }
+    return !input->has_error;
+}

@@ -1,0 +1,27 @@
+/*
+ * The values and data of Redis modules:
+ *
+ *     id │ { opcode │ number or string } │ RDB_MODULE_END
+ *
+ * The id has the name of the module's type, as nine letters of six bits, and a version of ten bits.
+ */
+#ifndef STATE_RDB_MODULE_H
+#define STATE_RDB_MODULE_H
+
+#include "state/rdb/value.h"
+
+enum { MODULE_NAME_SIZE = 10 }; /* with the NUL */
+
+/* Reads an id, and returns its name. */
+void rdb_read_module_name(struct rdb_input *input, char name[MODULE_NAME_SIZE]);
+
+/* Skips what follows the id. */
+void rdb_skip_module_data(struct rdb_input *input);
+
+/* As rdb_open_value and rdb_read_value, for RDB_MODULE. */
+enum rdb_kind rdb_open_module_value(struct rdb_input *input);
+bool rdb_read_module_value(struct rdb_input *input, struct rdb_sink *sink);
+
+void rdb_put_module_id(struct buf *out, const char *name, unsigned version);
+
+#endif

@@ -1,0 +1,36 @@
+#include "state/types/hash/hash_kind.h"
+
+#include "state/commands/call.h"
+
+static struct shown_element show(const struct element *element)
+{
+    return (struct shown_element){.content = element_value_string(field_value(element)),
+                                  .has_name = true,
+                                  .name = element->key};
+}
+
+const struct value_kind hash_kind = {
+    .name = "hash",
+    .noun = "a hash",
+    .group = "hash",
+    .read_command = "hgetall",
+    .read_arguments = "",
+    .level = LEVEL_COLLECTIONS,
+    .event_class = EVENT_HASH,
+    .shape = {.is_sorted = true,
+              .has_values = true,
+              .has_members = true,
+              .has_large_elements = true},
+    .length = collection_length,
+    .rdb_type = hash_rdb_type,
+    .dump = hash_dump,
+    .encoding = hash_encoding,
+    .forms = {{.word = "hash", .width = 2, .large = 1 << 1, .load = hash_load},
+              {.word = "expiring-hash",
+               .width = 3,
+               .large = 1 << 1,
+               .is_valid = hash_load_is_valid,
+               .load = hash_load_expiring}},
+    .emit_diff = hash_emit_diff,
+    .show = show,
+};

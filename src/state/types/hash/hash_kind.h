@@ -1,0 +1,22 @@
+/* The functions in the row of hashes: state/values/value_kind.h has their contracts. */
+#ifndef STATE_TYPES_HASH_HASH_KIND_H
+#define STATE_TYPES_HASH_HASH_KIND_H
+
+#include "state/commands/dump/load.h"
+#include "state/commands/effects/compare.h"
+
+/* ---- hash_rdb.c ---- */
+
+uint8_t hash_rdb_type(const struct item *item, uint64_t time_ms);
+void hash_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
+const char *hash_encoding(const struct item *item, uint8_t rdb_type);
+bool hash_load(struct store *store, struct load *load);
+bool hash_load_is_valid(size_t place, struct slice string); /* of an expiring-hash */
+bool hash_load_expiring(struct store *store, struct load *load);
+
+/* ---- hash_effects.c ---- */
+
+bool hash_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
+                    const struct item *after);
+
+#endif

@@ -1,0 +1,8 @@
+types_sources += files(
+    'hash.c',
+    'hash_effects.c',
+    'hash_expiry.c',
+    'hash_fields.c',
+    'hash_kind.c',
+    'hash_rdb.c',
+)

@@ -1,0 +1,26 @@
+#include "state/types/list/list_kind.h"
+
+#include "state/commands/call.h"
+
+static struct shown_element show(const struct element *element)
+{
+    return (struct shown_element){.content = element_value_string(list_element_value(element))};
+}
+
+const struct value_kind list_kind = {
+    .name = "list",
+    .noun = "a list",
+    .group = "list",
+    .read_command = "lrange",
+    .read_arguments = " 0 -1",
+    .level = LEVEL_COLLECTIONS,
+    .event_class = EVENT_LIST,
+    .shape = {.has_large_elements = true, .is_awaited = true},
+    .length = collection_length,
+    .rdb_type = list_rdb_type,
+    .dump = list_dump,
+    .encoding = list_encoding,
+    .forms = {{.word = "list", .width = 1, .large = 1, .load = list_load}},
+    .emit_diff = list_emit_diff,
+    .show = show,
+};

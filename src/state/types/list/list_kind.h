@@ -1,0 +1,20 @@
+/* The functions in the row of lists: state/values/value_kind.h has their contracts. */
+#ifndef STATE_TYPES_LIST_LIST_KIND_H
+#define STATE_TYPES_LIST_LIST_KIND_H
+
+#include "state/commands/dump/load.h"
+#include "state/commands/effects/compare.h"
+
+/* ---- list_rdb.c ---- */
+
+uint8_t list_rdb_type(const struct item *item, uint64_t time_ms);
+void list_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
+const char *list_encoding(const struct item *item, uint8_t rdb_type);
+bool list_load(struct store *store, struct load *load);
+
+/* ---- list_effects.c ---- */
+
+bool list_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
+                    const struct item *after);
+
+#endif

@@ -1,0 +1,7 @@
+types_sources += files(
+    'list.c',
+    'list_effects.c',
+    'list_kind.c',
+    'list_positions.c',
+    'list_rdb.c',
+)

@@ -1,0 +1,5 @@
+types_sources += files(
+    'blocking.c',
+    'collection_scan.c',
+    'sort.c',
+)

@@ -1,0 +1,20 @@
+/* The functions in the row of sets: state/values/value_kind.h has their contracts. */
+#ifndef STATE_TYPES_SET_SET_KIND_H
+#define STATE_TYPES_SET_SET_KIND_H
+
+#include "state/commands/dump/load.h"
+#include "state/commands/effects/compare.h"
+
+/* ---- set_rdb.c ---- */
+
+uint8_t set_rdb_type(const struct item *item, uint64_t time_ms);
+void set_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
+const char *set_encoding(const struct item *item, uint8_t rdb_type);
+bool set_load(struct store *store, struct load *load);
+
+/* ---- set_effects.c ---- */
+
+bool set_emit_diff(struct emitter *out, struct emitter_key key, const struct item *before,
+                   const struct item *after);
+
+#endif

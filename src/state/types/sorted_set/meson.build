@@ -1,0 +1,17 @@
+types_sources += files(
+    'sorted_set.c',
+    'sorted_set_algebra.c',
+    'sorted_set_combine.c',
+    'sorted_set_commands.c',
+    'sorted_set_effects.c',
+    'sorted_set_kind.c',
+    'sorted_set_range.c',
+    'sorted_set_rdb.c',
+    'sorted_set_reply.c',
+    'sorted_set_run.c',
+    'geo/angles.c',
+    'geo/area.c',
+    'geo/geo.c',
+    'geo/points.c',
+    'geo/search.c',
+)

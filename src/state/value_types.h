@@ -1,0 +1,32 @@
+/*
+ * The table of value types. A line has the type's number, its constant, and its row
+ * (state/values/value_kind.h), followed by the command rows of each of its files.
+ *
+ * Snapshots contain the type's number, which is below 32. Log entries contain the numbers of
+ * commands, and the hundreds of those are the block in CALLS. Neither may ever change. The blocks
+ * of commands that belong to no type are in state/commands/call.h; those from 41 to 654 are free.
+ */
+#ifndef STATE_VALUE_TYPES_H
+#define STATE_VALUE_TYPES_H
+
+/* clang-format off */
+#define VALUE_TYPE_TABLE(TYPE, CALLS) \
+    TYPE(0, TYPE_STRING, string_kind) CALLS(1, string_rows) CALLS(12, string_part_rows) \
+        CALLS(13, string_number_rows) CALLS(18, string_lcs_rows) CALLS(19, string_compare_rows) \
+        CALLS(20, bitmap_rows) CALLS(21, bitfield_rows) CALLS(22, hyperloglog_rows) \
+    TYPE(1, TYPE_HASH, hash_kind) CALLS(3, hash_rows) CALLS(24, hash_expiry_rows) \
+    TYPE(2, TYPE_SET, set_kind) CALLS(4, set_rows) \
+    TYPE(3, TYPE_SORTED_SET, sorted_set_kind) CALLS(5, sorted_set_rows) \
+        CALLS(7, sorted_set_range_rows) CALLS(8, sorted_set_algebra_rows) CALLS(25, geo_rows) \
+    TYPE(4, TYPE_LIST, list_kind) CALLS(6, list_rows) \
+    TYPE(5, TYPE_STREAM, stream_kind) CALLS(10, stream_rows) \
+    /* The next type goes above this line. */
+/* clang-format on */
+
+/* Pass this for the column that you do not need. */
+#define TABLE_SKIP(...)
+
+#define TABLE_CONSTANT(number, constant, kind) constant = (number),
+enum value_type { VALUE_TYPE_TABLE(TABLE_CONSTANT, TABLE_SKIP) VALUE_TYPES };
+
+#endif
