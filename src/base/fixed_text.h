@@ -26,4 +26,14 @@ static inline void text_copy(char *text, size_t size, struct slice bytes)
     text[copied] = '\0';
 }
 
+/* Like text_copy, but replaces every byte that is not printable ASCII with '?'. */
+static inline void text_copy_printable(char *text, size_t size, struct slice bytes)
+{
+    const size_t copied = bytes.size < size ? bytes.size : size - 1;
+    for (size_t i = 0; i < copied; i++) {
+        text[i] = (char)(bytes.data[i] >= ' ' && bytes.data[i] <= '~' ? bytes.data[i] : '?');
+    }
+    text[copied] = '\0';
+}
+
 #endif

@@ -1,4 +1,5 @@
 command_sources = files(
+    'archive_note.c',
     'command.c',
     'command_row.c',
     'operation_parts.c',

@@ -50,8 +50,7 @@ ARROWS = {
     "state/machine": ["command", "state/commands", "state/etcd", "state/tree", "state/values"],
     "state/redis": ["command", "protocol", "state/access", "state/commands", "state/tree"],
     "state/scripts": ["protocol", "state/commands", "state/machine", "state/rdb", "state/redis"],
-    "protocol": [
-        "command/command.h", "kvapp/raft.h", "state/commands/admin/archives.h", "storage/entry.h"],
+    "protocol": ["command", "kvapp/raft.h", "storage/entry.h"],
     "node": [
         "command", "io", "protocol", "raft", "state/commands", "state/machine", "state/tree",
         "storage", "state/scripts/script.h", "state/types/string/growth.h",

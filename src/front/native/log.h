@@ -11,6 +11,7 @@
 
 #include "node/interface/log_reader.h"
 #include "node/request.h"
+#include "state/commands/admin/archives.h"
 
 struct client_connection;
 struct front;

@@ -8,7 +8,7 @@
  *                  │ mark: cluster_id │ index │ term │ time_ms │ digest │ asked_ms, all u64
  *                    │ membership sized (protocol/peer/membership.h)
  *                    │ incarnation │ base_index │ previous_term │ voided_index, all u64
- *                    │ note (state/commands/admin/archives.c)
+ *                    │ note (command/archive_note.c)
  *                  │ read: entries sized
  */
 #include "protocol/native/log.h"

@@ -10,9 +10,9 @@
 #ifndef PROTOCOL_NATIVE_LOG_H
 #define PROTOCOL_NATIVE_LOG_H
 
+#include "command/archive_note.h"
 #include "kvapp/raft.h"
 #include "protocol/native/frame.h"
-#include "state/commands/admin/archives.h"
 
 enum { LOG_CHUNK_SIZE = 1024 * 1024 /* bytes of entries in a response, unless one is larger */ };
 

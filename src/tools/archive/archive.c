@@ -9,6 +9,7 @@
 #include "base/amounts.h"
 #include "base/fixed_text.h"
 #include "client/log.h"
+#include "state/commands/admin/archives.h"
 #include "tools/archive/archiver.h"
 #include "tools/archive/scrub.h"
 #include "tools/backup/notes.h"

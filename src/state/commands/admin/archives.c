@@ -1,8 +1,6 @@
 /*
- * The item has, for each archive, the hash of its `place` (u64) and its note:
- *
- *     place, sized │ chain │ every_ms │ position │ first_index │ first_ms │ last_index │ last_ms
- *     │ complete_ms
+ * The item has, for each archive, the hash of its `place` (u64) and its note
+ * (command/archive_note.c).
  *
  * A second item has, for each damaged archive, the hash of its `place` and a sized text.
  */
@@ -10,6 +8,7 @@
 
 #include "base/amounts.h"
 #include "base/codec.h"
+#include "base/fixed_text.h"
 #include "base/hash.h"
 #include "state/commands/admin/backups.h"
 #include "state/commands/arguments.h"
@@ -22,24 +21,6 @@ static struct slice item_key(void)
 static struct slice damage_key(void)
 {
     return slice_of_string("damage");
-}
-
-void archive_note_fields(struct codec *codec, struct archive_note *note)
-{
-    struct slice place = slice_of_string(note->place);
-    codec_sized(codec, &place);
-    if (codec->out == NULL) {
-        backups_copy_text(note->place, sizeof note->place, place);
-        codec_require(codec, slice_equal(place, slice_of_string(note->place)));
-    }
-    codec_u64(codec, &note->chain);
-    codec_u64(codec, &note->every_ms);
-    codec_u64(codec, &note->position);
-    codec_u64(codec, &note->first_index);
-    codec_u64(codec, &note->first_ms);
-    codec_u64(codec, &note->last_index);
-    codec_u64(codec, &note->last_ms);
-    codec_u64(codec, &note->complete_ms);
 }
 
 void archives_load(const struct map *map, struct archives *ret_archives)
@@ -117,7 +98,7 @@ void archives_execute_damage(struct store *store, struct reader *arguments)
     const struct slice name = reader_sized(arguments);
     const uint64_t own = hash_bytes(name.data, name.size);
     char printable[ARCHIVE_DAMAGE_SIZE];
-    backups_copy_text(printable, sizeof printable, reader_sized(arguments));
+    text_copy_printable(printable, sizeof printable, reader_sized(arguments));
     struct archives archives;
     archives_load(&store->map, &archives);
     struct item room;
@@ -201,7 +182,7 @@ void archives_execute_note(struct store *store, struct reader *arguments)
 {
     const struct slice name = reader_sized(arguments);
     struct archive_note note = {0};
-    backups_copy_text(note.place, sizeof note.place, name);
+    text_copy_printable(note.place, sizeof note.place, name);
     if (!parse_note(store, arguments, &note)) {
         return;
     }

@@ -9,8 +9,8 @@
 #define STATE_COMMANDS_ADMIN_ARCHIVES_H
 
 #include "base/bytes.h"
+#include "command/archive_note.h"
 
-struct codec;
 struct item;
 struct map;
 struct store;
@@ -18,23 +18,9 @@ struct store;
 enum {
     LEVEL_ARCHIVES = 9,        /* the feature level at which servers know the notes */
     ARCHIVES_MAX = 4,          /* Adding another replaces the most outdated archive. */
-    ARCHIVE_PLACE_SIZE = 256,  /* with the zero byte; a longer name is truncated for display */
-    ARCHIVE_DAMAGE_SIZE = 400, /* the same for the text of KV.BACKUP DAMAGE */
+    ARCHIVE_DAMAGE_SIZE = 400, /* with the zero byte; a longer text of KV.BACKUP DAMAGE is cut */
     /* An archiver logs a note at least this often, or once per interval if that is longer. */
     ARCHIVE_NOTE_MS = 60 * 1000,
-};
-
-struct archive_note {
-    char place[ARCHIVE_PLACE_SIZE]; /* the directory or bucket */
-    uint64_t chain;                 /* the id of the current chain; 0: there is no note */
-    uint64_t every_ms;              /* the archiver's interval */
-    uint64_t position;              /* The archive needs only the entries after this one. */
-    /* The restorable range. All four are 0 until the first base backup is stored. */
-    uint64_t first_index;
-    uint64_t first_ms;
-    uint64_t last_index; /* at most `position` */
-    uint64_t last_ms;
-    uint64_t complete_ms; /* `asked_ms` of the newest mark that is stored or was not needed */
 };
 
 struct archives {
@@ -42,9 +28,6 @@ struct archives {
     struct archive_note notes[ARCHIVES_MAX]; /* the highest complete_ms first */
     uint64_t places[ARCHIVES_MAX];           /* the hashes of their full names */
 };
-
-/* The encoding of a note, in the item and in the native protocol. */
-void archive_note_fields(struct codec *codec, struct archive_note *note);
 
 void archives_load(const struct map *map, struct archives *ret_archives);
 

@@ -16,6 +16,7 @@
 #include "state/commands/admin/backups.h"
 
 #include "base/amounts.h"
+#include "base/fixed_text.h"
 #include "base/hash.h"
 #include "state/commands/admin/backup_claims.h"
 #include "state/commands/arguments.h"
@@ -53,15 +54,6 @@ static struct slice item_key(void)
     return slice_of_string("backups");
 }
 
-void backups_copy_text(char *to, size_t size, struct slice text)
-{
-    const size_t length = least(text.size, size - 1);
-    for (size_t i = 0; i < length; i++) {
-        to[i] = (char)(text.data[i] >= ' ' && text.data[i] <= '~' ? text.data[i] : '?');
-    }
-    to[length] = '\0';
-}
-
 void backups_store_item(struct store *store, struct slice key)
 {
     if (store->value.size > 0) {
@@ -94,7 +86,7 @@ static void load(const struct map *map, struct backups *backups)
     backups->summary.every_ms = reader_u64(&reader);
     backups->summary.expected_ms = reader_u64(&reader);
     backups->watched = reader_u64(&reader);
-    backups_copy_text(backups->summary.by, BACKUP_BY_SIZE, reader_sized(&reader));
+    text_copy_printable(backups->summary.by, BACKUP_BY_SIZE, reader_sized(&reader));
     while (reader.left > 0 && !reader.failed && backups->count < SCHEDULES_MAX) {
         struct schedule *schedule = &backups->schedules[backups->count++];
         schedule->destination = reader_u64(&reader);
@@ -250,7 +242,7 @@ static void note_done(struct store *store, struct reader *arguments, struct back
     }
     if (taken_ms >= backups->summary.taken_ms) {
         backups->summary.taken_ms = taken_ms;
-        backups_copy_text(backups->summary.by, BACKUP_BY_SIZE, by);
+        text_copy_printable(backups->summary.by, BACKUP_BY_SIZE, by);
     }
     if (program.every_ms != 0) {
         schedule->holder = program.name;

@@ -36,9 +36,6 @@ void backups_summarize(const struct map *map, struct backup_summary *ret_summary
 /* Returns a number that changes with the item; 0 without it. */
 uint64_t backups_digest(const struct map *map);
 
-/* Copies a text for health, pages and terminals: truncated, and with only printable bytes. */
-void backups_copy_text(char *to, size_t size, struct slice text);
-
 /* Stores store->value as an item of the database. An empty value deletes the item. */
 void backups_store_item(struct store *store, struct slice key);
 void backups_delete_item(struct map *map, struct slice key);
