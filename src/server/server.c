@@ -9,7 +9,7 @@
 #include "front/native/native.h"
 #include "front/redis/connection.h"
 #include "front/redis/execute.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics/table.h"
 #include "front/users/login.h"
 #include "front/web/history.h"
 #include "front/web/http_cluster.h"

@@ -80,11 +80,10 @@ ARROWS = {
         "kvapp/node.h", "state/commands/admin/settings.h", "state/commands/admin/users.h",
         "state/commands/call.h", "state/etcd/request.h"],
     "server": [
-        "command", "front", "front/etcd", "front/redis", "io", "node", "peers",
-        "config/option_table.h", "front/statistics/statistics.h", "protocol/http/browser_ports.h",
-        "state/access/administrator.h", "state/commands/admin/settings.h",
-        "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
-        "state/tree/tree_memory.h"],
+        "command", "front", "front/etcd", "front/redis", "front/statistics", "io", "node", "peers",
+        "config/option_table.h", "protocol/http/browser_ports.h", "state/access/administrator.h",
+        "state/commands/admin/settings.h", "state/commands/admin/users.h", "state/commands/call.h",
+        "state/commands/check.h", "state/tree/tree_memory.h"],
     "server/process": [
         "config", "node", "server", "state/commands", "tools", "io/io.h", "io/tls.h"],
     "history": [

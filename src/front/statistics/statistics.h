@@ -84,10 +84,6 @@ struct statistics_table {
     size_t count;
 };
 
-/* The table depends on the Redis and etcd fronts, so other code accesses it through
- * front->statistics. */
-extern const struct statistics_table statistics_table;
-
 void statistics_render(struct renderer *renderer, const struct statistic *rows, size_t count);
 
 /* Appends the fields of a section of INFO. */

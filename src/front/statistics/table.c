@@ -1,5 +1,5 @@
 /*
- * Every statistic, as a row (statistics.h):
+ * Every statistic, as a row (front/statistics/statistics.h):
  *
  *     {"field of INFO", "metric", type, "Help text.", .value = expression}
  *
@@ -8,6 +8,8 @@
  * would not be true is left out. /metrics and the JSON pages also run these functions while the
  * server loads its data.
  */
+#include "front/statistics/table.h"
+
 #include "base/amounts.h"
 #include "base/version.h"
 #include "front/etcd/cluster/cluster.h"
@@ -18,7 +20,6 @@
 #include "front/redis/members.h"
 #include "front/redis/replication/replica.h"
 #include "front/statistics/series.h"
-#include "front/statistics/statistics.h"
 #include "io/process.h"
 #include "node/interface/migration.h"
 #include "state/etcd/keyspace.h"

@@ -13,7 +13,7 @@
 #include "server/options.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
-#include "server/process/server.h"
+#include "server/process/server_options.h"
 #include "tools/inspect/inspect.h"
 
 #include <errno.h>

@@ -9,6 +9,7 @@
 #include "server/process/cluster_options.h"
 #include "server/process/log.h"
 #include "server/process/server_check.h"
+#include "server/process/server_options.h"
 #include "server/process/service_manager.h"
 #include "server/process/settings.h"
 #include "tools/probe/probe.h"

@@ -4,7 +4,7 @@
 #include "base/number.h"
 #include "config/config_file.h"
 #include "server/options.h"
-#include "server/process/server.h"
+#include "server/process/server_options.h"
 #include "state/commands/admin/settings.h"
 
 #include <stdio.h>
