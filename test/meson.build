@@ -18,6 +18,7 @@ foreach name, room : {
     'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
     'front_etcd': front_etcd, 'front_statistics': front_statistics,
+    'front_browse': front_browse, 'front_http': front_http,
     'history': history, 'sim': sim, 'viewer': viewer,
 }
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())

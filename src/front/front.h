@@ -98,7 +98,7 @@ struct front {
     struct activity *activity;      /* NULL while the activity report is not being polled */
     struct sample_history *history; /* NULL before the first turn */
     const struct statistics_table *statistics;
-    struct buf counters_at_reset; /* saved by CONFIG RESETSTAT: statistics/statistics.c */
+    struct buf counters_at_reset; /* saved by CONFIG RESETSTAT: statistics.c */
     struct users *users;
     struct native_stats native_stats;
     struct backup backups[BACKUPS_MAX];

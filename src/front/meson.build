@@ -10,19 +10,18 @@ front_lib = static_library(
     'read_ahead.c',
     'size_report.c',
     'spare.c',
+    'statistics.c',
     'unfinished.c',
     'native/backup.c',
     'native/config.c',
     'native/log.c',
     'native/native.c',
     'native/native_stats.c',
-    'statistics/statistics.c',
     'users/keyspaces.c',
     'users/login.c',
     'users/login_etcd.c',
     'users/login_native.c',
     'web/history.c',
-    'web/http.c',
     'web/http_activity.c',
     'web/http_cluster.c',
     'web/http_host.c',
@@ -30,6 +29,14 @@ front_lib = static_library(
     'web/http_status.c',
     'web/panels.c',
     'web/sessions.c',
+    include_directories: inc,
+    dependencies: [base, store, peers, pages, node, storage, kv, protocol, redis, io, option_table],
+)
+front = declare_dependency(link_with: front_lib, include_directories: inc)
+
+# The routes of the key browser.
+front_browse_lib = static_library(
+    'front_browse',
     'web/browse/admission.c',
     'web/browse/browse.c',
     'web/browse/etcd_keys.c',
@@ -44,9 +51,18 @@ front_lib = static_library(
     'web/browse/values.c',
     'web/browse/viewer.c',
     include_directories: inc,
-    dependencies: [base, store, peers, pages, node, storage, kv, protocol, redis, io, option_table],
+    dependencies: [base, store, front, pages, node, kv, protocol, redis, io],
 )
-front = declare_dependency(link_with: front_lib, include_directories: inc)
+front_browse = declare_dependency(link_with: front_browse_lib, include_directories: inc)
+
+# Connections of the HTTP port, which serve the pages and the key browser.
+front_http_lib = static_library(
+    'front_http',
+    'web/port/http.c',
+    include_directories: inc,
+    dependencies: [base, front, front_browse, protocol, io],
+)
+front_http = declare_dependency(link_with: front_http_lib, include_directories: inc)
 
 # Connections of Redis clients.
 front_redis_lib = static_library(

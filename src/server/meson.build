@@ -17,7 +17,7 @@ server_lib = static_library(
     include_directories: inc,
     dependencies: [
         base, front_etcd, front_redis, front, peers, node, raft, storage, kv, protocol, redis, scripts, io,
-        option_table, front_statistics,
+        option_table, front_http, front_statistics,
     ],
 )
 server = declare_dependency(link_with: server_lib, include_directories: inc)

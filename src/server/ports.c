@@ -7,7 +7,7 @@
  * port serves the same pages.
  */
 #include "front/front.h"
-#include "front/web/http.h"
+#include "front/web/port/http.h"
 #include "io/address.h"
 #include "io/process.h"
 #include "node/node.h"

@@ -61,29 +61,29 @@ ARROWS = {
     "front/web/pages": [],
     "front": FOR_FRONTS + [
         "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",
-        "state/redis", "config/option_table.h", "front/statistics/statistics.h",
-        "front/web/browse/browse.h", "state/etcd/auth.h", "state/machine/memory_scan.h",
-        "state/values/value_kind.h"],
+        "state/redis", "config/option_table.h", "front/statistics.h", "state/etcd/auth.h",
+        "state/machine/memory_scan.h", "state/values/value_kind.h"],
     "front/web/browse": FOR_FRONTS + [
         "front", "front/web/pages", "io", "protocol", "state/access", "state/redis", "state/types",
         "state/values", "state/etcd/auth.h", "state/etcd/keyspace.h", "state/etcd/versions.h",
         "state/machine/memory_scan.h"],
+    "front/web/port": ["front", "front/web/browse", "io", "protocol", "peers/reports.h"],
     "front/redis": FOR_FRONTS + [
         "command", "front", "io", "protocol", "state/commands", "state/redis", "state/scripts",
-        "config/option_table.h", "front/statistics/statistics.h", "state/types/string/growth.h",
-        "state/values/events.h"],
+        "config/option_table.h", "state/types/string/growth.h", "state/values/events.h"],
     "front/etcd": FOR_FRONTS + [
         "command", "front", "io", "protocol", "state/access", "state/commands", "state/etcd",
-        "state/tree", "front/statistics/statistics.h", "storage/snapshot_format.h"],
+        "state/tree", "storage/snapshot_format.h"],
     "front/statistics": FOR_FRONTS + ["front", "front/etcd", "front/redis", "io", "state/etcd"],
     "config": [
         "kvapp/node.h", "state/commands/admin/settings.h", "state/commands/admin/users.h",
         "state/commands/call.h", "state/etcd/request.h"],
     "server": [
-        "command", "front", "front/etcd", "front/redis", "front/statistics", "io", "node", "peers",
-        "config/option_table.h", "protocol/http/browser_ports.h", "state/access/administrator.h",
-        "state/commands/admin/settings.h", "state/commands/admin/users.h", "state/commands/call.h",
-        "state/commands/check.h", "state/tree/tree_memory.h"],
+        "command", "front", "front/etcd", "front/redis", "front/statistics", "front/web/port", "io",
+        "node", "peers", "config/option_table.h", "protocol/http/browser_ports.h",
+        "state/access/administrator.h", "state/commands/admin/settings.h",
+        "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
+        "state/tree/tree_memory.h"],
     "server/process": [
         "config", "node", "server", "state/commands", "tools", "io/io.h", "io/tls.h"],
     "history": [

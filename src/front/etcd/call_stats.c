@@ -4,7 +4,7 @@
 #include "base/metrics_text.h"
 #include "front/etcd/etcd_front.h"
 #include "front/front.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 #include "protocol/native/activity.h"
 
 #include <stdio.h>

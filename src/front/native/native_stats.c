@@ -2,7 +2,7 @@
 
 #include "command/command_row.h"
 #include "front/front.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 #include "protocol/native/activity.h"
 
 #include <stdlib.h>

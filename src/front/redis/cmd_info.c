@@ -5,7 +5,7 @@
 #include "front/front.h"
 #include "front/redis/execute.h"
 #include "front/redis/info.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 
 static bool is_requested(const struct statistics_section *section,
                          const struct resp_request *request)

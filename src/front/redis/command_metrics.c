@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "front/front.h"
 #include "front/redis/replication/replication.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 #include "protocol/native/activity.h"
 
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 
 #include "front/front.h"
 #include "front/redis/connection.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 
 enum { SAMPLE_US = 100 * 1000 };
 

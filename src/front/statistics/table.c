@@ -1,5 +1,5 @@
 /*
- * Every statistic, as a row (front/statistics/statistics.h):
+ * Every statistic, as a row (front/statistics.h):
  *
  *     {"field of INFO", "metric", type, "Help text.", .value = expression}
  *

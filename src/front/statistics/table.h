@@ -3,7 +3,7 @@
 #ifndef FRONT_STATISTICS_TABLE_H
 #define FRONT_STATISTICS_TABLE_H
 
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 
 extern const struct statistics_table statistics_table;
 

@@ -4,7 +4,7 @@
 #include "base/json.h"
 #include "base/memory.h"
 #include "front/front.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 #include "peers/reports.h"
 
 #include <inttypes.h>

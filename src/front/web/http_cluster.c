@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "front/front.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 #include "front/web/http_status.h"
 #include "front/web/panels.h"
 #include "io/process.h"

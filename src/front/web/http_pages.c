@@ -2,7 +2,7 @@
 
 #include "base/version.h"
 #include "front/front.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 #include "front/web/history.h"
 #include "front/web/http_activity.h"
 #include "front/web/http_cluster.h"

@@ -2,7 +2,7 @@
 
 #include "base/json.h"
 #include "front/front.h"
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 
 static void put_health(struct front *front, enum health_detail detail, struct buf *out)
 {

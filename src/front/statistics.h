@@ -1,12 +1,13 @@
 /*
- * Statistics. Each one is a row of table.c, which has its names, its description and its value.
- * The renderers in statistics.c turn the rows into INFO, /metrics and the fields of JSON pages.
+ * Statistics. Each one is a row of statistics/table.c, which has its names, its description and its
+ * value. The renderers in statistics.c turn the rows into INFO, /metrics and the fields of JSON
+ * pages.
  *
  * Every part of the server counts in its own struct, and rows only read those. All counters start
  * at zero with the process.
  */
-#ifndef FRONT_STATISTICS_STATISTICS_H
-#define FRONT_STATISTICS_STATISTICS_H
+#ifndef FRONT_STATISTICS_H
+#define FRONT_STATISTICS_H
 
 #include "base/metrics_text.h"
 
@@ -45,7 +46,7 @@ struct statistic {
     const char *text; /* INFO and JSON show it instead of `value`. */
     const struct histogram *histogram;
     struct metric_label label;
-    /* Appends the series of a metric whose labels vary, instead of `value`: series.h. */
+    /* Appends the series of a metric whose labels vary, instead of `value`: statistics/series.h. */
     void (*series)(struct front *front, const char *metric, struct buf *out);
 
     bool is_reset; /* INFO shows the increase since CONFIG RESETSTAT. The metric never decreases. */

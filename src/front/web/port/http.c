@@ -2,7 +2,7 @@
  * Connections of the HTTP port (protocol/http/http_server.h). A connection has one response in
  * flight, and later requests wait unread. Bodies of requests are discarded.
  */
-#include "front/web/http.h"
+#include "front/web/port/http.h"
 
 #include "base/memory.h"
 #include "front/front.h"

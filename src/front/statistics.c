@@ -1,5 +1,5 @@
 /* The renderers of the table of statistics. */
-#include "front/statistics/statistics.h"
+#include "front/statistics.h"
 
 #include "base/json.h"
 #include "front/front.h"

@@ -1,6 +1,6 @@
 /* The read-only HTTP port: http.c. */
-#ifndef FRONT_WEB_HTTP_H
-#define FRONT_WEB_HTTP_H
+#ifndef FRONT_WEB_PORT_HTTP_H
+#define FRONT_WEB_PORT_HTTP_H
 
 #include "io/io.h"
 
