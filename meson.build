@@ -154,12 +154,14 @@ lz4 = dependency('liblz4')
 subdir('src/history')
 subdir('src/sim')
 subdir('src/sim/viewer')
+subdir('src/server/configuration')
 subdir('src/tools')
 subdir('src/server/process')
+subdir('src/tools/config')
 subdir('src/sim/command')
 subdir('src/tools/manual')
 
-kvapp_dependencies = [process, tools, sim_command]
+kvapp_dependencies = [process, tools, tools_config, sim_command]
 kvapp_link_args = is_static ? ['-static-pie'] + editor_static_args : []
 # Tests start thousands of processes, and relocating the sanitizers' tables would slow each start.
 if get_option('b_sanitize') == 'address,undefined'

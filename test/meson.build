@@ -18,7 +18,7 @@ foreach name, room : {
     'redis': redis, 'scripts': scripts, 'node': node, 'peers': peers, 'pages': pages,
     'front': front, 'front_redis': front_redis, 'server': server, 'client': client, 'config': config,
     'front_etcd': front_etcd, 'front_statistics': front_statistics,
-    'front_browse': front_browse, 'front_http': front_http,
+    'front_browse': front_browse, 'front_http': front_http, 'server_configuration': server_configuration,
     'history': history, 'sim': sim, 'viewer': viewer,
 }
     executable('room_' + name, 'room.c', dependencies: room.as_link_whole())
@@ -239,7 +239,7 @@ test(
     executable(
         'test_cli_server',
         'server/test_cli_server.c',
-        link_with: [process_lib, tools_lib, config_lib],
+        link_with: [process_lib, server_configuration_lib, tools_lib, config_lib],
         dependencies: [base, jansson, cmocka],
     ),
     protocol: 'tap', env: tap,

@@ -41,6 +41,7 @@ tools_lib = static_library(
     'cert/certificate_files.c',
     'cert/signer.c',
     'common/advice.c',
+    'common/config_save.c',
     'common/destination.c',
     'common/exit_status.c',
     'common/interrupt.c',
@@ -51,9 +52,6 @@ tools_lib = static_library(
     'common/storage_blocking.c',
     'common/text_table.c',
     'common/time_text.c',
-    'config/config_check.c',
-    'config/config_reload.c',
-    'config/config_save.c',
     'connection/channel.c',
     'connection/grpc_channel.c',
     'connection/http_channel.c',
@@ -217,7 +215,8 @@ links_lib = static_library(
 tools = declare_dependency(
     link_with: [tools_lib, links_lib],
     include_directories: inc,
-    dependencies: [base, config, client, server, storage, history, kv, protocol, io, jansson, libedit, lz4, openssl],
+    dependencies: [base, config, client, server, server_configuration, storage, history, kv, protocol, io,
+                   jansson, libedit, lz4, openssl],
 )
 
 # Lets editor_static.c answer what libedit asks the C library and libtinfo.

@@ -1,6 +1,6 @@
 /* The options of the server, its timeouts and its log. */
+#include "server/configuration/server_options.h"
 #include "server/process/log.h"
-#include "server/process/server_options.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

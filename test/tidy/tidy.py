@@ -84,17 +84,21 @@ ARROWS = {
         "state/access/administrator.h", "state/commands/admin/settings.h",
         "state/commands/admin/users.h", "state/commands/call.h", "state/commands/check.h",
         "state/tree/tree_memory.h"],
+    "server/configuration": ["config", "server", "kvapp/node.h", "state/commands/admin/settings.h"],
     "server/process": [
-        "config", "node", "server", "state/commands", "tools", "io/io.h", "io/tls.h"],
+        "config", "node", "server/configuration", "state/commands", "tools", "io/io.h"],
     "history": [
         "state/machine", "node/quarantine/decisions.h", "protocol/native/log.h",
         "state/etcd/keyspace.h", "storage/entry.h", "storage/snapshot_format.h"],
     "client": ["command", "io", "protocol", "state/commands", "state/access/user.h"],
     "tools": [
-        "client", "command", "config", "history", "node", "protocol", "server", "server/process",
-        "state/access", "state/commands", "state/etcd", "state/machine", "state/rdb", "state/tree",
-        "state/types", "state/values", "storage", "io/address.h", "io/crash.h", "io/io.h",
-        "io/request_file.h", "io/tls.h", "kvapp/raft.h", "state/scripts/library.h"],
+        "client", "command", "config", "history", "node", "protocol", "server",
+        "server/configuration", "state/access", "state/commands", "state/etcd", "state/machine",
+        "state/rdb", "state/tree", "state/types", "state/values", "storage", "io/address.h",
+        "io/crash.h", "io/io.h", "io/request_file.h", "io/tls.h", "kvapp/raft.h",
+        "state/scripts/library.h"],
+    "tools/config": [
+        "config", "server", "server/configuration", "server/process", "tools", "io/tls.h"],
     "sim": [
         "client", "command", "front", "history", "io", "node", "peers", "protocol", "raft",
         "server", "state/commands", "state/machine", "state/redis", "state/values", "storage",
@@ -104,7 +108,7 @@ ARROWS = {
     "sim/viewer/server": ["front/web/pages", "protocol", "sim/viewer", "tools", "io/io.h"],
     "sim/command": ["config", "sim", "sim/viewer", "sim/viewer/server", "tools"],
     # main.c
-    "": ["server/process", "sim/command", "tools", "io/io.h"],
+    "": ["server/process", "sim/command", "tools", "tools/config", "io/io.h"],
 }
 PUBLIC = {
     "kvapp/err.h": "base",
@@ -153,7 +157,8 @@ SYSTEM = """open openat creat close read write pread pwrite readv writev preadv 
     epoll_wait getaddrinfo gethostbyname pipe pipe2 eventfd timerfd_create signalfd fork execv
     execve execvp kill signal sigaction time clock gettimeofday clock_gettime nanosleep usleep sleep
     getrandom getentropy getenv setenv""".split()
-PROGRAM_FOLDERS = ("", "config", "tools", "server/process", "sim/command", "sim/viewer/server")
+PROGRAM_FOLDERS = ("", "config", "tools", "tools/config", "server/process", "sim/command",
+                   "sim/viewer/server")
 SYSTEM_FOLDERS = ("io",) + PROGRAM_FOLDERS
 
 # Only where kvapp talks to a person.

@@ -9,10 +9,10 @@
 #include "config/config_example.h"
 #include "config/config_file.h"
 #include "io/tls.h"
-#include "server/process/machine_check.h"
-#include "server/process/server_check.h"
+#include "server/configuration/server_check.h"
+#include "server/process/config_reload.h"
 #include "tools/common/exit_status.h"
-#include "tools/config/config_reload.h"
+#include "tools/config/machine_check.h"
 
 #include <stdio.h>
 

@@ -11,8 +11,8 @@
 
 #include "base/memory.h"
 #include "config/options.h"
+#include "server/configuration/server_options.h"
 #include "server/options.h"
-#include "server/process/server_options.h"
 #include "server/server.h"
 #include "tools/connection/resp_channel.h"
 

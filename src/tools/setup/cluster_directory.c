@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/fixed_text.h"
 #include "base/number.h"
-#include "tools/config/config_save.h"
+#include "tools/common/config_save.h"
 
 #include <dirent.h>
 #include <inttypes.h>

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "base/escape.h"
 #include "io/address.h"
-#include "server/process/server_check.h"
+#include "server/configuration/server_check.h"
 #include "tools/common/exit_status.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"

@@ -1,8 +1,8 @@
 #include "tools/setup/install.h"
 
 #include "config/config_file.h"
+#include "tools/common/config_save.h"
 #include "tools/common/exit_status.h"
-#include "tools/config/config_save.h"
 #include "tools/setup/host_list.h"
 
 #include <unistd.h>

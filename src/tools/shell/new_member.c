@@ -2,8 +2,8 @@
 
 #include "base/memory.h"
 #include "tools/common/clock.h"
+#include "tools/common/config_save.h"
 #include "tools/common/shell_quote.h"
-#include "tools/config/config_save.h"
 #include "tools/setup/host_list.h"
 #include "tools/setup/instructions.h"
 #include "tools/setup/running_options.h"

@@ -7,8 +7,8 @@
  * Any local user can bind that address. The datagram therefore contains only the result, and is
  * accepted only if the kernel identifies the server as its sender.
  */
-#ifndef TOOLS_CONFIG_CONFIG_RELOAD_H
-#define TOOLS_CONFIG_CONFIG_RELOAD_H
+#ifndef SERVER_PROCESS_CONFIG_RELOAD_H
+#define SERVER_PROCESS_CONFIG_RELOAD_H
 
 #include <stdbool.h>
 #include <sys/types.h>

@@ -1,6 +1,6 @@
 /* Converts the parsed options of a server into struct kvapp_node_options. */
-#ifndef SERVER_PROCESS_SERVER_OPTIONS_H
-#define SERVER_PROCESS_SERVER_OPTIONS_H
+#ifndef SERVER_CONFIGURATION_SERVER_OPTIONS_H
+#define SERVER_CONFIGURATION_SERVER_OPTIONS_H
 
 #include "config/options.h"
 #include "kvapp/node.h"

@@ -1,4 +1,4 @@
-#include "tools/config/config_save.h"
+#include "tools/common/config_save.h"
 
 #include "tools/common/destination.h"
 

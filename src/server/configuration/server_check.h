@@ -2,8 +2,8 @@
  * Validates a server's options as a whole: at startup, on reload, and for `kvapp config check`. It
  * examines only the options, and does not open files or resolve addresses or names.
  */
-#ifndef SERVER_PROCESS_SERVER_CHECK_H
-#define SERVER_PROCESS_SERVER_CHECK_H
+#ifndef SERVER_CONFIGURATION_SERVER_CHECK_H
+#define SERVER_CONFIGURATION_SERVER_CHECK_H
 
 #include "config/options.h"
 

@@ -5,15 +5,15 @@
  *   - if its parent directory is missing, and the data directory is absolute and also missing
  *   - if the data directory belongs to another user, whose permissions this process lacks
  */
-#include "server/process/machine_check.h"
+#include "tools/config/machine_check.h"
 
 #include "base/memory.h"
 #include "config/config_file.h"
 #include "io/tls.h"
+#include "server/configuration/server_options.h"
 #include "server/options.h"
 #include "server/process/audit.h"
 #include "server/process/cluster_options.h"
-#include "server/process/server_options.h"
 #include "tools/inspect/inspect.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-#include "server/process/server_options.h"
+#include "server/configuration/server_options.h"
 
 #include "base/fixed_text.h"
 

@@ -1,4 +1,4 @@
-#include "tools/config/config_reload.h"
+#include "server/process/config_reload.h"
 
 #include "tools/common/clock.h"
 

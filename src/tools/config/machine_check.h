@@ -3,8 +3,8 @@
  * data directory, the audit log and the I/O backend. It changes nothing. Ports are not checked,
  * since the server may be running.
  */
-#ifndef SERVER_PROCESS_MACHINE_CHECK_H
-#define SERVER_PROCESS_MACHINE_CHECK_H
+#ifndef TOOLS_CONFIG_MACHINE_CHECK_H
+#define TOOLS_CONFIG_MACHINE_CHECK_H
 
 #include "config/options.h"
 

@@ -1,10 +1,10 @@
-#include "server/process/server_check.h"
+#include "server/configuration/server_check.h"
 
 #include "base/address_list.h"
 #include "base/number.h"
 #include "config/config_file.h"
+#include "server/configuration/server_options.h"
 #include "server/options.h"
-#include "server/process/server_options.h"
 #include "state/commands/admin/settings.h"
 
 #include <stdio.h>

@@ -1,0 +1,10 @@
+# `kvapp config` runs the checks of `kvapp server`, which in turn uses the other tools.
+tools_config_lib = static_library(
+    'tools_config',
+    'config_check.c',
+    'machine_check.c',
+    include_directories: inc,
+    implicit_include_directories: false,
+    dependencies: [process, tools],
+)
+tools_config = declare_dependency(link_with: tools_config_lib, include_directories: inc)
