@@ -29,7 +29,7 @@ FOR_FRONTS = ["node/interface/%s.h" % name
 
 # Who may include whom: directories, or single headers. A file belongs to the deepest directory that
 # has a row. Everybody may include base and kvapp/err.h. The public headers count as headers of the
-# directory that implements them.
+# directory that implements them. The table must allow no cycle.
 ARROWS = {
     "base": [],
     "io": [],
@@ -312,27 +312,42 @@ def includes_follow_the_arrows(tree):
     return wrong
 
 
-def includes_have_no_cycles(tree):
-    arrows = {}
-    for path in sources(tree, "src/*.h") + sources(tree, "include/*.h"):
-        name = path.split("/", 1)[1]
-        arrows[name] = re.findall(r'^\s*#\s*include\s+"([^"]+)"', tree[path], re.MULTILINE)
-    wrong, state = [], {}
+def cycles_in(graph):
+    """Cycles as "a > b > a", at least one if there are any. The graph maps a name to names."""
+    cycles, state = [], {}
 
     def visit(name, way):
         if state.get(name) == "done":
             return
         if state.get(name) == "open":
-            wrong.append("headers include each other: %s" % " > ".join(way + [name]))
+            cycles.append(" > ".join(way[way.index(name):] + [name]))
             return
         state[name] = "open"
-        for other in arrows.get(name, []):
+        for other in graph.get(name, []):
             visit(other, way + [name])
         state[name] = "done"
 
-    for name in sorted(arrows):
+    for name in sorted(graph):
         visit(name, [])
-    return wrong
+    return cycles
+
+
+def includes_have_no_cycles(tree):
+    arrows = {}
+    for path in sources(tree, "src/*.h") + sources(tree, "include/*.h"):
+        name = path.split("/", 1)[1]
+        arrows[name] = re.findall(r'^\s*#\s*include\s+"([^"]+)"', tree[path], re.MULTILINE)
+    return ["headers include each other: " + cycle for cycle in cycles_in(arrows)]
+
+
+def arrows_allow_no_cycle(arrows):
+    """Checks the table, not the tree. A single header counts as its directory."""
+    graph = {}
+    for room, allowed in arrows.items():
+        targets = {PUBLIC.get(name, room_of(name)) if name.endswith(".h") else name
+                   for name in allowed}
+        graph[room] = sorted((targets | {"base"}) - {room})
+    return ["ARROWS allows a cycle: " + cycle for cycle in cycles_in(graph)]
 
 
 def unsafe_functions_are_not_called(tree):
@@ -742,6 +757,17 @@ RULES = [
     (nobodys_machine_is_named, {"README.md": "/ho" "me/somebody\n"}),
 ]
 
+# Tables of arrows, and the cycles that arrows_allow_no_cycle must find in each.
+PLANTED_ARROWS = [
+    ({"node": ["io", "storage"], "storage": ["io/io.h"], "io": []}, []),
+    ({"front/redis": ["front"], "server": ["front", "front/redis/info.h"]}, []),
+    ({"io": ["node"], "node": ["storage"], "storage": ["io"]}, ["io > node > storage > io"]),
+    ({"io": ["node/health/health.h"], "node": ["io"]}, ["io > node > io"]),
+    ({"node": ["raft"], "raft": ["kvapp/node.h"]}, ["node > raft > node"]),
+    ({"front": FOR_FRONTS, "peers": ["front"]}, ["front > peers > front"]),
+    ({"base": ["io"], "io": []}, ["base > io > base"]),
+]
+
 
 def load():
     """Every text file that git knows or would take, and the names of pictures."""
@@ -770,6 +796,11 @@ def main():
     tree = load()
     rules = list(dict.fromkeys(rule for rule, _ in RULES)) + [exceptions_are_still_needed]
     cases = [(rule.__name__, rule(tree)) for rule in rules]
+    cases.append(("arrows_allow_no_cycle", arrows_allow_no_cycle(ARROWS)))
+    cases.append(("only_planted_cycles_of_arrows_are_found",
+                  ["arrows_allow_no_cycle does not find exactly %r in %r" % (cycles, planted)
+                   for planted, cycles in PLANTED_ARROWS
+                   if [line.split(": ")[1] for line in arrows_allow_no_cycle(planted)] != cycles]))
     cases.append(("every_rule_finds_a_planted_break",
                   ["%s finds nothing in %r" % (rule.__name__, planted)
                    for rule, planted in RULES if not rule(planted)]))
