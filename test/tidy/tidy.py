@@ -61,8 +61,8 @@ ARROWS = {
     "front/web/pages": [],
     "front": FOR_FRONTS + [
         "command", "front/web/pages", "io", "protocol", "state/access", "state/commands",
-        "state/redis", "config/option_table.h", "front/statistics.h", "state/etcd/auth.h",
-        "state/machine/memory_scan.h", "state/values/value_kind.h"],
+        "state/redis", "config/option_table.h", "state/etcd/auth.h", "state/machine/memory_scan.h",
+        "state/values/value_kind.h"],
     "front/web/browse": FOR_FRONTS + [
         "front", "front/web/pages", "io", "protocol", "state/access", "state/redis", "state/types",
         "state/values", "state/etcd/auth.h", "state/etcd/keyspace.h", "state/etcd/versions.h",
