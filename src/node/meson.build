@@ -58,6 +58,7 @@ node_lib = static_library(
     'scripts/script_checks.c',
     'scripts/script_results.c',
     'scripts/script_runner.c',
+    'scripts/unlogged_messages.c',
     'snapshots/compaction.c',
     'snapshots/discard.c',
     'snapshots/retention.c',

@@ -270,7 +270,8 @@ static void init_rooms(struct kvapp_node *node)
     port_add_protocol(node->front->clients, &native_protocol);
     redis_server_init(node->front);
     etcd_front_init(node->front);
-    script_runner_start(node, script_host_of(node->front));
+    script_runner_start(node, script_host_of(node->front),
+                        node->server->owns_io ? io_busy_us : NULL);
     node->user_changes.checked = &node->front->users->accounts.digest;
     observers_add_all(node);
     node->peers->events = &pubsub_peer_events;
@@ -281,7 +282,7 @@ static void init_rooms(struct kvapp_node *node)
         node->front->process = io_process;
         node->small_disk.read_space = read_free_space;
         node->front->process_start_ms = io_process_start_ms();
-        node->front->redis->interpreter.busy_us = io_busy_us;
+        node->front->redis->busy_us = io_busy_us;
         limit_clients(node);
     }
 }

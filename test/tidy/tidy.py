@@ -56,7 +56,7 @@ ARROWS = {
         "command", "io", "protocol", "raft", "state/commands", "state/machine", "state/tree",
         "storage", "state/scripts/script.h", "state/types/string/growth.h",
         "state/values/changes.h", "state/values/links.h", "state/values/usage.h",
-        "state/values/victims.h"],
+        "state/values/victims.h", "state/redis/command_table.h"],
     "peers": [
         "command", "io", "node", "protocol", "state/commands", "storage", "state/scripts/script.h"],
     "front/web/pages": [],

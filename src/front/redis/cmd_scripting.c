@@ -289,7 +289,6 @@ static void done(struct front *front)
 {
     struct redis_server *server = front->redis;
     script_cache_clear(&server->script_cache);
-    lua_interpreter_done(&server->interpreter);
     lua_interpreter_done(&server->compiler);
 }
 

@@ -192,9 +192,9 @@ struct redis_server {
     struct resp_request substitute; /* see redis_substitute */
     struct prng chance; /* for commands that choose elements: SPOP, RANDOMKEY and others */
     struct script_cache script_cache; /* scripts that clients have sent */
-    struct lua_interpreter interpreter;
-    struct lua_interpreter compiler; /* checks new scripts, also while one has paused */
+    struct lua_interpreter compiler;  /* checks new scripts, also while one has paused */
     struct job_runner *job_runner;
+    uint64_t (*busy_us)(void); /* CPU time, for the time limit of jobs; NULL in the simulator */
     struct client_pause pause;
     struct monitors *monitors;
     struct large_replies *large_replies;

@@ -69,13 +69,6 @@ struct redis_feature {
     bool (*may_use_batch)(struct client_connection *connection);
     void (*before_replies)(const struct redis_answered *answered);
     void (*after_replies)(const struct redis_answered *answered);
-
-    /* ---- the leader ---- */
-    /* Called for each command of a script. The commands count only if `script_ended` is then called
-     * with `counts` set. */
-    void (*script_called)(struct front *front, uint8_t database,
-                          const struct resp_request *request);
-    void (*script_ended)(struct front *front, bool counts);
 };
 
 enum { FEATURES_MAX = 24 };

@@ -276,7 +276,7 @@ static void step(struct front *front)
     if (is_new) {
         begin_job(runner);
     }
-    uint64_t (*const busy_us)(void) = front->redis->interpreter.busy_us;
+    uint64_t (*const busy_us)(void) = front->redis->busy_us;
     const uint64_t began_us = busy_us == NULL ? 0 : busy_us();
     runner->pauser.budget = TURN_BUDGET;
     pause_begin(&runner->pauser);

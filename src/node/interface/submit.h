@@ -14,7 +14,9 @@
 #include "node/request.h"
 
 struct admin_request;
+struct command_row;
 struct front;
+struct resp_request;
 
 enum { NODE_WAITING_MAX = 64 * 1024 * 1024 /* bytes of all requests that are not finished */ };
 
@@ -113,10 +115,10 @@ bool waits_is_blocked(const struct caller *caller);
 /* Whether the cluster is a cache, so that fronts must report the keys that clients read. */
 bool key_uses_are_noted(const struct kvapp_node *node);
 
-/* Notes a key of a client's command, while key_uses_are_noted. Writes are counted from the log.
+/* Notes the keys of a Redis request, while key_uses_are_noted. Writes are counted from the log.
  * `caller` is NULL for a command of a script. */
-void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned database,
-                   struct slice key, bool is_write);
+void key_uses_note_request(struct kvapp_node *node, struct caller *caller, unsigned database,
+                           const struct command_row *row, const struct resp_request *request);
 
 /* Notes the keys that an encoded command or batch reads. It has passed command_check. */
 void key_uses_note_command(struct caller *caller, struct slice bytes);

@@ -3,6 +3,7 @@
 #include "base/amounts.h"
 #include "node/node.h"
 #include "state/commands/call.h"
+#include "state/redis/command_table.h"
 
 enum {
     TABLE_SHARES = 2, /* of memory_share: a fortieth of the limit */
@@ -40,8 +41,8 @@ bool key_uses_are_noted(const struct kvapp_node *node)
     return node->uses.table != 0;
 }
 
-void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned database,
-                   struct slice key, bool is_write)
+static void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned database,
+                          struct slice key, bool is_write)
 {
     struct usage *usage = &node->uses.usage;
     usage->now_ms = now_ms(node);
@@ -58,6 +59,19 @@ void key_uses_note(struct kvapp_node *node, struct caller *caller, unsigned data
                caller->missed_keys.size + key.size < MISSED_SIZE_MAX) {
         buf_put_u8(&caller->missed_keys, (uint8_t)database);
         buf_put_sized(&caller->missed_keys, key);
+    }
+}
+
+void key_uses_note_request(struct kvapp_node *node, struct caller *caller, unsigned database,
+                           const struct command_row *row, const struct resp_request *request)
+{
+    if (!command_row_uses_keys(row)) {
+        return;
+    }
+    const struct key_places places = redis_key_places(row, request);
+    for (size_t i = 0; i < key_places_count(&places); i++) {
+        key_uses_note(node, caller, database, request->arguments[key_places_at(&places, i)],
+                      (row->flags & ROW_WRITES) != 0);
     }
 }
 

@@ -30,6 +30,7 @@
 #include "node/interface/script_host.h"
 #include "node/scripts/script_checks.h"
 #include "node/scripts/script_results.h"
+#include "node/scripts/unlogged_messages.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
 
@@ -47,6 +48,8 @@ enum {
 struct script_runner {
     struct kvapp_node *node;
     struct script_host host;
+    struct lua_interpreter interpreter;
+    struct unlogged_messages unlogged;
     struct fiber *fiber;  /* runs the scripts of a batch */
     struct pauser pauser; /* lets a single command of a script pause */
     bool is_running;      /* A script has paused. */
@@ -79,8 +82,8 @@ static void stage(struct script_runner *runner, struct request request)
             request.tag = 0; /* If the leader dies, it can run again, so the log needs no answer. */
         }
     }
-    const struct slice messages =
-        runner->host.stage_messages(node, &runner->state.messages, &request);
+    unlogged_messages_take(&runner->unlogged, &runner->state.messages, &request);
+    const struct slice messages = buf_slice(&runner->state.messages);
     struct reader entries = reader_of(buf_slice(&runner->entries));
     while (entries.left > 0) {
         const struct slice command = reader_sized(&entries);
@@ -253,15 +256,15 @@ static bool run(struct script_runner *runner, struct request request)
     set_limits(runner, &request);
     request.prepared = memory_new(1, sizeof *request.prepared);
     runner->may_pause = true;
-    const bool is_usable = script_run(runner->host.interpreter, &runner->state, runner->script,
+    const bool is_usable = script_run(&runner->interpreter, &runner->state, runner->script,
                                       (uint32_t)io_random(node->io), request.prepared, entries);
     buf_clear(&runner->copy);
     buf_shrink(&runner->copy, KEPT_SIZE);
     free_large_fork(&runner->state);
     runner->may_pause = false;
-    if (runner->host.interpreter->freed > 0) {
-        memory_note_freed(&node->memory, runner->host.interpreter->freed);
-        runner->host.interpreter->freed = 0;
+    if (runner->interpreter.freed > 0) {
+        memory_note_freed(&node->memory, runner->interpreter.freed);
+        runner->interpreter.freed = 0;
     }
     if (!is_usable) {
         buf_clear(&runner->state.messages); /* The script was ended, or its changes discarded. */
@@ -282,13 +285,13 @@ static bool run(struct script_runner *runner, struct request request)
     const bool has_parts = !must_wait && delivery >= 0 && log_upload(runner);
     if (delivery < 0 || (delivery == 0 && runner->state.is_cancelled)) {
         request_queue_take(&node->proposer.scripts);
-        runner->host.end(node, &runner->state, false);
+        runner->host.on_end(node->front, &runner->state.calls, false);
         fail_undelivered(&request, delivery == KV_ERR_FULL);
         return false;
     }
     if (must_wait || runner->state.is_cancelled) {
         /* It stays in the queue. */
-        runner->host.end(node, &runner->state, false);
+        runner->host.on_end(node->front, &runner->state.calls, false);
         buf_done(request.prepared);
         free(request.prepared);
         return false;
@@ -296,7 +299,7 @@ static bool run(struct script_runner *runner, struct request request)
     request_queue_take(&node->proposer.scripts);
     node->apply.keys.hits += runner->state.reads.hits;
     node->apply.keys.misses += runner->state.reads.misses;
-    runner->host.end(node, &runner->state, true);
+    runner->host.on_end(node->front, &runner->state.calls, true);
     if (refusal != NULL) {
         request_finish(&request, &(struct result){.reply = *refusal});
         return false;
@@ -415,6 +418,16 @@ static uint64_t clock_us(const struct script_state *state)
     return io_clock_us(node_of(state)->io);
 }
 
+static void on_call(struct script_state *state, const struct command_row *row,
+                    const struct resp_request *request)
+{
+    struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
+    runner->host.on_call(runner->node->front, state->database, request);
+    if (key_uses_are_noted(runner->node)) {
+        key_uses_note_request(runner->node, NULL, state->database, row, request);
+    }
+}
+
 static bool is_waited(struct script_state *state)
 {
     struct script_runner *runner = CONTAINER_OF(state, struct script_runner, state);
@@ -437,7 +450,9 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     struct kvapp_node *node = runner->node;
     struct script_state *state = &runner->state;
     script_state_begin(state, runner->host.index, node->machine.kv, time_ms);
-    runner->host.begin(node, state);
+    runner->host.update_users(node->front);
+    state->services = runner->host.services;
+    state->peers_take_parts = runner->host.peers_take_parts(node->front);
     state->level = node->level.used;
     struct entry_budget budget = entry_budget_for_scripts(node);
     if (state->level >= LEVEL_WORK) {
@@ -455,6 +470,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     runner->result_index = runner->next_index;
     runner->checked_size = 0;
     state->clock_us = clock_us;
+    state->on_call = on_call;
     state->pause = node->config.timing.paced ? NULL : pause;
     runner->is_running = !continue_scripts(runner, budget_of(node));
 }
@@ -551,14 +567,18 @@ struct script_results *script_runner_results(struct kvapp_node *node)
     return &node->scripts->results;
 }
 
-void script_runner_start(struct kvapp_node *node, struct script_host host)
+void script_runner_start(struct kvapp_node *node, struct script_host host,
+                         uint64_t (*busy_us)(void))
 {
-    node->scripts = memory_new(1, sizeof *node->scripts);
-    node->scripts->node = node;
-    node->scripts->host = host;
-    loans_init_for(&node->scripts->loans, &node->machine.loans);
-    node->scripts->fiber = fiber_new();
-    lua_interpreter_reserve(host.interpreter, (struct lua_limit){limit_lua, &node->memory});
+    struct script_runner *runner = memory_new(1, sizeof *runner);
+    node->scripts = runner;
+    runner->node = node;
+    runner->host = host;
+    loans_init_for(&runner->loans, &node->machine.loans);
+    runner->fiber = fiber_new();
+    unlogged_messages_init(&runner->unlogged, node, host.on_unlogged_messages);
+    runner->interpreter.busy_us = busy_us;
+    lua_interpreter_reserve(&runner->interpreter, (struct lua_limit){limit_lua, &node->memory});
 }
 
 void script_runner_stop(struct kvapp_node *node)
@@ -567,6 +587,8 @@ void script_runner_stop(struct kvapp_node *node)
     script_runner_cancel(node);
     loans_done(&runner->loans);
     fiber_free(runner->fiber);
+    unlogged_messages_done(&runner->unlogged);
+    lua_interpreter_done(&runner->interpreter);
     buf_done(&runner->copy);
     buf_done(&runner->entries);
     free(runner);

@@ -164,7 +164,8 @@ bool script_state_set_user(struct script_state *state, struct slice name)
     if (name.size == 0) {
         return true;
     }
-    struct account *account = state->accounts == NULL ? NULL : accounts_find(state->accounts, name);
+    const struct accounts *accounts = state->services.accounts;
+    struct account *account = accounts == NULL ? NULL : accounts_find(accounts, name);
     state->account = account == NULL || account->is_unlimited ? NULL : account_ref(account);
     return account != NULL;
 }
@@ -173,8 +174,8 @@ bool script_state_permits(const struct script_state *state, const struct command
                           const struct resp_request *request)
 {
     size_t place;
-    return state->account == NULL ||
-           accounts_check(state->accounts, state->account, row, request, &place) == USER_MAY;
+    return state->account == NULL || accounts_check(state->services.accounts, state->account, row,
+                                                    request, &place) == USER_MAY;
 }
 
 /* Checks whether the user may make the request, or appends an error. */
@@ -191,14 +192,15 @@ static bool check_user(struct script_state *state, const struct command_row *row
     const enum access_result result =
         state->account == NULL
             ? USER_MAY
-            : accounts_check(state->accounts, state->account, row, request, &place);
+            : accounts_check(state->services.accounts, state->account, row, request, &place);
     if (result == USER_MAY) {
         return state->account == NULL ||
-               accounts_check_sort(state->accounts, state->account, row, request, writer);
+               accounts_check_sort(state->services.accounts, state->account, row, request, writer);
     }
-    if (state->on_refused != NULL) {
-        state->on_refused(state, access_missing(result),
-                          place == 0 ? slice_of_string(row->name) : request->arguments[place]);
+    if (state->services.on_refused != NULL) {
+        state->services.on_refused(state->services.context, state->account, access_missing(result),
+                                   place == 0 ? slice_of_string(row->name)
+                                              : request->arguments[place]);
     }
     return WITH_ERROR(false, writer, "ERR The user executing the script %s", texts[result]);
 }
@@ -240,8 +242,8 @@ static bool check_message(const struct script_state *state, enum channel_kind ki
                    "publish fewer or smaller messages",
                    all_max);
     } else if (size > PUBLICATION_SIZE_MAX && state->level < LEVEL_MESSAGE_PARTS &&
-               !state->peers_take_parts && state->subscriptions != NULL &&
-               subscriptions_have_remote(state->subscriptions, kind, channel)) {
+               !state->peers_take_parts && state->services.subscriptions != NULL &&
+               subscriptions_have_remote(state->services.subscriptions, kind, channel)) {
         resp_error(writer,
                    "ERR a message of more than %d bytes reaches the subscribers of other servers "
                    "only after `kvapp client upgrade finish`",
@@ -270,9 +272,8 @@ static void publish(struct script_state *state, const struct resp_request *reque
     buf_prefault(&state->messages, message.size);
     buf_put_sized(&state->messages, message);
     state->work += WORK_PER_REQUEST + channel.size + message.size;
-    resp_integer(writer, state->subscriptions == NULL ? 0
-                                                      : (int64_t)subscriptions_receivers(
-                                                            state->subscriptions, kind, channel));
+    struct subscriptions *all = state->services.subscriptions;
+    resp_integer(writer, all == NULL ? 0 : (int64_t)subscriptions_receivers(all, kind, channel));
 }
 
 static void execute_translated(struct script_state *state, const struct translation *translation,
@@ -367,10 +368,10 @@ static bool execute_other(struct script_state *state, const struct command_row *
         redis_render_ping(request, writer);
         return true;
     case REDIS_INFO:
-        if (state->info != NULL) {
-            state->info(state, request, writer);
+        if (state->services.info != NULL) {
+            state->services.info(state->services.context, request, writer);
         }
-        return state->info != NULL;
+        return state->services.info != NULL;
     default:
         if (row->redis->describe != NULL) {
             row->redis->describe(state->index, request, writer);
@@ -420,7 +421,7 @@ void script_state_call(struct script_state *state, const struct resp_request *re
     const bool is_allowed = call(state, row, request, read_only, writer);
     const struct slice reply = slice_of(writer->out->data + before, writer->out->size - before);
     if (is_allowed && state->on_call != NULL) {
-        state->on_call(state, request);
+        state->on_call(state, row, request);
     }
     script_calls_add(&state->calls, row, !is_allowed, reply,
                      state->clock_us == NULL ? 0 : state->clock_us(state) - begun_us);

@@ -30,6 +30,19 @@ enum script_stop {
     STOP_LIMIT,  /* any other limit: see `limit_text` */
 };
 
+/* What scripts use besides the store. The owner of the state sets it; any member may be NULL. */
+struct script_services {
+    const struct accounts *accounts;     /* NULL: scripts have no users */
+    struct subscriptions *subscriptions; /* NULL: nobody has subscribed to anything */
+    void *context;                       /* for the two functions */
+    /* Answers INFO; NULL: scripts cannot use it. */
+    void (*info)(void *context, const struct resp_request *request,
+                 const struct resp_writer *writer);
+    /* Notes that a script's user was not allowed to do something. */
+    void (*on_refused)(void *context, const struct account *account, const char *reason,
+                       struct slice object);
+};
+
 struct script_state {
     const struct redis_index *index;
     struct kv *kv;      /* the fork */
@@ -40,15 +53,8 @@ struct script_state {
     uint8_t database;   /* the one that the script uses */
     uint64_t steps;     /* steps (script_time.h) of all scripts and commands so far */
     struct prng random; /* for commands with ROW_USES_RANDOM */
-    void *host;         /* for the callbacks that the script host sets */
-    /* Answers INFO; NULL: scripts cannot use it. */
-    void (*info)(struct script_state *state, const struct resp_request *request,
-                 const struct resp_writer *writer);
-    /* Notes that a script was not allowed to do something; may be NULL. */
-    void (*on_refused)(struct script_state *state, const char *reason, struct slice object);
-    const struct accounts *accounts;     /* NULL: scripts have no users */
-    struct account *account;             /* of the running script; NULL: it may do everything */
-    struct subscriptions *subscriptions; /* NULL: nobody has subscribed to anything */
+    struct script_services services;
+    struct account *account; /* of the running script; NULL: it may do everything */
     /* Called every few milliseconds while scripts run, so that the server can send heartbeats and
      * answer reads. NULL: scripts do not pause. */
     void (*pause)(struct script_state *state);
@@ -74,7 +80,8 @@ struct script_state {
     uint64_t (*clock_us)(const struct script_state *state); /* times calls; may be NULL */
     /* Called after each permitted request of the script, with `database` as it is then. May be
      * NULL. */
-    void (*on_call)(struct script_state *state, const struct resp_request *request);
+    void (*on_call)(struct script_state *state, const struct command_row *row,
+                    const struct resp_request *request);
     struct map_counts reads;   /* what reads outside of scripts have found, for INFO */
     struct script_calls calls; /* of scripts whose changes are not logged yet */
     /* For changes that are too large for a series: how many bytes they may have, and the upload

@@ -7,6 +7,8 @@
  * Passwords and admin commands are not shown. Commands that scripts call are shown by the leader,
  * which runs the scripts. While no client is monitoring, requests for the store have no overhead.
  */
+#include "front/redis/clients/monitor.h"
+
 #include "base/memory.h"
 #include "front/front.h"
 #include "front/redis/execute.h"
@@ -171,7 +173,8 @@ static void after_replies(const struct redis_answered *answered)
     }
 }
 
-static void script_called(struct front *front, uint8_t database, const struct resp_request *request)
+void monitor_script_called(struct front *front, uint8_t database,
+                           const struct resp_request *request)
 {
     struct buf line = {0};
     struct buf *lines = &monitors_of(front)->of_calls;
@@ -182,7 +185,7 @@ static void script_called(struct front *front, uint8_t database, const struct re
     }
 }
 
-static void script_ended(struct front *front, bool counts)
+void monitor_script_ended(struct front *front, bool counts)
 {
     struct buf *lines = &monitors_of(front)->of_calls;
     for (struct reader reader = reader_of(buf_slice(lines)); counts && reader.left > 0;) {
@@ -270,8 +273,6 @@ const struct redis_feature monitor_feature = {
     .before = before,
     .taken = taken,
     .after_replies = after_replies,
-    .script_called = script_called,
-    .script_ended = script_ended,
 };
 
 /* ---- rows ---- */

@@ -160,7 +160,6 @@ void pubsub_init(struct front *front)
     list_init(&pubsub->unsent);
     list_init(&pubsub->behind);
     pubsub_peers_init(front);
-    script_messages_init(front);
 }
 
 void pubsub_done(struct front *front)

@@ -1,12 +1,9 @@
 #include "front/redis/pubsub/script_messages.h"
 
 #include "base/amounts.h"
-#include "base/memory.h"
 #include "base/mutation.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
-
-#include <stdlib.h>
 
 enum {
     WAIT_MS = 500,   /* After this time, a Publication is left to the log, and others go on. */
@@ -30,15 +27,9 @@ static bool next_message(struct reader *messages, struct publication *publicatio
 
 /* ---- messages that are not logged ---- */
 
-/* A script whose entry is not applied yet. */
-struct publishing_script {
-    struct request request;
-    struct buf messages;
-};
-
-/* Queues the messages, and frees their buffer. Large ones are not copied: the buffer becomes their
- * owner, whose header overwrites the kind and the channel size of the first message. */
-static void queue_unlogged(struct front *front, struct buf *messages)
+/* Large messages are not copied: the buffer becomes their owner, whose header overwrites the kind
+ * and the channel size of the first message. */
+void script_messages_queue_unlogged(struct front *front, struct buf *messages)
 {
     STATIC_CHECK(sizeof(struct shared_bytes) <= 2 * sizeof(uint32_t), "the header fits");
     struct reader reader = reader_of(buf_slice(messages));
@@ -52,36 +43,6 @@ static void queue_unlogged(struct front *front, struct buf *messages)
         pubsub_queue_message(front, &message);
     } while (next_message(&reader, &message.publication));
     shared_bytes_release(owner);
-}
-
-static void on_script_done(struct caller *caller, const struct request *request,
-                           const struct result *result)
-{
-    struct publishing_script *script = (struct publishing_script *)(uintptr_t)request->id;
-    if (result->reply.status == 0) {
-        queue_unlogged(front_of(caller->node), &script->messages);
-    }
-    script->request.term = request->term;
-    script->request.caller->on_done(script->request.caller, &script->request, result);
-    buf_done(&script->messages);
-    free(script);
-}
-
-struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages,
-                                   struct request *request)
-{
-    struct front *front = front_of(node);
-    const bool are_logged = view_level(front->node) >= LEVEL_MESSAGES &&
-                            !MUTATION(unlogged_messages) &&
-                            messages->size <= LOGGED_MESSAGES_SIZE_MAX;
-    if (messages->size > 0 && !are_logged) {
-        struct publishing_script *script = memory_new(1, sizeof *script);
-        *script = (struct publishing_script){.request = *request, .messages = *messages};
-        *messages = (struct buf){0};
-        request->caller = &messages_of(front)->caller;
-        request->id = (uintptr_t)script;
-    }
-    return buf_slice(messages);
 }
 
 /* ---- each logged message once, and in order ---- */
@@ -200,15 +161,8 @@ static void on_applied(struct kvapp_node *node, const struct applied_entry *entr
 
 const struct observer script_messages_observer = {.before_reply = on_applied};
 
-void script_messages_init(struct front *front)
-{
-    caller_init(&messages_of(front)->caller, front->node, on_script_done);
-    messages_of(front)->caller.has_many_clients = true;
-}
-
 void script_messages_done(struct front *front)
 {
-    caller_done(&messages_of(front)->caller);
     message_queue_done(&messages_of(front)->waiting);
     message_queue_done(&messages_of(front)->deferred);
 }

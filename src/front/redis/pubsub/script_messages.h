@@ -24,10 +24,8 @@
 #define FRONT_REDIS_PUBSUB_SCRIPT_MESSAGES_H
 
 #include "front/redis/pubsub/message_queue.h"
-#include "node/request.h"
 
 struct front;
-struct kvapp_node;
 
 struct message_id {
     uint64_t index;
@@ -35,7 +33,6 @@ struct message_id {
 };
 
 struct script_messages {
-    struct caller caller;          /* of scripts whose messages are not logged */
     struct message_id newest;      /* the last logged message that was delivered or skipped */
     uint64_t early_count;          /* messages that were delivered before their entry was applied */
     struct message_queue waiting;  /* Publications of other servers */
@@ -43,16 +40,11 @@ struct script_messages {
     uint64_t defer_until_ms;
 };
 
-void script_messages_init(struct front *front);
 void script_messages_done(struct front *front);
 
-/*
- * Leader: returns the bytes of `messages` (struct script_state) to store in the script's entry. If
- * they cannot be logged, returns an empty slice, takes ownership of them, and gives the request
- * another caller, which publishes them when the entry is applied.
- */
-struct slice script_messages_stage(struct kvapp_node *node, struct buf *messages,
-                                   struct request *request);
+/* Leader: queues the messages of a script (struct script_state) that its entry does not contain.
+ * Takes ownership of them, and leaves the buffer empty. */
+void script_messages_queue_unlogged(struct front *front, struct buf *messages);
 
 /* Queues a Publication from another server, after those that are already waiting. */
 void script_messages_receive(struct front *front, struct pubsub_message message);
