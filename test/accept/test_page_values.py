@@ -180,6 +180,10 @@ def values_are_decoded_up_to_a_limit_and_ttls_are_exact(env: Environment) -> Non
         browser.wait(HAS_TEXT, ".detail", '"html": "<img src=x>"')
         browser.wait(HAS_TEXT, ".detail", "at 2096-10-02 07:06:40.000 UTC")
         take_pictures(env, browser, "values-hash")
+        browser.wait("return document.querySelector('#search select').length > 1")
+        expect_equal(browser.run("return [...document.querySelector('#search select')]"
+                                 ".slice(0, 7).map((option) => option.value)"),
+                     ["", "string", "hash", "list", "set", "zset", "stream"])
         browser.click("#search select")
         browser.press("h", ENTER)
         browser.wait(HAS_TEXT, "#list .status", "1 match")

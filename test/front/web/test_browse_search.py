@@ -98,6 +98,9 @@ def filters_and_searches_reveal_nothing_hidden(env: Environment) -> None:
         {}, {"prefix": "b:"}, {"match": "c*"}, {"key": "b:mine:zset"}, {"key": "b:mine:set"})],
         [[(b"a:secret:zset", None), (b"b:mine:zset", None), (b"c:secret:zset", None)],
          [(b"b:mine:zset", None)], [(b"c:secret:zset", None)], [(b"b:mine:zset", None)], []])
+    offered = alice.get("keyspaces")["types"]
+    expect_equal({"string", *TYPES} - set(offered), set(), "types that the filter lacks")
+    expect_equal([admin.status(type=name) for name in offered], [200] * len(offered))
     expect_equal([admin.status(type="tree"), admin.status(db="etcd", type="hash")], [400, 400])
     for name in TYPES:
         for where in {}, {"match": "*"}, {"prefix": "a:"}, {"key": "a:secret:" + name}:

@@ -52,6 +52,16 @@ static void put_databases(struct query *query)
     }
 }
 
+static void put_types(struct buf *out)
+{
+    json_begin_array(out, "types");
+    for (unsigned type = 0; type < VALUE_TYPES; type++) {
+        json_next_element(out);
+        buf_print(out, "\"%s\"", value_kind(type)->name);
+    }
+    buf_put_u8(out, ']');
+}
+
 enum route_step route_keyspaces(struct query *query)
 {
     const struct viewer *viewer = &query->viewer;
@@ -59,6 +69,7 @@ enum route_step route_keyspaces(struct query *query)
     const bool etcd_has_users = auth_facts(viewer->auth).enabled != 0;
     json_put_text(&query->out, "user", viewer->name);
     json_put_bool(&query->out, "etcd_has_users", etcd_has_users);
+    put_types(&query->out);
     json_begin_array(&query->out, "keyspaces");
     if (viewer->has_etcd_login) {
         put_keyspace(&query->out, "etcd", viewer_may_read_all(viewer, slice_of(NULL, 0)),

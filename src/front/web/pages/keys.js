@@ -15,6 +15,7 @@ import { drawHeading, drawHelp, drawValue } from './keys_value.js';
 
 const PERIOD_MS = 2000;
 const TYPING_MS = 300;
+const FIRST_TYPES = ['string', 'hash', 'list']; // The others follow in the server's order.
 
 const place = (id) => document.getElementById(id);
 const { text: field, type: typeField } = place('search').elements;
@@ -83,14 +84,27 @@ function showKeyspaces() {
             keys === undefined ? null : element('small', { class: 'number' }, formatCount(keys)))));
 }
 
+// Until the server has named its types, only the one in the address is offered.
+function showTypes() {
+    const types = overview.types ?? (state.type ? [state.type] : []);
+    const names = new Set([...FIRST_TYPES.filter((name) => types.includes(name)), ...types]);
+    show(typeField, element('option', { value: '' }, 'All types'),
+        [...names].map((name) => element('option', {}, name)));
+    typeField.value = state.type ?? '';
+}
+
 function showList() {
     showInPane(listPane, addressOf(listState(state)), drawList(page, state, keyspacesToOffer()),
         page.isDone);
 }
 
 async function loadKeyspaces(db, signal) {
+    const { types } = overview;
     overview = await ask('keyspaces', { db }, signal);
     showKeyspaces();
+    if (String(overview.types) !== String(types)) { // A refresh must not disturb an open menu.
+        showTypes();
+    }
 }
 
 function watchKeyspaces() {
@@ -170,7 +184,7 @@ function showState() {
     switchPanes(state.key !== undefined);
     setText(field, state.search);
     setText(place('find'), state.find);
-    typeField.value = state.type ?? '';
+    showTypes();
     typeField.hidden = state.db === 'etcd';
     showKeyspaces();
     watchKeyspaces();
