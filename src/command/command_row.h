@@ -167,7 +167,8 @@ struct command_row {
 
     /*
      * The next four fields are for calls (call.h). Log entries name the command by `number`, so a
-     * number is never reused. Its hundreds identify the file with the row: see call.c.
+     * number is never reused. Its hundreds identify the file with the row: see
+     * state/value_types.h and state/commands/call.h.
      */
     uint16_t number;
     uint8_t level; /* the feature level at which servers understand the command */

@@ -1,6 +1,6 @@
 /*
  * Servers that may lose their data directories (--replace-lost), in the simulated world: how they
- * begin a cluster, and who replaces whom. src/peers/admission.c, src/node/replace_lost.c.
+ * begin a cluster, and who replaces whom. src/peers/admission.c, src/peers/replace_lost.c.
  */
 #include "base/prng.h"
 #include "node/health/health.h"

@@ -1,7 +1,8 @@
 /*
  * The table of Redis's commands. One row says everything that is known of a command
  * (command/command_row.h). Each row is defined next to its function: commands on keys in
- * src/state/commands, and commands for connections, the server and scripts in src/front/redis.
+ * src/state/types and src/state/commands, and commands for connections, the server and scripts in
+ * src/front/redis.
  */
 #ifndef STATE_REDIS_COMMAND_TABLE_H
 #define STATE_REDIS_COMMAND_TABLE_H
@@ -119,8 +120,8 @@ struct redis_index {
     uint16_t places[REDIS_PLACES]; /* a position in `rows` plus 1; 0: the place is free */
 };
 
-/* Collects the rows of src/state/commands, of this directory, and of `tables`, which end with
- * NULL. */
+/* Collects the rows of src/state/types, src/state/commands, this directory, and `tables`, which end
+ * with NULL. */
 void redis_index_init(struct redis_index *index, const struct command_rows *const *tables);
 
 /*

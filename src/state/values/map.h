@@ -5,7 +5,7 @@
  * A key stops existing with the first log entry whose cluster time has reached the key's expiry.
  * Its item is removed later, because each entry removes only a few (key_expiry.c). So look keys up
  * with map_find, and check each item with map_is_expired when you walk through the tree. The same
- * holds for the fields of a hash: hash_fields.h.
+ * holds for the fields of a hash: field_expiry.h.
  */
 #ifndef STATE_VALUES_MAP_H
 #define STATE_VALUES_MAP_H

@@ -176,7 +176,7 @@ static void describe_group(const struct stream *stream, const struct stream_grou
     }
 }
 
-/* Leaves out what effects/compare_stream.c allows to differ, and how entries are packed. */
+/* Leaves out what stream_effects.c allows to differ, and how entries are packed. */
 static void describe_stream(const struct item *item, struct buf *out)
 {
     const struct collection collection = collection_of_item(item, 0);

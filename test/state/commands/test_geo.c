@@ -1,5 +1,5 @@
-/* Tests of angles, points and areas on the earth (src/state/commands/geo). The comparison with
- * redis-server tests the commands. */
+/* Tests of angles, points and areas on the earth (src/state/types/sorted_set/geo). The comparison
+ * with redis-server tests the commands. */
 #include "base/prng.h"
 #include "state/types/sorted_set/geo/angles.h"
 #include "state/types/sorted_set/geo/area.h"

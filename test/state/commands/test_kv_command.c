@@ -347,8 +347,8 @@ static void random_bytes_never_crash_the_decoders(void **state)
     }
 }
 
-/* The parts that each operation needs and may have. This repeats the table in command.c on purpose.
- */
+/* The parts that each operation needs and may have. This repeats the table in operation_parts.c on
+ * purpose. */
 static const struct {
     uint16_t required;
     uint16_t allowed;
