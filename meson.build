@@ -91,8 +91,7 @@ client_rows_lib = static_library(
     'client_rows',
     types_sources, commands_row_sources, etcd_row_sources,
     include_directories: inc,
-    c_args: sections + ['-DKVAPP_CLIENT_LIBRARY'] + cc.get_supported_arguments(
-        '-Wno-address', '-Wno-pointer-bool-conversion', '-Wno-missing-braces'),
+    c_args: sections + ['-DKVAPP_CLIENT_LIBRARY', '-Wno-unused-function'],
     dependencies: base,
 )
 # Only client.h and err.h. The linker takes from the archives what the client uses, and no more.

@@ -172,7 +172,7 @@ struct command_row {
      */
     uint16_t number;
     uint8_t level; /* the feature level at which servers understand the command */
-    SERVER_POINTER(execute_function, execute);
+    execute_function *execute;
     /*
      * Old log entries must keep their effect, even if that was an error or a bug. So a call that
      * gains options or changes its result gets a second number, which `execute` detects by
@@ -209,7 +209,7 @@ struct command_row {
      * that its row names.
      */
     struct {
-        SERVER_POINTER(verbatim_function, emit);
+        verbatim_function *emit;
         bool (*accepts)(struct reader arguments); /* NULL: any arguments */
         uint16_t number_max; /* Calls with a higher number fall back to comparing states. */
         bool emits_result;   /* `emit` sends the key's new state, whatever the replica has. */
@@ -217,8 +217,7 @@ struct command_row {
 
     /* Only the rows of operations have this. */
     struct {
-        SERVER_POINTER(operation_function,
-                       execute); /* NULL: batch.c or src/state/machine executes it */
+        operation_function *execute; /* NULL: batch.c or src/state/machine executes it */
         const char *like; /* the command of Redis whose permission a user needs; NULL: none */
     } native;
 };

@@ -56,7 +56,7 @@ enum {
                 .level = LEVEL_ETCD,                                                               \
                 .arity = -2,                                                                       \
                 .flags = (row_flags),                                                              \
-                .execute = execute_call},                                                          \
+                .execute = ON_SERVER(execute_call)},                                               \
         .kind = (request_kind),                                                                    \
     },
 #define CALL_FUNCTION(call, text, row_flags, request_kind, function)                               \

@@ -493,7 +493,7 @@ static const struct command_row rows[] = {
      .summary = "Writes etcd keys with their revisions, for kvapp migrate",
      .syntax = "{BEGIN | LOAD | APPLY | OPEN | LEASES | USERS | SEAL | COMPACT} revision:integer "
                "[chunk...]",
-     .execute = execute_import},
+     .execute = ON_SERVER(execute_import)},
     {.name = "kv.etcdinfo",
      .number = 3103,
      .level = LEVEL_MIGRATION,
@@ -503,7 +503,7 @@ static const struct command_row rows[] = {
      .since = "0.5",
      .complexity = "O(1)",
      .summary = "Describes the etcd keyspace, for kvapp migrate",
-     .execute = execute_info},
+     .execute = ON_SERVER(execute_info)},
     {.name = "kv.etcdscan",
      .number = 3102,
      .level = LEVEL_MIGRATION,
@@ -514,7 +514,7 @@ static const struct command_row rows[] = {
      .complexity = "O(1) for each call, O(N) for a scan of N keys",
      .summary = "Lists etcd keys with their digests, for kvapp migrate",
      .syntax = "revision:integer after",
-     .execute = execute_scan},
+     .execute = ON_SERVER(execute_scan)},
 };
 
 const struct command_rows etcd_import_rows = COMMAND_ROWS(rows);

@@ -45,9 +45,9 @@ struct load_form {
     /* Optional. Replaces the size limits that follow from `large`. */
     bool (*fits)(struct slice string, size_t member_max);
     /* Optional. Whether the string may be at this place of an element. */
-    SERVER_FUNCTION(bool, is_valid, (size_t place, struct slice string));
+    bool (*is_valid)(size_t place, struct slice string);
     /* Adds the valid elements. Returns false after it has put an error. */
-    SERVER_FUNCTION(bool, load, (struct store * store, struct load *load));
+    bool (*load)(struct store *store, struct load *load);
 };
 
 /* How the console and undo's report show an element. */
@@ -74,38 +74,35 @@ struct value_kind {
     struct value_shape shape;
 
     /* ---- storage ---- */
-    SERVER_FUNCTION(uint64_t, length, (const struct collection *collection));
+    uint64_t (*length)(const struct collection *collection);
     /* Optional. Whether a loaded value keeps the type's own invariants. */
-    SERVER_FUNCTION(bool, is_sound, (const struct collection *collection));
+    bool (*is_sound)(const struct collection *collection);
     /* For SECOND_TREE_INDEX. The first asserts that both trees agree. The second appends a loaded
      * element to both, and returns false if it is damaged. */
-    SERVER_FUNCTION(void, check_index, (const struct collection *collection));
-    SERVER_FUNCTION(bool, append, (struct collection * collection, const struct element *element));
+    void (*check_index)(const struct collection *collection);
+    bool (*append)(struct collection *collection, const struct element *element);
 
     /* ---- RDB: state/commands/dump/dump.h ---- */
     /* One of Redis's own types has `rdb_type`, and state/rdb reads it. */
-    SERVER_FUNCTION(uint8_t, rdb_type, (const struct item *item, uint64_t time_ms));
+    uint8_t (*rdb_type)(const struct item *item, uint64_t time_ms);
     /* Any other type has the name and version of a module's type, and a function that reads the
      * module's data as the elements of forms[0]. */
     const char *module;
     uint16_t module_version;
-    SERVER_FUNCTION(bool, read_module,
-                    (struct rdb_input * input, unsigned version, struct rdb_sink *sink));
-    SERVER_FUNCTION(void, dump,
-                    (const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out));
+    bool (*read_module)(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
+    void (*dump)(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
     /* The reply to OBJECT ENCODING. */
-    SERVER_FUNCTION(const char *, encoding, (const struct item *item, uint8_t rdb_type));
+    const char *(*encoding)(const struct item *item, uint8_t rdb_type);
     struct load_form forms[LOAD_FORMS_MAX];
 
     /* ---- replicas: state/commands/effects/compare.h ---- */
     /* Optional. Emits the commands that turn `before`, or a missing key if it is NULL, into
      * `after`. If it returns false, they are dropped, and the replica gets a RESTORE. */
-    SERVER_FUNCTION(bool, emit_diff,
-                    (struct emitter * out, struct emitter_key key, const struct item *before,
-                     const struct item *after));
+    bool (*emit_diff)(struct emitter *out, struct emitter_key key, const struct item *before,
+                      const struct item *after);
 
     /* ---- the view. Strings and streams have none, because the console has pages for them. ---- */
-    SERVER_FUNCTION(struct shown_element, show, (const struct element *element));
+    struct shown_element (*show)(const struct element *element);
 };
 
 extern const struct value_kind *const value_kinds[VALUE_TYPES];

@@ -340,7 +340,7 @@ static const struct command_row rows[] = {
                "position:integer first:integer first-ms:integer last:integer last-ms:integer "
                "complete-ms:integer} | KEEP {destination every:integer program count:integer "
                "span:integer} | DAMAGE {destination text} | FORGET}",
-     .execute = execute_backup},
+     .execute = ON_SERVER(execute_backup)},
 };
 
 const struct command_rows backup_rows = COMMAND_ROWS(rows);

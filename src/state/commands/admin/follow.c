@@ -405,7 +405,7 @@ static const struct command_row rows[] = {
      .syntax = "{START {link {REDIS | ETCD} source [RESET]} | AT {link epoch:integer expected "
                "position} | NOTE {link epoch:integer phase lag:integer} | RECORD {link name value} "
                "| FINISH {link intent:integer [ALL]} | STOP [link]}",
-     .execute = execute_follow},
+     .execute = ON_SERVER(execute_follow)},
     {.name = "kv.following",
      .number = 2902,
      .level = LEVEL_MIGRATION,
@@ -416,7 +416,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N) for N links",
      .summary = "Lists the sources that the cluster follows, with their positions",
      .syntax = "[link]",
-     .execute = execute_following},
+     .execute = ON_SERVER(execute_following)},
 };
 
 const struct command_rows follow_rows = COMMAND_ROWS(rows);

@@ -266,7 +266,7 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Applies a server's option to the cluster, unless it has applied this value before",
      .syntax = "parameter value",
-     .execute = execute_kv_configure},
+     .execute = ON_SERVER(execute_kv_configure)},
     {.name = "kv.settings",
      .number = 2802,
      .level = LEVEL_CONFIGURED,
@@ -276,7 +276,7 @@ static const struct command_row rows[] = {
      .since = "0.5",
      .complexity = "O(1)",
      .summary = "Returns the cluster-wide settings",
-     .execute = execute_kv_settings},
+     .execute = ON_SERVER(execute_kv_settings)},
 };
 
 const struct command_rows setting_rows = COMMAND_ROWS(rows);

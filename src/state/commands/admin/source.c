@@ -188,7 +188,7 @@ static const struct command_row rows[] = {
      .summary = "Starts, checkpoints or stops the stream for Redis replicas (internal)",
      .syntax = "{START {id expected} | TAKEOVER {id replid offset:integer} | CHECKPOINT {id "
                "index:integer offset:integer} | STOP [id]}",
-     .execute = execute_source},
+     .execute = ON_SERVER(execute_source)},
 };
 
 const struct command_rows source_rows = COMMAND_ROWS(rows);

@@ -288,7 +288,7 @@ static const struct command_row rows[] = {
                    "the result",
      .summary = "Returns the members that are in the first set but in no other",
      .syntax = "numkeys key... [WITHSCORES]",
-     .execute = execute,
+     .execute = ON_SERVER(execute),
      .variant = SET_DIFFERENCE},
     {.name = "zdiffstore",
      .number = 802,
@@ -305,7 +305,7 @@ static const struct command_row rows[] = {
                    "the result",
      .summary = "Stores the members that are in the first set but in no other",
      .syntax = "destination numkeys key...",
-     .execute = execute,
+     .execute = ON_SERVER(execute),
      .variant = SET_DIFFERENCE | USE_STORE},
     {.name = "zinter",
      .number = 803,
@@ -321,7 +321,7 @@ static const struct command_row rows[] = {
      .summary = "Returns the members common to all sets",
      .syntax = "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX | COUNT}] "
                "[WITHSCORES]",
-     .execute = execute,
+     .execute = ON_SERVER(execute),
      .variant = SET_INTERSECTION},
     {.name = "zintercard",
      .number = 804,
@@ -334,7 +334,7 @@ static const struct command_row rows[] = {
      .complexity = "O(n k log n) for n members of the smallest set and k sets",
      .summary = "Counts the members common to all sets",
      .syntax = "numkeys key... [LIMIT limit:integer]",
-     .execute = execute,
+     .execute = ON_SERVER(execute),
      .variant = SET_INTERSECTION | USE_COUNT},
     {.name = "zinterstore",
      .number = 805,
@@ -353,7 +353,7 @@ static const struct command_row rows[] = {
      .summary = "Stores the members common to all sets",
      .syntax = "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX "
                "| COUNT}]",
-     .execute = execute,
+     .execute = ON_SERVER(execute),
      .variant = SET_INTERSECTION | USE_STORE},
     {.name = "zunion",
      .number = 806,
@@ -368,7 +368,7 @@ static const struct command_row rows[] = {
      .summary = "Returns the members of the union of the sets",
      .syntax = "numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX | COUNT}] "
                "[WITHSCORES]",
-     .execute = execute,
+     .execute = ON_SERVER(execute),
      .variant = SET_UNION},
     {.name = "zunionstore",
      .number = 807,
@@ -386,7 +386,7 @@ static const struct command_row rows[] = {
      .summary = "Stores the members of the union of the sets",
      .syntax = "destination numkeys key... [WEIGHTS weight:integer...] [AGGREGATE {SUM | MIN | MAX "
                "| COUNT}]",
-     .execute = execute,
+     .execute = ON_SERVER(execute),
      .variant = SET_UNION | USE_STORE},
 };
 

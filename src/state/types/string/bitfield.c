@@ -315,7 +315,7 @@ static const struct command_row rows[] = {
      .newer = {.number = 2103, .level = 7},
      .arity = -2,
      .flags = ROW_WRITES | ROW_DENYOOM,
-     .verbatim = {.emit = verbatim_call, .number_max = 2103},
+     .verbatim = {.emit = ON_SERVER(verbatim_call), .number_max = 2103},
      .group = "bitmap",
      .since = "3.2.0",
      .complexity = "O(1) for each operation",
@@ -323,7 +323,7 @@ static const struct command_row rows[] = {
      .syntax = "key [{GET {encoding offset} | {[OVERFLOW {WRAP | SAT | FAIL}] "
                "{SET {encoding offset value:integer} | INCRBY {encoding offset increment}}}}...]",
      .event = "setbit",
-     .execute = execute_bitfield},
+     .execute = ON_SERVER(execute_bitfield)},
     {.name = "bitfield_ro",
      .number = 2102,
      .level = 6,
@@ -334,7 +334,7 @@ static const struct command_row rows[] = {
      .complexity = "O(1) for each operation",
      .summary = "Returns integers of any width from a value",
      .syntax = "key [GET {encoding offset}]...",
-     .execute = execute_bitfield},
+     .execute = ON_SERVER(execute_bitfield)},
 };
 
 const struct command_rows bitfield_rows = COMMAND_ROWS(rows);

@@ -385,7 +385,7 @@ static const struct command_row rows[] = {
      .complexity = "O(1)",
      .summary = "Sets a value and returns the previous one",
      .syntax = "key value",
-     .execute = execute_kv_swap},
+     .execute = ON_SERVER(execute_kv_swap)},
     {.name = "mget",
      .arity = -2,
      .flags = ROW_READS | ROW_FAST,
@@ -464,7 +464,7 @@ static const struct command_row rows[] = {
      .syntax = "key value [NX | XX | IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | "
                "IFDNE ifdne-digest] [GET] [EX seconds | PX milliseconds | "
                "EXAT unix-time-seconds | PXAT unix-time-milliseconds | KEEPTTL]",
-     .execute = execute_set,
+     .execute = ON_SERVER(execute_set),
      .translate = translate_set,
      .render = render_set},
     {.name = "setex",

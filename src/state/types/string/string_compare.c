@@ -156,7 +156,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N bytes of the value",
      .summary = "Deletes a key if its value, or the digest of its value, is as expected",
      .syntax = "key [IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest | IFDNE ifdne-digest]",
-     .execute = execute_delex},
+     .execute = ON_SERVER(execute_delex)},
     {.name = "delifeq",
      .number = 1902,
      .level = 6,
@@ -168,7 +168,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N bytes of the value",
      .summary = "Deletes a key if it has this value",
      .syntax = "key value",
-     .execute = execute_delifeq},
+     .execute = ON_SERVER(execute_delifeq)},
     {.name = "digest",
      .number = 1903,
      .level = 6,
@@ -179,7 +179,7 @@ static const struct command_row rows[] = {
      .complexity = "O(N), N bytes of the value",
      .summary = "Returns the digest of a value, for the conditions of SET and DELEX",
      .syntax = "key",
-     .execute = execute_digest},
+     .execute = ON_SERVER(execute_digest)},
 };
 
 const struct command_rows string_compare_rows = COMMAND_ROWS(rows);

@@ -14,11 +14,11 @@ const struct value_kind string_kind = {
     .read_arguments = "",
     .event_class = EVENT_STRING,
     .shape = {.is_sorted = true, .has_values = true, .needs_trees = true}, /* if it has blocks */
-    .length = collection_length,
-    .is_sound = is_sound,
-    .rdb_type = string_rdb_type,
-    .dump = string_dump,
-    .encoding = string_encoding,
-    .forms = {{.word = "string", .width = 1, .load = string_load}},
-    .emit_diff = string_emit_diff,
+    .length = ON_SERVER(collection_length),
+    .is_sound = ON_SERVER(is_sound),
+    .rdb_type = ON_SERVER(string_rdb_type),
+    .dump = ON_SERVER(string_dump),
+    .encoding = ON_SERVER(string_encoding),
+    .forms = {{.word = "string", .width = 1, .load = ON_SERVER(string_load)}},
+    .emit_diff = ON_SERVER(string_emit_diff),
 };

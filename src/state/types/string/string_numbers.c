@@ -199,7 +199,7 @@ static const struct command_row rows[] = {
          "key [BYFLOAT float:double | BYINT integer:integer] [SATURATE] [LBOUND lowerbound] "
          "[UBOUND upperbound] [EX seconds:integer | PX milliseconds:integer | EXAT "
          "unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time | PERSIST] [ENX]",
-     .execute = execute_increx},
+     .execute = ON_SERVER(execute_increx)},
 };
 
 const struct command_rows string_number_rows = COMMAND_ROWS(rows);
