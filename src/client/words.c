@@ -7,6 +7,7 @@
 #include "client/client.h"
 
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "state/access/user.h"
 #include "state/commands/call.h"
 #include "state/commands/rendering.h"
@@ -192,10 +193,10 @@ static void render(struct kvapp_client *client, const struct translation *transl
 static int execute_commands(struct kvapp_client *client, const struct translation *translation,
                             struct kvapp_reply *ret_reply)
 {
-    struct reader reader = reader_of(buf_slice(translation->commands));
+    struct command_iterator commands = command_iterator_of_batch(buf_slice(translation->commands));
     struct command command;
     bool writes = false;
-    while (command_next(&reader, &command)) {
+    while (command_next(&commands, &command)) {
         if (!can_be_retried(&command)) {
             client_explain(client,
                            "kvapp_call does not support %s, because a retry could apply it twice",

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "command/command_iterator.h"
 #include "command/plain_command.h"
 
 /* ---- parts ---- */
@@ -249,6 +250,22 @@ int command_decode(struct slice bytes, struct command *ret_command)
     return err;
 }
 
+STATIC_CHECK(sizeof(struct command) <= 256, "gcc would call memset for each command");
+
+void command_decode_checked(struct slice bytes, struct command *ret_command)
+{
+    struct slice key;
+    struct slice value;
+    if (command_decode_plain(bytes, &key, &value)) {
+        *ret_command = (struct command){.operation = (enum operation)bytes.data[0],
+                                        .database = bytes.data[DATABASE_OFFSET],
+                                        .key = key,
+                                        .value = value};
+    } else {
+        CHECK(decode_into(bytes, ret_command) == 0);
+    }
+}
+
 struct slice command_key(struct slice bytes, struct slice *ret_element)
 {
     const unsigned until_key = COMMAND_SESSION | COMMAND_EXPECT | COMMAND_LIMIT | COMMAND_KEY;
@@ -319,31 +336,16 @@ struct slice command_encode_around(bool writes, uint32_t options, uint8_t *comma
     return slice_of(at, (size_t)(commands - at) + size);
 }
 
-STATIC_CHECK(sizeof(struct command) <= 256, "gcc would call memset for each command");
-
-bool command_next(struct reader *commands, struct command *ret_command)
+struct slice command_batch_content(struct slice bytes)
 {
-    if (commands->left == 0) {
-        return false;
-    }
-    struct slice key;
-    struct slice value;
-    const struct slice bytes = reader_sized(commands);
-    if (command_decode_plain(bytes, &key, &value)) {
-        *ret_command = (struct command){.operation = (enum operation)bytes.data[0],
-                                        .database = bytes.data[DATABASE_OFFSET],
-                                        .key = key,
-                                        .value = value};
-    } else {
-        CHECK(decode_into(bytes, ret_command) == 0);
-    }
-    return true;
+    struct command batch;
+    return command_decode_into(bytes, &batch) == 0 ? batch.commands : slice_of(NULL, 0);
 }
 
 struct command command_first(const struct command *command)
 {
     struct command first = *command;
-    struct reader commands = reader_of(command->commands);
+    struct command_iterator commands = command_iterator_of_batch(command->commands);
     (void)command_next(&commands, &first);
     return first;
 }

@@ -383,10 +383,11 @@ void command_encode_into_batch(const struct command *command, struct buf *comman
 enum { BATCH_HEADER_MAX = 12 };
 struct slice command_encode_around(bool writes, uint32_t options, uint8_t *commands, size_t size);
 
-/* Returns the next command of a batch that has passed command_check; false at the end. */
-bool command_next(struct reader *commands, struct command *ret_command);
+/* Returns the encoded commands of an encoded batch; empty if the batch is malformed. To iterate
+ * over them, see command_iterator.h. */
+struct slice command_batch_content(struct slice bytes);
 
-/* Returns the first command of such a batch, or the command itself if it is not a batch. */
+/* Returns the first command of a checked batch, or the command itself if it is not a batch. */
 struct command command_first(const struct command *command);
 
 /*
@@ -398,6 +399,9 @@ int command_decode(struct slice bytes, struct command *ret_command);
 
 /* The same, but may also change the command if it fails. That saves a copy. */
 int command_decode_into(struct slice bytes, struct command *command);
+
+/* Decodes a command that has passed command_check, with a fast path for a plain GET or PUT. */
+void command_decode_checked(struct slice bytes, struct command *ret_command);
 
 /* Returns the key of an encoded command without decoding all of it. Empty: it has none. For a call,
  * assumes that the first argument is the key and the second an element of its collection, which is

@@ -3,6 +3,7 @@
 #include "base/heavy_hitters.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "command/command_iterator.h"
 #include "front/front.h"
 #include "front/size_report.h"
 #include "front/users/keyspaces.h"
@@ -121,29 +122,16 @@ static void note_command(struct activity *activity, const struct client_connecti
     }
 }
 
-static void note_encoded(struct activity *activity, const struct client_connection *connection,
-                         struct slice name, struct slice bytes)
-{
-    struct command command;
-    const uint64_t weight = take_weight(activity);
-    if (weight > 0 && command_decode(bytes, &command) == 0) {
-        note_command(activity, connection, name, &command, weight);
-    }
-}
-
 void activity_note(const struct client_connection *connection, struct slice name,
                    struct slice command)
 {
     struct activity *activity = connection->front->activity;
-    if (!operation_is_batch(command.data[0])) {
-        note_encoded(activity, connection, name, command);
-        return;
-    }
-    struct command batch;
-    if (command_decode(command, &batch) == 0) {
-        struct reader commands = reader_of(batch.commands);
-        while (commands.left > 0) {
-            note_encoded(activity, connection, name, reader_sized(&commands));
+    struct command_iterator commands = command_iterator_of_encoded(command);
+    for (struct slice bytes; command_next_encoded(&commands, &bytes);) {
+        struct command one;
+        const uint64_t weight = take_weight(activity);
+        if (weight > 0 && command_decode(bytes, &one) == 0) {
+            note_command(activity, connection, name, &one, weight);
         }
     }
 }

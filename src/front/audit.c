@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/secret.h"
 #include "base/utf8.h"
+#include "command/command_iterator.h"
 #include "command/reply_value.h"
 #include "front/front.h"
 #include "state/commands/call.h"
@@ -247,18 +248,15 @@ void audit_expect_write(struct client_connection *connection, const struct reque
         !operation_is_write(command.operation)) {
         return;
     }
-    if (!operation_is_batch(command.operation)) {
-        expect_command(connection, request, &command, 0);
-        return;
-    }
-    struct reader commands = reader_of(command.commands);
+    struct command_iterator commands = command_iterator_of(&command);
     struct command one;
     for (uint32_t place = 0; command_next(&commands, &one); place++) {
         if (operation_is_write(one.operation)) {
             expect_command(connection, request, &one, place);
         }
     }
-    struct expected_end *end = find(connection, request->id);
+    struct expected_end *end =
+        operation_is_batch(command.operation) ? find(connection, request->id) : NULL;
     if (end != NULL) {
         end->is_batch = true;
     }

@@ -35,6 +35,7 @@
 
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "command/command_iterator.h"
 #include "node/node.h"
 #include "peers/peers.h"
 #include "protocol/peer/forward.h"
@@ -296,14 +297,9 @@ int forward_take_response(struct kvapp_node *node, uint64_t from, struct slice p
 /* Whether the write may store something for which clients wait. */
 static bool may_be_held(struct slice command)
 {
-    struct command batch;
-    if (!operation_is_batch(command.data[0])) {
-        return operation_has(command.data[0], MAY_WAKE);
-    }
-    CHECK(command_decode(command, &batch) == 0);
-    struct reader commands = reader_of(batch.commands);
-    while (commands.left > 0) {
-        if (operation_has(reader_sized(&commands).data[0], MAY_WAKE)) {
+    struct command_iterator commands = command_iterator_of_encoded(command);
+    for (struct slice one; command_next_encoded(&commands, &one);) {
+        if (operation_has(one.data[0], MAY_WAKE)) {
             return true;
         }
     }

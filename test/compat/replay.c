@@ -9,6 +9,7 @@
  * A log means the same to every version: members of different versions apply it side by side.
  */
 #include "base/assert.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/etcd/calls.h"
 #include "state/machine/kv.h"
@@ -89,7 +90,7 @@ static void note_all(struct occurrences *seen, struct slice bytes)
     }
     CHECK(command_decode(bytes, &command) == 0);
     note(seen, &command);
-    struct reader batch = reader_of(command.commands);
+    struct command_iterator batch = command_iterator_of_batch(command.commands);
     for (struct command one; command_next(&batch, &one);) {
         note(seen, &one);
     }

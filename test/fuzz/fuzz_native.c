@@ -7,6 +7,7 @@
  * frame gets past its checksums, any other is a frame's type and its payload, and the frame is made
  * here.
  */
+#include "command/command_iterator.h"
 #include "messages.h"
 
 #include "base/assert.h"
@@ -69,13 +70,13 @@ static void use_command(struct slice bytes)
     CHECK(command_decode(buf_slice(&out), &again) == 0);
     CHECK(command_check(&again) == 0);
     check_equal(&command, &again);
-    struct reader reader = reader_of(command.commands);
+    struct command_iterator commands = command_iterator_of_batch(command.commands);
     struct command inner;
-    while (command_next(&reader, &inner)) {
+    while (command_next(&commands, &inner)) {
         /* A guard is right in a batch alone. */
         CHECK(inner.operation == OPERATION_GUARD || command_check(&inner) == 0);
     }
-    CHECK(reader_finished(&reader));
+    CHECK(command_iterator_is_done(&commands));
     buf_done(&out);
 }
 

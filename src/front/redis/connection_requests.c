@@ -3,6 +3,7 @@
  *
  *     bytes ─► redis->request ─► features: before ─► executed, or translated ─► features: taken
  */
+#include "command/command_iterator.h"
 #include "front/redis/connection.h"
 
 #include "front/front.h"
@@ -27,8 +28,9 @@ static uint8_t traits_of(const struct command_row *row, struct slice commands)
     unsigned traits = ((row->flags & no_fork) != 0 ? TRAIT_NO_FORK : 0) |
                       ((row->flags & changes) != 0 ? TRAIT_APPLIED_HERE : 0);
     /* A request that may write can become commands that do not. */
-    for (struct reader reader = reader_of(commands); reader.left > 0;) {
-        traits |= operation_is_write(reader_sized(&reader).data[0]) ? TRAIT_WRITES : 0;
+    struct command_iterator iterator = command_iterator_of_batch(commands);
+    for (struct slice one; command_next_encoded(&iterator, &one);) {
+        traits |= operation_is_write(one.data[0]) ? TRAIT_WRITES : 0;
     }
     return (uint8_t)traits;
 }

@@ -3,6 +3,7 @@
  * as the equivalent Redis command, so one set of ACL rules applies to both.
  */
 #include "front/users/login_native.h"
+#include "command/command_iterator.h"
 #include "front/front.h"
 #include "front/users/login.h"
 #include "protocol/native/admin.h"
@@ -139,7 +140,7 @@ static const struct command_row *find_row(const struct tried *tried, const char 
     return row;
 }
 
-/* `command` has passed command_check. */
+/* `command` has passed command_check, and is not a batch. */
 static bool may_execute(struct tried *tried, const struct command *command)
 {
     if (command_is_call(command->operation)) {
@@ -147,7 +148,7 @@ static bool may_execute(struct tried *tried, const struct command *command)
     }
     const char *name = operation_redis_name(command);
     if (name == NULL) {
-        return true; /* Sessions and batches; the commands of a batch are checked one by one. */
+        return true; /* Sessions need no permission. */
     }
     const bool has_key = !operation_has(command->operation, HAS_POSITION);
     const struct slice words[] = {{0}, has_key ? command->key : command->target, command->target};
@@ -172,14 +173,13 @@ static bool may_execute_all(struct tried *tried, struct slice bytes)
     if (command_decode(bytes, &command) != 0 || command_check(&command) != 0) {
         return true; /* The command will be refused. */
     }
-    struct command one;
-    struct reader commands = reader_of(command.commands);
-    while (commands.left > 0 && command_next(&commands, &one)) {
+    struct command_iterator commands = command_iterator_of(&command);
+    for (struct command one; command_next(&commands, &one);) {
         if (!may_execute(tried, &one)) {
             return false;
         }
     }
-    return may_execute(tried, &command);
+    return true;
 }
 
 bool login_accepts_rules(struct client_connection *connection, const struct command *command,

@@ -4,6 +4,7 @@
  * chunk takes many turns, so that the server can reply to peers and clients meanwhile. A single
  * expensive entry may also take several turns: state_machine.h.
  */
+#include "command/command_iterator.h"
 #include "node/node.h"
 
 #include "node/scripts/script_results.h"
@@ -313,8 +314,7 @@ static uint64_t count_changes(const struct entry *entry)
 {
     struct command command;
     CHECK(command_decode(entry_command(entry->kind, entry->payload), &command) == 0);
-    return operation_is_batch(command.operation) ? reader_count_sized(reader_of(command.commands))
-                                                 : 0;
+    return command_batch_count(command.commands);
 }
 
 /* Applies the next entries without executing them, if they are those of scripts whose result this

@@ -1,6 +1,7 @@
 #include "node/memory/key_uses.h"
 
 #include "base/amounts.h"
+#include "command/command_iterator.h"
 #include "node/node.h"
 #include "state/commands/call.h"
 
@@ -89,10 +90,8 @@ static void note_reads(struct caller *caller, const struct command *command)
 
 void key_uses_note_command(struct caller *caller, struct slice bytes)
 {
-    struct command command;
-    CHECK(command_decode(bytes, &command) == 0);
-    note_reads(caller, &command);
-    for (struct reader batch = reader_of(command.commands); command_next(&batch, &command);) {
+    struct command_iterator commands = command_iterator_of_encoded(bytes);
+    for (struct command command; command_next(&commands, &command);) {
         note_reads(caller, &command);
     }
 }

@@ -1,6 +1,7 @@
 #include "node/quarantine/fingerprint.h"
 
 #include "base/hash.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/large/uploads.h"
 
@@ -62,8 +63,8 @@ uint64_t fingerprint_command(const struct command *command)
         return hash_single(command);
     }
     uint64_t hash = 0;
-    struct command one;
-    for (struct reader reader = reader_of(command->commands); command_next(&reader, &one);) {
+    struct command_iterator commands = command_iterator_of_batch(command->commands);
+    for (struct command one; command_next(&commands, &one);) {
         hash = hash == 0 ? hash_single(&one) : add_number(hash, hash_single(&one)) | 1;
     }
     return hash;
@@ -91,8 +92,8 @@ static void copy_printable(struct slice from, char *to, size_t to_size)
 struct label label_of_command(const struct command *command)
 {
     struct command first;
-    struct reader commands = reader_of(command->commands);
-    if (command_next(&commands, &first) && commands.left == 0) {
+    struct command_iterator commands = command_iterator_of_batch(command->commands);
+    if (command_next(&commands, &first) && command_iterator_is_done(&commands)) {
         command = &first;
     }
     struct label label = {0};

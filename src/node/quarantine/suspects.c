@@ -1,5 +1,7 @@
 #include "node/quarantine/suspects.h"
 
+#include "command/command_iterator.h"
+
 /* A suspect with less time left is not reported, or servers would pass it around forever. */
 enum { REPORTED_MS_MIN = 10 * 1000 };
 
@@ -63,8 +65,8 @@ uint64_t suspects_match(const struct suspects *suspects, struct slice bytes)
     if (command_decode(bytes, &command) != 0) {
         return 0;
     }
-    struct command one;
-    for (struct reader reader = reader_of(command.commands); command_next(&reader, &one);) {
+    struct command_iterator commands = command_iterator_of_batch(command.commands);
+    for (struct command one; command_next(&commands, &one);) {
         if (suspects_have(suspects, fingerprint_command(&one))) {
             return fingerprint_command(&one);
         }

@@ -17,6 +17,7 @@
  * they will add.
  */
 #include "base/amounts.h"
+#include "command/command_iterator.h"
 #include "node/node.h"
 #include "node/waits/queued_wait.h"
 #include "state/commands/call.h"
@@ -131,12 +132,9 @@ static void expect(struct kvapp_node *node, uint64_t index, const struct command
 
 static bool has_opaque(const struct wait_queue *queue, const struct command *entry)
 {
-    struct command command;
+    struct command_iterator commands = command_iterator_of(entry);
     bool is_guarded = false;
-    if (!operation_is_batch(entry->operation)) {
-        return is_opaque(queue, entry, false);
-    }
-    for (struct reader commands = reader_of(entry->commands); command_next(&commands, &command);) {
+    for (struct command command; command_next(&commands, &command);) {
         is_guarded = is_guarded || operation_is_guard(command.operation);
         if (is_opaque(queue, &command, is_guarded)) {
             return true;
@@ -149,7 +147,6 @@ void wait_queue_staged(struct kvapp_node *node, uint64_t index, struct slice com
 {
     struct wait_queue *queue = &node->waits.queue;
     struct command entry;
-    struct command one;
     /* While no client waits, writes are not even decoded. */
     if (!queue->notes_written || command_decode(command, &entry) != 0 ||
         has_opaque(queue, &entry)) {
@@ -159,11 +156,8 @@ void wait_queue_staged(struct kvapp_node *node, uint64_t index, struct slice com
     if (queue->opaque_index > kv_applied_index(node->machine.kv)) {
         return;
     }
-    if (!operation_is_batch(entry.operation)) {
-        expect(node, index, &entry);
-        return;
-    }
-    for (struct reader commands = reader_of(entry.commands); command_next(&commands, &one);) {
+    struct command_iterator commands = command_iterator_of(&entry);
+    for (struct command one; command_next(&commands, &one);) {
         expect(node, index, &one);
     }
 }

@@ -1,6 +1,7 @@
 #include "node/waits/held_replies.h"
 
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "node/node.h"
 #include "state/commands/call.h"
 
@@ -118,14 +119,18 @@ struct slice held_replies_cut(const struct wait_queue *queue, struct slice bytes
         command_decode(bytes, &batch) != 0 || (batch.options & OPTION_PARTLY) == 0) {
         return bytes;
     }
-    struct reader commands = reader_of(batch.commands);
+    struct command_iterator commands = command_iterator_of_batch(batch.commands);
     struct command command;
     bool is_waited = false;
-    while (command_next(&commands, &command) && commands.left > 0) {
+    while (command_next(&commands, &command)) {
+        struct command_iterator ahead = commands;
+        struct slice next;
+        if (!command_next_encoded(&ahead, &next)) {
+            break;
+        }
         is_waited = is_waited || wait_queue_is_written_by(queue, &command);
-        const enum operation next = (enum operation)commands.at[sizeof(uint32_t)];
-        if (is_waited && may_end_between(&command, next)) {
-            batch.commands = slice_of(batch.commands.data, batch.commands.size - commands.left);
+        if (is_waited && may_end_between(&command, (enum operation)next.data[0])) {
+            batch.commands.size -= command_iterator_rest(&commands).size;
             buf_clear(scratch);
             command_encode(&batch, scratch);
             return buf_slice(scratch);

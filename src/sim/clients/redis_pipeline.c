@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "command/command_row.h"
 #include "protocol/resp/resp_write.h"
 #include "sim/checks/reference_log.h"
@@ -488,7 +489,7 @@ static bool match(struct matching *matching, struct slice bytes, const struct re
 static size_t first_place(const struct redis_pipeline *pipeline, const struct command *batch,
                           size_t nth, size_t place)
 {
-    struct reader commands = reader_of(batch->commands);
+    struct command_iterator commands = command_iterator_of_batch(batch->commands);
     bool has_guard = false;
     for (size_t i = 0; i < nth; i++) {
         struct command command;
@@ -506,7 +507,7 @@ static size_t first_place(const struct redis_pipeline *pipeline, const struct co
 static bool match_batch(struct workload *workload, struct matching *matching,
                         const struct command *batch, const struct model_reply *reply)
 {
-    struct reader commands = reader_of(batch->commands);
+    struct command_iterator commands = command_iterator_of_batch(batch->commands);
     struct command command;
     struct operation_note *note = NULL;
     size_t nth = 0;
@@ -522,12 +523,12 @@ static bool match_batch(struct workload *workload, struct matching *matching,
     if (matching->place == SIZE_MAX) {
         return false;
     }
-    commands = reader_of(batch->commands);
+    commands = command_iterator_of_batch(batch->commands);
     struct reader replies = reader_of(reply->data);
-    while (commands.left > 0) {
+    for (struct slice bytes; command_next_encoded(&commands, &bytes);) {
         struct reply one;
         CHECK(reply_decode(reader_sized(&replies), &one) == 0);
-        if (!match(matching, reader_sized(&commands), &one)) {
+        if (!match(matching, bytes, &one)) {
             return false;
         }
     }

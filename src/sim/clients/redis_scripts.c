@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/number.h"
+#include "command/command_iterator.h"
 #include "sim/checks/reference_log.h"
 #include "sim/clients/client_kinds.h"
 #include "sim/clients/redis_pipeline.h"
@@ -133,11 +134,12 @@ static int64_t number_at(const struct workload *workload, uint64_t index, uint64
 static bool read_entry(const struct command *command, int64_t *ret_number)
 {
     struct command put;
-    struct reader commands = reader_of(command->commands);
+    struct command_iterator commands = command_iterator_of_batch(command->commands);
     if (!command_next(&commands, &put) || !slice_equal(put.key, slice_of_string(key))) {
         return false;
     }
-    const bool is_whole = commands.left == 0 || (command->options & OPTION_CONTINUED) != 0;
+    const bool is_whole =
+        command_iterator_is_done(&commands) || (command->options & OPTION_CONTINUED) != 0;
     if (strcmp(command_name(&put), "put") != 0 || !is_whole ||
         !number_parse(put.value, ret_number)) {
         *ret_number = -1;

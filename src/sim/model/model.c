@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "sim/cache/model_cache.h"
 #include "sim/collections/model_collections.h"
 #include "sim/model/model_sessions.h"
@@ -468,13 +469,13 @@ static struct model_reply guard(const struct model *model, const struct command 
 static struct model_reply batch(struct model *model, uint64_t index, const struct command *batch)
 {
     struct model_reply all = {.revision = index};
-    struct reader commands = reader_of(batch->commands);
+    struct command_iterator commands = command_iterator_of_batch(batch->commands);
     int64_t skipped = 0;
     buf_clear(&model->replies);
-    for (; commands.left > 0; all.count++) {
+    for (struct slice encoded; command_next_encoded(&commands, &encoded); all.count++) {
         struct command command;
         struct model_reply one = {.status = KV_ERR_CONDITION};
-        CHECK(command_decode(reader_sized(&commands), &command) == 0);
+        CHECK(command_decode(encoded, &command) == 0);
         if (skipped > 0) {
             skipped--;
         } else if (command.operation == OPERATION_GUARD) {

@@ -1,6 +1,7 @@
 #include "sim/uploads/model_uploads.h"
 
 #include "base/memory.h"
+#include "command/command_iterator.h"
 
 #include <stdlib.h>
 
@@ -98,7 +99,7 @@ static struct model_reply drop_parts(struct model_uploads *uploads, uint64_t ind
 
 static bool lacks_upload(const struct model_uploads *uploads, const struct command *batch)
 {
-    struct reader commands = reader_of(batch->commands);
+    struct command_iterator commands = command_iterator_of_batch(batch->commands);
     for (struct command one; command_next(&commands, &one);) {
         if ((one.options & OPTION_UPLOADED) != 0 && find_complete(uploads, &one) == NULL) {
             return true;

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/limits.h"
+#include "command/command_iterator.h"
 #include "command/plain_command.h"
 #include "command/reply_value.h"
 #include "state/access/user.h"
@@ -434,9 +435,8 @@ uint32_t encoded_command_level(struct slice bytes)
 uint32_t commands_level(struct slice commands)
 {
     uint32_t level = 0;
-    struct reader reader = reader_of(commands);
-    while (reader.left > 0) {
-        const struct slice bytes = reader_sized(&reader);
+    struct command_iterator iterator = command_iterator_of_batch(commands);
+    for (struct slice bytes; command_next_encoded(&iterator, &bytes);) {
         struct command command;
         const bool needs_none = command_decode_plain(bytes, &command.key, &command.value) &&
                                 bytes.data[DATABASE_OFFSET] == 0;
@@ -460,16 +460,12 @@ static bool clear_first(uint8_t *command)
 
 struct slice command_for_one_database(struct slice bytes, struct buf *scratch)
 {
-    struct command command;
     buf_clear(scratch);
     buf_append_slice(scratch, bytes);
-    bool has_changed = clear_first(scratch->data);
-    if (command_decode(buf_slice(scratch), &command) == 0) {
-        struct reader commands = reader_of(command.commands);
-        while (commands.left > 0) {
-            const struct slice one = reader_sized(&commands);
-            has_changed = clear_first(&scratch->data[one.data - scratch->data]) || has_changed;
-        }
+    struct command_iterator commands = command_iterator_of_encoded(bytes);
+    bool has_changed = false;
+    for (struct slice one; command_next_encoded(&commands, &one);) {
+        has_changed = clear_first(&scratch->data[one.data - bytes.data]) || has_changed;
     }
     return has_changed ? buf_slice(scratch) : bytes;
 }

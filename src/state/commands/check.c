@@ -2,6 +2,7 @@
 
 #include "base/limits.h"
 #include "base/pause.h"
+#include "command/command_iterator.h"
 #include "command/plain_command.h"
 #include "state/commands/call.h"
 #include "state/commands/internal_call.h"
@@ -165,12 +166,11 @@ static int check_batched(struct slice bytes, bool may_write, bool is_large)
 static int check_commands(const struct command *batch, bool is_large)
 {
     const bool may_write = batch->operation == OPERATION_BATCH;
-    struct reader reader = reader_of(batch->commands);
+    struct command_iterator commands = command_iterator_of_batch(batch->commands);
     size_t count = 0;
-    while (reader.left > 0) {
+    for (struct slice bytes; command_next_encoded(&commands, &bytes);) {
         struct slice key;
         struct slice value;
-        const struct slice bytes = reader_sized(&reader);
         if (!command_decode_plain(bytes, &key, &value) ||
             (!may_write && bytes.data[0] != OPERATION_GET)) {
             const int err = check_batched(bytes, may_write, is_large);

@@ -9,6 +9,7 @@
 #ifndef STATE_COMMANDS_OPERATIONS_H
 #define STATE_COMMANDS_OPERATIONS_H
 
+#include "command/command_iterator.h"
 #include "command/command_row.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/executor/work.h"
@@ -34,7 +35,8 @@ void batch_add_reply(struct buf *replies, const struct reply *reply);
 
 /* A guard has failed: skips the commands that it covers, and appends their replies unless `replies`
  * is NULL. Returns their number. */
-uint64_t batch_skip(const struct command *guard, struct reader *commands, struct buf *replies);
+uint64_t batch_skip(const struct command *guard, struct command_iterator *commands,
+                    struct buf *replies);
 
 /* ---- call.c ---- */
 

@@ -1,4 +1,5 @@
 /* Forks: private copies of the state machine, on which scripts run. */
+#include "command/command_iterator.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/machine/state.h"
 
@@ -115,8 +116,9 @@ static void note_limits(const struct store *store, const struct reply *batch)
 
 static bool only_reads(struct slice commands)
 {
-    for (struct reader reader = reader_of(commands); reader.left > 0;) {
-        if (operation_is_write(reader_sized(&reader).data[0])) {
+    struct command_iterator iterator = command_iterator_of_batch(commands);
+    for (struct slice one; command_next_encoded(&iterator, &one);) {
+        if (operation_is_write(one.data[0])) {
             return false;
         }
     }
@@ -186,12 +188,12 @@ void kv_fork_keep_effects(struct kv *fork, uint64_t count)
     fork->store.notes->all_count = count;
     while (count > 0) {
         const size_t at = all->size - batches.left;
-        struct reader commands = reader_of(reader_sized(&batches));
-        const size_t batch_size = commands.left;
-        for (; count > 0 && commands.left > 0; count--) {
-            (void)reader_sized(&commands);
+        const struct slice batch = reader_sized(&batches);
+        struct command_iterator commands = command_iterator_of_batch(batch);
+        for (struct slice one; count > 0 && command_next_encoded(&commands, &one);) {
+            count--;
         }
-        const size_t kept = batch_size - commands.left;
+        const size_t kept = batch.size - command_iterator_rest(&commands).size;
         put_u32(all->data + at, (uint32_t)kept);
         size = at + sizeof(uint32_t) + kept;
     }

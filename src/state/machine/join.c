@@ -8,19 +8,6 @@
 #include "state/commands/large/uploads.h"
 #include "state/machine/state.h"
 
-/* The commands of an upload. */
-struct joined {
-    struct reader bytes;
-    uint64_t left;
-};
-
-static struct slice next_of(struct joined *joined)
-{
-    joined->left--;
-    return joined->left > 0 ? reader_sized(&joined->bytes)
-                            : reader_bytes(&joined->bytes, joined->bytes.left);
-}
-
 static int check_one(struct map *map, struct slice bytes)
 {
     struct command command;
@@ -65,9 +52,11 @@ void join_execute(struct store *store, const struct command *join, struct reply 
     } else {
         (void)upload_remove(&store->map, &upload);
     }
-    struct joined all = {.bytes = reader_of(buf_slice(&bytes)), .left = (uint64_t)join->limit + 1};
-    for (struct joined unchecked = all; err == 0 && unchecked.left > 0;) {
-        err = check_one(&store->map, next_of(&unchecked));
+    struct joined_commands all = joined_commands_of(join, buf_slice(&bytes));
+    struct slice one;
+    for (struct joined_commands unchecked = all;
+         err == 0 && joined_commands_next(&unchecked, &one);) {
+        err = check_one(&store->map, one);
     }
     reply->status = err;
     const size_t room =
@@ -75,8 +64,8 @@ void join_execute(struct store *store, const struct command *join, struct reply 
             ? REPLY_SIZE_MAX
             : executor_large_room(store, upload.size);
     store->is_joined = true;
-    while (err == 0 && all.left > 0) {
-        execute_one(store, next_of(&all), room, reply);
+    while (err == 0 && joined_commands_next(&all, &one)) {
+        execute_one(store, one, room, reply);
     }
     store->is_joined = false;
     if (may_retry && reply->status != KV_ERR_BUSY &&

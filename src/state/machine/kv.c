@@ -19,6 +19,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "state/commands/admin/follow.h"
 #include "state/commands/check.h"
 #include "state/commands/effects/effects.h"
@@ -309,15 +310,10 @@ size_t kv_prefetch(const struct kv *kv, const struct slice commands[], size_t co
     prefetch.element_count = 0;
     size_t looked_at = 0;
     for (; looked_at < count && prefetch.count < PREFETCH_MAX; looked_at++) {
-        const struct slice bytes = commands[looked_at];
-        struct command batch;
-        if (bytes.size == 0 || bytes.data[0] != OPERATION_BATCH) {
-            prefetch_add(&prefetch, bytes);
-        } else if (command_decode(bytes, &batch) == 0) {
-            struct reader reader = reader_of(batch.commands);
-            while (reader.left > 0 && prefetch.count < PREFETCH_MAX) {
-                prefetch_add(&prefetch, reader_sized(&reader));
-            }
+        struct command_iterator entry = command_iterator_of_encoded(commands[looked_at]);
+        struct slice one;
+        while (prefetch.count < PREFETCH_MAX && command_next_encoded(&entry, &one)) {
+            prefetch_add(&prefetch, one);
         }
     }
     prefetch_elements(&prefetch);

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/prefault.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/operations.h"
@@ -27,6 +28,12 @@ static bool has_parts(struct slice request)
 static struct reader parts_of(struct slice request)
 {
     return reader_of(slice_of(request.data + 1, request.size - 1));
+}
+
+/* The parts of a transaction are encoded like the commands of a batch, but may be scripts. */
+static struct command_iterator transaction_parts(struct slice request)
+{
+    return command_iterator_of_batch(slice_of(request.data + 1, request.size - 1));
 }
 
 /* Returns a part with its size in front, which is the content of a batch with one command. */
@@ -151,9 +158,10 @@ struct execution {
 
 /* Executes the next command or script, and appends its reply. Returns false if a script was
  * stopped; then its reply says why. */
-static bool execute(struct execution *execution, struct reader *parts)
+static bool execute(struct execution *execution, struct command_iterator *parts)
 {
-    const struct slice part = reader_sized(parts);
+    struct slice part;
+    CHECK(command_next_encoded(parts, &part));
     struct script_state *state = execution->state;
     if (script_is_request(part)) {
         struct buf *answer = &execution->answer;
@@ -194,15 +202,16 @@ static bool run_transaction(struct execution *execution, struct slice request)
     struct script_state *state = execution->state;
     struct buf *replies = execution->replies;
     const size_t before = replies->size;
-    struct reader parts = parts_of(request);
+    struct command_iterator parts = transaction_parts(request);
     struct buf stopped = {0};
     size_t number = 0;
     int status = 0;
-    while (parts.left > 0 && status == 0) {
+    while (!command_iterator_is_done(&parts) && status == 0) {
         const size_t at = replies->size;
         if (!execute(execution, &parts)) {
             buf_append(&stopped, replies->data + at, replies->size - at);
-            number = reader_count_sized(parts_of(request)) - reader_count_sized(parts) - 1;
+            number = reader_count_sized(parts_of(request)) -
+                     command_batch_count(command_iterator_rest(&parts)) - 1;
             status = KV_ERR_REFUSED;
         } else if (execution->lacks_upload) {
             status = KV_ERR_UPLOAD_GONE;
@@ -256,7 +265,7 @@ static bool run_pipeline(struct execution *execution, struct slice pipeline)
         if (before > begin) { /* A request that does more would run again anyway. */
             state->time.steps_end = least(state->time.steps_end, steps + PIPELINE_STEPS);
         }
-        struct reader alone = reader_of(as_batch(request));
+        struct command_iterator alone = command_iterator_of_batch(as_batch(request));
         const bool has_run =
             has_parts(request) ? run_transaction(execution, request) : execute(execution, &alone);
         const bool done = has_run && kv_fork_check_growth(state->kv);

@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/memory.h"
 #include "client/client.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/rendering.h"
 
@@ -98,10 +99,13 @@ static bool may_lend(const struct command_row *row)
 
 static bool has_guard(const struct buf *commands, size_t from)
 {
-    struct reader reader = reader_of(buf_slice(commands));
-    (void)reader_bytes(&reader, from);
-    while (reader.left > 0) {
-        if (reader_sized(&reader).data[0] == OPERATION_GUARD) {
+    if (from == commands->size) {
+        return false;
+    }
+    struct command_iterator added =
+        command_iterator_of_batch(slice_of(commands->data + from, commands->size - from));
+    for (struct slice one; command_next_encoded(&added, &one);) {
+        if (one.data[0] == OPERATION_GUARD) {
             return true;
         }
     }

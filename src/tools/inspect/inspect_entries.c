@@ -1,5 +1,6 @@
 /* Finds the entries to show by reading the log again, and describes them in words. Leaves out
  * entries that a later batch has replaced. */
+#include "command/command_iterator.h"
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
@@ -258,7 +259,7 @@ static void describe_single(const struct command *command, struct buf *out)
 static void describe_command(const struct command *command, struct buf *out)
 {
     describe_single(command, out);
-    struct reader rest = reader_of(command->commands);
+    struct command_iterator rest = command_iterator_of_batch(command->commands);
     struct command one;
     for (size_t i = 0; command_next(&rest, &one); i++) {
         buf_print(out, i == 0 ? ": " : "; ");

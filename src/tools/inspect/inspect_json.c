@@ -5,6 +5,7 @@
  *     {"directory":..., "server_running":..., "identity":{...}, "votes":[...], "snapshots":[...],
  *      "segments":[...], "findings":[...], "notes":[...], "restorable":[...], "entries":[...]}
  */
+#include "command/command_iterator.h"
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
@@ -247,7 +248,7 @@ static void set_command(struct output *output, json_t *object, const struct comm
     set_single(output, object, command);
     if (command->operation == OPERATION_BATCH) {
         json_t *commands = json_array();
-        struct reader rest = reader_of(command->commands);
+        struct command_iterator rest = command_iterator_of_batch(command->commands);
         for (struct command one; command_next(&rest, &one);) {
             json_t *element = json_object();
             set_single(output, element, &one);

@@ -3,6 +3,7 @@
 #include "base/fixed_text.h"
 #include "base/glob.h"
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/large/uploads.h"
@@ -116,16 +117,13 @@ static bool add_single(struct logged_writes *writes, const struct entry *entry,
 static bool add_command(struct logged_writes *writes, const struct entry *entry,
                         const struct command *command)
 {
-    if (!operation_is_batch(command->operation)) {
-        return add_single(writes, entry, command);
-    }
-    struct reader rest = reader_of(command->commands);
+    struct command_iterator rest = command_iterator_of(command);
     size_t count = 0;
     for (struct command one; count < 2 && command_next(&rest, &one);) {
         count += one.operation != OPERATION_GUARD && operation_is_write(one.operation);
     }
     writes->has_several = writes->has_several || count > 1;
-    rest = reader_of(command->commands);
+    rest = command_iterator_of(command);
     for (struct command one; command_next(&rest, &one);) {
         if (!add_single(writes, entry, &one)) {
             return false;
@@ -137,13 +135,13 @@ static bool add_command(struct logged_writes *writes, const struct entry *entry,
 static void add_join(struct logged_writes *writes, const struct entry *entry,
                      const struct command *join)
 {
-    struct reader rest = reader_of(use_upload(writes, join->value, entry->index));
-    if (rest.left == 0) {
+    const struct slice upload = use_upload(writes, join->value, entry->index);
+    if (upload.size == 0) {
         (void)writes->on_write(writes, &(struct logged_write){entry, join});
+        return;
     }
-    for (uint64_t i = 0; rest.left > 0 && i <= join->limit; i++) {
-        const struct slice bytes =
-            i < join->limit ? reader_sized(&rest) : reader_bytes(&rest, rest.left);
+    struct joined_commands joined = joined_commands_of(join, upload);
+    for (struct slice bytes; joined_commands_next(&joined, &bytes);) {
         struct command command;
         if (command_decode(bytes, &command) != 0 || command_check_large(&command) != 0 ||
             !add_command(writes, entry, &command)) {

@@ -1,5 +1,6 @@
 #include "tools/undo/patch.h"
 
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/translation.h"
@@ -24,7 +25,7 @@ struct patching {
 
 bool patch_read_mark(const struct command *command, struct patch_mark *ret_mark)
 {
-    struct reader commands = reader_of(command->commands);
+    struct command_iterator commands = command_iterator_of_batch(command->commands);
     struct command guards[2];
     if (command->operation != OPERATION_BATCH || command_check_logged(command) != 0) {
         return false;

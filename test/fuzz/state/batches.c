@@ -1,4 +1,5 @@
 /* Turns generated requests into commands of the store, and renders their replies. */
+#include "command/command_iterator.h"
 #include "state.h"
 
 #include "base/memory.h"
@@ -60,13 +61,13 @@ static void translate(struct run *run, struct batch *batch, const struct kv *kv,
     translation->context = &context;
     translation->commands = &batch->commands;
     translation->notes = &batch->notes;
-    struct reader added = {.left = batch->commands.size};
+    const size_t before = batch->commands.size;
     if (command_translate(translation)) {
         buf_append(&batch->forms, &translation->form, sizeof translation->form);
         batch->count += translation->form.count;
         batch->has_uploads |= references.size > 0;
-        added = reader_of(
-            slice_of(batch->commands.data + added.left, batch->commands.size - added.left));
+        struct command_iterator added = command_iterator_of_batch(
+            slice_of(batch->commands.data + before, batch->commands.size - before));
         for (struct command command; command_next(&added, &command);) {
             batch->writes |= operation_is_write(command.operation);
         }

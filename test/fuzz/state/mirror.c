@@ -3,6 +3,7 @@
  * the leader's keys. Like a replica, it sees expired keys and purges nothing. Function libraries
  * need Lua, so test/tools/migrate/test_effects.py covers them.
  */
+#include "command/command_iterator.h"
 #include "state.h"
 
 #include "base/amounts.h"
@@ -43,8 +44,8 @@ static size_t read_header(struct reader *effects, char kind)
 
 static void execute_all(struct store *store, struct slice commands)
 {
-    struct reader reader = reader_of(commands);
-    for (struct command command; command_next(&reader, &command);) {
+    struct command_iterator iterator = command_iterator_of_batch(commands);
+    for (struct command command; command_next(&iterator, &command);) {
         struct reply reply = {0};
         store->room = UINT32_MAX;
         store->work = (struct work_budget){0};

@@ -95,7 +95,7 @@ void check_growth(const struct entry_budget *budget, uint64_t before, uint64_t a
 static bool is_growth_limited(const struct run *run, const struct command *command)
 {
     return command->budget.weight_max != 0 && !kv_has_new_changes(run->leader) &&
-           (!command_is_internal(command) || command_needs_space(command));
+           (!command_is_internal(command) || command_has(command, ROW_DENYOOM));
 }
 
 /* A large element that moves may weigh a quarter more in a collection with many elements. */

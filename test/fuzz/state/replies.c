@@ -1,4 +1,5 @@
 /* Checks that replies are well-formed, and tells from them whether a write has succeeded. */
+#include "command/command_iterator.h"
 #include "state.h"
 
 #include "command/reply_value.h"
@@ -114,7 +115,7 @@ bool check_reply(struct run *run, const struct command *command, const struct re
         return is_success;
     }
     bool has_written = false;
-    struct reader commands = reader_of(command->commands);
+    struct command_iterator commands = command_iterator_of_batch(command->commands);
     struct reader replies = reader_of(reply->data);
     for (uint64_t i = 0; i < reply->count; i++) {
         struct command one;
@@ -128,7 +129,7 @@ bool check_reply(struct run *run, const struct command *command, const struct re
         has_written |= check_one(run, &one, &its_reply) && operation_is_write(one.operation);
     }
     CHECK(reader_finished(&replies));
-    if (commands.left > 0) {
+    if (!command_iterator_is_done(&commands)) {
         CHECK((command->options & OPTION_PARTLY) != 0);
         run_reached(run, EVENT_ENDED_EARLY);
     }

@@ -1,5 +1,6 @@
 /* The steps of a run: each form in which commands reach the state machine, and what else happens.
  */
+#include "command/command_iterator.h"
 #include "state.h"
 
 #include "protocol/peer/peer.h"
@@ -24,9 +25,9 @@ static void add_requests(struct run *run, struct batch *batch, enum origin origi
 static struct command unwrap(const struct batch *batch)
 {
     struct command command = batch_command(batch, 0);
-    struct reader reader = reader_of(command.commands);
+    struct command_iterator commands = command_iterator_of_batch(command.commands);
     if (batch->count == 1) {
-        CHECK(command_next(&reader, &command));
+        CHECK(command_next(&commands, &command));
     }
     return command;
 }

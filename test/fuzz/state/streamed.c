@@ -1,5 +1,6 @@
 /* Compares streamed replies with those that the same commands give when they have unlimited room.
  */
+#include "command/command_iterator.h"
 #include "state.h"
 
 #include "state/commands/check.h"
@@ -69,7 +70,7 @@ static struct buf expected_replies(const struct run *run, const struct batch *ba
     store->reads_may_lend = true;
     store->work.shared = UINT64_MAX;
     store->room = INT32_MAX;
-    struct reader commands = reader_of(buf_slice(&batch->commands));
+    struct command_iterator commands = command_iterator_of_batch(buf_slice(&batch->commands));
     for (struct command command; command_next(&commands, &command);) {
         struct reply reply = {0};
         executor_one(store, &command, &reply);
@@ -172,7 +173,7 @@ void step_streamed(struct run *run)
         batch_add_request(run, &batch, run->leader, FROM_CLIENT);
     }
     struct command command = batch_command(&batch, batch.writes ? OPTION_LARGE : 0);
-    struct reader commands = reader_of(command.commands);
+    struct command_iterator commands = command_iterator_of_batch(command.commands);
     struct command first;
     if (batch.count == 1 && command_next(&commands, &first) && command_is_call(first.operation)) {
         command = first;

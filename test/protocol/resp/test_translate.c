@@ -16,6 +16,7 @@
  *
  * Usage: test_translate DIRECTORY [--rewrite]
  */
+#include "command/command_iterator.h"
 #include "notation.h"
 
 #include "../../state/redis/all_rows.h"
@@ -89,10 +90,10 @@ static void translate(struct scene *scene, const struct resp_request *request, u
     const struct command batch = {.operation = OPERATION_BATCH,
                                   .commands = buf_slice(&scene->commands)};
     assert_int_equal(command_check_large(&batch), 0);
-    struct reader reader = reader_of(batch.commands);
+    struct command_iterator commands = command_iterator_of_batch(batch.commands);
     struct command command;
     uint32_t count = 0;
-    while (command_next(&reader, &command)) {
+    while (command_next(&commands, &command)) {
         count++;
     }
     assert_int_equal(scene->form.count, count);
@@ -149,9 +150,9 @@ static void record_request(struct scene *scene, struct slice line, struct buf *o
         buf_print(out, "\n");
         return;
     }
-    struct reader reader = reader_of(buf_slice(&scene->commands));
+    struct command_iterator commands = command_iterator_of_batch(buf_slice(&scene->commands));
     struct command command;
-    while (command_next(&reader, &command)) {
+    while (command_next(&commands, &command)) {
         buf_print(out, "= ");
         notation_put_command(out, &command);
         buf_print(out, "\n");

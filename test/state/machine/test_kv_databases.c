@@ -1,5 +1,6 @@
 /* Databases: keys of their own, the digest, snapshots, and clusters that have only one. */
 #include "base/limits.h"
+#include "command/command_iterator.h"
 #include "command/reply_value.h"
 #include "kv_snapshots.h"
 #include "state/commands/call.h"
@@ -140,10 +141,10 @@ static void an_older_cluster_clears_its_one_database(void **state)
     struct command decoded;
     assert_int_equal(
         command_decode(command_for_one_database(buf_slice(&bytes), &scratch), &decoded), 0);
-    struct reader reader = reader_of(decoded.commands);
-    assert_true(command_next(&reader, &decoded));
+    struct command_iterator iterator = command_iterator_of_batch(decoded.commands);
+    assert_true(command_next(&iterator, &decoded));
     assert_int_equal(decoded.operation, OPERATION_PUT);
-    assert_true(command_next(&reader, &decoded));
+    assert_true(command_next(&iterator, &decoded));
     assert_int_equal(decoded.operation, OPERATION_CLEAR);
     assert_int_equal(decoded.database, 0);
     buf_clear(&bytes);

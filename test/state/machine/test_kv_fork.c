@@ -1,4 +1,5 @@
 /* A fork of the state machine: its writes, and what it notes of them. */
+#include "command/command_iterator.h"
 #include "kv_words.h"
 
 #include "state/commands/check.h"
@@ -141,11 +142,12 @@ static void only_writes_that_change_something_are_effects(void **state)
     add(world, (struct command){.operation = OPERATION_ADD, .key = text("a"), .number = 1});
     execute(world);
     struct reader batches = reader_of(kv_fork_effects(world->fork));
-    struct reader commands = reader_of(reader_sized(&batches));
+    struct command_iterator commands = command_iterator_of_batch(reader_sized(&batches));
     struct command command;
     assert_true(command_next(&commands, &command));
     assert_int_equal(command.operation, OPERATION_APPEND);
-    assert_int_equal(commands.left + batches.left, 0);
+    assert_true(command_iterator_is_done(&commands));
+    assert_int_equal(batches.left, 0);
     kv_fork_begin(world->fork, world->driver.time_ms);
     assert_int_equal(kv_fork_effects(world->fork).size, 0);
 }

@@ -6,6 +6,7 @@
  * executes every request alone on a second state machine. The expected facts get the changes of all
  * requests except the mistake's.
  */
+#include "command/command_iterator.h"
 #include "undo_driver.h"
 
 #include "base/hash.h"
@@ -319,8 +320,8 @@ static void add_redis_request(struct model *model, const struct command_row *row
                                                 .now_ms = model->generator.now_ms,
                                                 .database = below(model, 16) == 0};
     if (is_small && translate(row, words, count, context, &commands)) {
-        struct reader reader = reader_of(buf_slice(&commands));
-        for (struct command command; command_next(&reader, &command);) {
+        struct command_iterator iterator = command_iterator_of_batch(buf_slice(&commands));
+        for (struct command command; command_next(&iterator, &command);) {
             if (operation_is_write(command.operation)) {
                 add_command(model, &command);
                 command_encode_into_batch(&command, &model->batch);

@@ -11,6 +11,7 @@
  * therefore has its own loans for every write: see peers/forward_loans.c and peers/replies_ahead.h.
  */
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "front/front.h"
 #include "front/redis/connection.h"
 #include "front/redis/large/reply_stream.h"
@@ -204,12 +205,13 @@ static bool returns_large_string(const struct map *map, struct slice bytes)
 /* Checks the last `size` bytes of a batch's commands. */
 static bool has_large_reply(const struct map *map, const struct pipeline_batch *batch, size_t size)
 {
-    struct reader commands = {0};
-    if (size > 0) {
-        commands = reader_of(slice_of(batch->commands.data + batch->commands.size - size, size));
+    if (size == 0) {
+        return false;
     }
-    while (commands.left > 0) {
-        if (returns_large_string(map, reader_sized(&commands))) {
+    struct command_iterator commands = command_iterator_of_batch(
+        slice_of(batch->commands.data + batch->commands.size - size, size));
+    for (struct slice one; command_next_encoded(&commands, &one);) {
+        if (returns_large_string(map, one)) {
             return true;
         }
     }

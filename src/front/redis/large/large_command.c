@@ -3,6 +3,7 @@
  * run, such as a script, is not logged itself. It is uploaded only to reach another server.
  */
 #include "base/amounts.h"
+#include "command/command_iterator.h"
 #include "front/redis/large/large.h"
 
 #include "front/front.h"
@@ -41,10 +42,9 @@ static uint64_t growth_of_members(const struct command *command)
 /* Returns the growth that the leader must check before it logs the JOIN. */
 static uint64_t growth_of(const struct map *map, struct slice bytes)
 {
-    struct command command;
-    CHECK(command_decode(bytes, &command) == 0);
-    uint64_t growth = growth_of_members(&command);
-    for (struct reader rest = reader_of(command.commands); command_next(&rest, &command);) {
+    struct command_iterator commands = command_iterator_of_encoded(bytes);
+    uint64_t growth = 0;
+    for (struct command command; command_next(&commands, &command);) {
         growth += growth_of_members(&command);
     }
     return growth + (map == NULL ? 0 : bitop_growth(map, bytes));

@@ -1,5 +1,6 @@
 #include "state/commands/admin/users.h"
 
+#include "command/command_iterator.h"
 #include "state/commands/arguments.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
@@ -102,13 +103,13 @@ uint64_t users_digest(const struct map *map)
 
 bool users_are_changed_by(const struct command *command)
 {
-    struct reader commands = reader_of(command->commands);
-    struct command one;
-    bool changes = command_has(command, ROW_CHANGES_USERS);
-    while (!changes && commands.left > 0 && command_next(&commands, &one)) {
-        changes = command_has(&one, ROW_CHANGES_USERS);
+    struct command_iterator commands = command_iterator_of(command);
+    for (struct command one; command_next(&commands, &one);) {
+        if (command_has(&one, ROW_CHANGES_USERS)) {
+            return true;
+        }
     }
-    return changes;
+    return false;
 }
 
 /* ---- ACL SETUSER ---- */

@@ -27,6 +27,7 @@
 #include "base/amounts.h"
 #include "base/limits.h"
 #include "base/prefault.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/fork_notes.h"
@@ -74,11 +75,12 @@ void batch_add_reply(struct buf *replies, const struct reply *reply)
     add_reply(replies, reply);
 }
 
-uint64_t batch_skip(const struct command *guard, struct reader *commands, struct buf *replies)
+uint64_t batch_skip(const struct command *guard, struct command_iterator *commands,
+                    struct buf *replies)
 {
     uint64_t count = 0;
-    for (; count < (uint64_t)guard->number && commands->left > 0; count++) {
-        (void)reader_sized(commands);
+    struct slice skipped;
+    for (; count < (uint64_t)guard->number && command_next_encoded(commands, &skipped); count++) {
         if (replies != NULL) {
             batch_add_reply(replies, &(struct reply){.status = KV_ERR_CONDITION});
         }
@@ -180,9 +182,9 @@ enum { SMALL_REPLY_SIZE = 64 };
 struct run {
     struct store *store;
     const struct command *batch;
-    struct reader commands; /* those that are not executed yet */
-    uint64_t left;          /* their number */
-    size_t room;            /* for all replies */
+    struct command_iterator commands; /* those that are not executed yet */
+    uint64_t left;                    /* their number */
+    size_t room;                      /* for all replies */
     uint64_t noted_max;
     bool is_alone;
     bool may_end_early;
@@ -252,9 +254,10 @@ static struct reply execute_all(struct run *run)
     const bool discards = run->mode == REPLIES_DISCARDED;
     struct buf *replies = has_replies(run->batch) && !discards ? &store->replies : NULL;
     struct command command;
-    for (const uint8_t *from = run->commands.at; command_next(&run->commands, &command);
-         from = run->commands.at) {
-        const struct slice bytes = slice_of(from, (size_t)(run->commands.at - from));
+    for (struct slice from = command_iterator_rest(&run->commands);
+         command_next(&run->commands, &command); from = command_iterator_rest(&run->commands)) {
+        const struct slice bytes =
+            slice_of(from.data, from.size - command_iterator_rest(&run->commands).size);
         struct reply one = {0};
         execute(run, &command, bytes, &one);
         if (store->has_met_limit && !run->may_end_early && !run->is_alone) {
@@ -265,7 +268,7 @@ static struct reply execute_all(struct run *run)
                 run->may_end_early || (run->is_alone && store->budget.replies == REPLIES_STREAMED);
             if ((ends_at_limit && reply_exceeds_limit(&one)) || fails_batch(store, &one) ||
                 (ends_if_too_large(run) && one.status == KV_ERR_REPLY_TOO_LARGE)) {
-                run->commands = reader_of(slice_of(from, bytes.size + run->commands.left));
+                run->commands = command_iterator_of_batch(from);
                 return one;
             }
             if (one.status == KV_ERR_REPLY_TOO_LARGE && command_is_call(command.operation)) {
@@ -293,8 +296,7 @@ static struct reply execute_all(struct run *run)
 static void continue_batch(struct run *run, struct reply *reply)
 {
     const bool is_logged = run->batch->operation == OPERATION_BATCH;
-    run->recorder =
-        recorder_new(run->store, slice_of(run->commands.at, run->commands.left), is_logged);
+    run->recorder = recorder_new(run->store, command_iterator_rest(&run->commands), is_logged);
     run->mode = REPLIES_DISCARDED;
     run->noted_max = is_logged ? run->noted_max : UINT64_MAX;
     const struct reply failure = execute_all(run);
@@ -308,10 +310,10 @@ static struct run begin(struct store *store, const struct command *batch)
 {
     struct run run = {.store = store,
                       .batch = batch,
-                      .commands = reader_of(batch->commands),
+                      .commands = command_iterator_of_batch(batch->commands),
                       .room = store->room,
                       .noted_max = noted_work_max(store, batch)};
-    run.left = reader_count_sized(run.commands);
+    run.left = command_batch_count(batch->commands);
     run.is_alone = run.left == 1;
     run.may_end_early = (batch->options & OPTION_PARTLY) != 0 && !run.is_alone;
     run.mode = run.may_end_early ? REPLIES_BOUNDED : store->budget.replies;

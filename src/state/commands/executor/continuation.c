@@ -176,7 +176,7 @@ static struct reply next_of_commands(struct continuation *continuation)
 {
     struct store *store = continuation->store;
     struct reply reply = {0};
-    CHECK(command_next(&continuation->left, &continuation->command));
+    command_decode_checked(reader_sized(&continuation->left), &continuation->command);
     produce(store, &continuation->command, &continuation->drain, &reply);
     if (reply.status == KV_ERR_REPLY_TOO_LARGE && store->lacks_scratch) {
         reply.status = KV_ERR_NO_MEMORY;

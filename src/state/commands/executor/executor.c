@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/pause.h"
+#include "command/command_iterator.h"
 #include "command/reply_value.h"
 #include "state/commands/admin/follow.h"
 #include "state/commands/call.h"
@@ -32,15 +33,15 @@ enum {
 
 /* ---- kinds of commands ---- */
 
-bool command_needs_space(const struct command *command)
+bool write_needs_space(struct slice bytes)
 {
-    struct reader commands = reader_of(command->commands);
+    struct command_iterator commands = command_iterator_of_encoded(bytes);
     for (struct command one; command_next(&commands, &one);) {
         if (command_has(&one, ROW_DENYOOM)) {
             return true;
         }
     }
-    return command_has(command, ROW_DENYOOM);
+    return false;
 }
 
 /* Whether the work or growth of a command may be out of proportion to its size. That is assumed for
@@ -62,7 +63,7 @@ static bool is_heavy(const struct command *command)
 static bool may_exceed_budget(const struct store *store, const struct command *transaction)
 {
     const bool counts_deletes = growth_left(store) > map_weight(&store->map);
-    struct reader commands = reader_of(transaction->commands);
+    struct command_iterator commands = command_iterator_of_batch(transaction->commands);
     size_t light_count = 0;
     for (struct command one; command_next(&commands, &one);) {
         if (operation_has(one.operation, IS_TRIVIAL)) {
@@ -83,7 +84,7 @@ static bool may_exceed_room(const struct store *store, const struct command *tra
     if (!executor_has_work_limit(store) || store->budget.replies != REPLIES_BOUNDED) {
         return false;
     }
-    struct reader commands = reader_of(transaction->commands);
+    struct command_iterator commands = command_iterator_of_batch(transaction->commands);
     for (struct command one; command_next(&commands, &one);) {
         const bool has_data =
             one.operation == OPERATION_CALL || one.operation == OPERATION_ADD_FLOAT ||
@@ -103,7 +104,7 @@ static bool may_hold_too_much(const struct store *store, const struct command *t
     if (!store->budget.limits_held || count_max > LIGHT_COUNT_MAX) {
         return false;
     }
-    struct reader commands = reader_of(transaction->commands);
+    struct command_iterator commands = command_iterator_of_batch(transaction->commands);
     uint64_t count = 0;
     bool has_read = false;
     for (struct command one; command_next(&commands, &one);) {
@@ -466,11 +467,4 @@ void executor_run(struct store *store, const struct command *command, struct rep
         }
         executor_free_garbage(&store->map); /* The next entry may use the same budget again. */
     }
-}
-
-bool write_needs_space(struct slice bytes)
-{
-    struct command command;
-    CHECK(command_decode(bytes, &command) == 0);
-    return command_needs_space(&command);
 }

@@ -111,9 +111,8 @@ bool net_growth_fits(const struct store *store, struct reply *reply);
  * so it is smaller when memory is short. */
 size_t executor_large_room(const struct store *store, size_t request_size);
 
-/* Whether a command may make the state larger, so that it is refused when memory or disk are full.
- * A batch does if one of its commands does. */
-bool command_needs_space(const struct command *command);
-bool write_needs_space(struct slice bytes); /* the same for an encoded one */
+/* Whether an encoded command may make the state larger, so that it is refused when memory or disk
+ * are full. A batch does if one of its commands does. */
+bool write_needs_space(struct slice bytes);
 
 #endif

@@ -11,6 +11,7 @@
  *     a transaction with entry_budget.limits_held  fails without an effect
  *     any other entry                              takes effect, and its reply is dropped
  */
+#include "command/command_iterator.h"
 #include "state/commands/executor/continuation_parts.h"
 
 #include "base/amounts.h"
@@ -457,7 +458,7 @@ struct reply_recorder *recorder_new(struct store *store, struct slice commands, 
     if (!has_client && !can_refuse(store)) {
         return NULL;
     }
-    const uint64_t count = reader_count_sized(reader_of(commands));
+    const uint64_t count = command_batch_count(commands);
     struct reply_recorder *recorder = memory_new(1, sizeof *recorder);
     *recorder = (struct reply_recorder){
         .continuation = continuation_new(store, is_logged),

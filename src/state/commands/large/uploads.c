@@ -3,6 +3,7 @@
 
 #include "base/amounts.h"
 #include "base/mutation.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/dump/load.h"
 #include "state/commands/large/large_elements.h"
@@ -90,8 +91,8 @@ static bool find_complete(struct map *map, const struct upload *upload,
 
 bool uploads_are_complete(struct map *map, struct slice commands)
 {
-    struct reader reader = reader_of(commands);
-    for (struct command command; command_next(&reader, &command);) {
+    struct command_iterator iterator = command_iterator_of_batch(commands);
+    for (struct command command; command_next(&iterator, &command);) {
         struct reader references = reader_of(command.value);
         while ((command.options & OPTION_UPLOADED) != 0 && references.left > 0) {
             const struct upload upload = upload_next(&references);

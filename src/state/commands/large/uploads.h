@@ -69,6 +69,30 @@ struct command upload_part(const struct upload *upload, size_t offset, struct sl
 void upload_encode_join(const struct upload *upload, uint32_t count, uint32_t level,
                         struct buf *out);
 
+/* Iterates over the encoded commands in the upload of a JOIN, each of which may be a batch. They
+ * are unchecked, and a command that the upload lacks is returned empty. */
+struct joined_commands {
+    struct reader bytes;
+    uint64_t left;
+};
+
+static inline struct joined_commands joined_commands_of(const struct command *join,
+                                                        struct slice upload)
+{
+    return (struct joined_commands){.bytes = reader_of(upload), .left = (uint64_t)join->limit + 1};
+}
+
+static inline bool joined_commands_next(struct joined_commands *joined, struct slice *ret_bytes)
+{
+    if (joined->left == 0) {
+        return false;
+    }
+    joined->left--;
+    *ret_bytes = joined->left > 0 ? reader_sized(&joined->bytes)
+                                  : reader_bytes(&joined->bytes, joined->bytes.left);
+    return true;
+}
+
 /* ---- in the state ---- */
 
 /* The functions of PART and DROP_PARTS. */

@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/number.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/internal_call.h"
 #include "state/types/string/bitmap.h"
@@ -55,15 +56,12 @@ uint64_t bitop_growth(const struct map *map, struct slice write)
         (map != NULL && !has_large_strings(map))) {
         return 0;
     }
-    struct command batch;
-    if (operation == OPERATION_CALL || command_decode(write, &batch) != 0) {
-        return growth_of_command(map, write);
-    }
     /* The largest result is enough. Below LEVEL_BUDGETS the work budget stops a batch after it, and
      * from then on the entry's memory budget limits the sum. */
     uint64_t most = 0;
-    for (struct reader commands = reader_of(batch.commands); commands.left > 0;) {
-        const uint64_t growth = growth_of_command(map, reader_sized(&commands));
+    struct command_iterator commands = command_iterator_of_encoded(write);
+    for (struct slice one; command_next_encoded(&commands, &one);) {
+        const uint64_t growth = growth_of_command(map, one);
         most = growth > most ? growth : most;
     }
     return most;
@@ -121,12 +119,10 @@ static uint64_t copied_or_padded(const struct map *map, const struct command *co
 
 uint64_t transaction_growth(const struct map *map, struct slice write)
 {
-    struct command command;
-    CHECK(command_decode(write, &command) == 0);
-    struct reader commands = reader_of(command.commands);
+    struct command_iterator commands = command_iterator_of_encoded(write);
     struct slice previous_key = {0};
-    uint64_t growth = copied_or_padded(map, &command, &previous_key);
-    while (command_next(&commands, &command)) {
+    uint64_t growth = 0;
+    for (struct command command; command_next(&commands, &command);) {
         growth += copied_or_padded(map, &command, &previous_key);
     }
     return growth;
