@@ -122,7 +122,8 @@ unit_tests = {
     },
     'state/commands': {
         'tests': [
-            'executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply', 'large_elements',
+            'command_iterator', 'executor', 'geo', 'kv_command', 'kv_pure', 'kv_reply',
+            'large_elements',
         ],
         'dependencies': kv,
     },

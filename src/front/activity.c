@@ -107,17 +107,13 @@ static void note_command(struct activity *activity, const struct client_connecti
                          struct slice name, const struct command *command, uint64_t weight)
 {
     const unsigned kind = operation_is_write(command->operation) ? WRITES : READS;
-    struct command named = *command;
     struct command_keys keys;
     struct slice key;
     if (operation_has(command->operation, IS_OF_SESSION)) {
         return;
     }
-    if (operation_has(command->operation, HAS_POSITION)) {
-        named.key = slice_of(NULL, 0);
-    }
     note_client(activity, connection, name, kind, weight);
-    for (command_keys_begin(&keys, &named); command_keys_next(&keys, &key);) {
+    for (command_keys_begin_without_position(&keys, command); command_keys_next(&keys, &key);) {
         note_key(activity, keys.database, key, kind, weight);
     }
 }

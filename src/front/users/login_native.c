@@ -150,10 +150,13 @@ static bool may_execute(struct tried *tried, const struct command *command)
     if (name == NULL) {
         return true; /* Sessions need no permission. */
     }
-    const bool has_key = !operation_has(command->operation, HAS_POSITION);
-    const struct slice words[] = {{0}, has_key ? command->key : command->target, command->target};
-    const size_t keys =
-        (has_key && command_has_key(command) ? 1u : 0u) + (command_has_target(command) ? 1u : 0u);
+    struct slice words[3] = {{0}}; /* An operation has at most a key and a target. */
+    struct command_keys named;
+    size_t keys = 0;
+    command_keys_begin_without_position(&named, command);
+    while (keys < 2 && command_keys_next(&named, &words[1 + keys])) {
+        keys++;
+    }
     tried->request = (struct access_request){
         .row = find_row(tried, name),
         .arguments = words,

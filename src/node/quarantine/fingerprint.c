@@ -98,10 +98,8 @@ struct label label_of_command(const struct command *command)
     }
     struct label label = {0};
     copy_printable(slice_of_string(command_name(command)), label.name, sizeof label.name);
-    struct command_keys keys;
     struct slice key;
-    command_keys_begin(&keys, command);
-    if (command_keys_next(&keys, &key)) {
+    if (command_first_key(command, &key)) {
         copy_printable(key, label.key, sizeof label.key);
     }
     return label;

@@ -193,6 +193,12 @@ void command_keys_begin(struct command_keys *keys, const struct command *command
     keys_begin(keys, command, fits ? row : NULL, count);
 }
 
+void command_keys_begin_without_position(struct command_keys *keys, const struct command *command)
+{
+    command_keys_begin(keys, command);
+    keys->is_left[0] = keys->is_left[0] && !operation_has(command->operation, HAS_POSITION);
+}
+
 bool command_keys_next(struct command_keys *keys, struct slice *ret_key)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -215,6 +221,13 @@ bool command_keys_next(struct command_keys *keys, struct slice *ret_key)
     range->first += range->step;
     range->count--;
     return true;
+}
+
+bool command_first_key(const struct command *command, struct slice *ret_key)
+{
+    struct command_keys keys;
+    command_keys_begin(&keys, command);
+    return command_keys_next(&keys, ret_key);
 }
 
 /* ---- calls that wait ---- */

@@ -128,8 +128,8 @@ struct slice command_for_one_database(struct slice bytes, struct buf *scratch);
 /* The database of the command's target: RENAME and COPY can name a different one from the key's. */
 uint8_t command_target_database(const struct command *command);
 
-/* Iterates over the keys that any command names. A call with an unknown number, or a wrong number
- * of arguments, has no keys. */
+/* Iterates over the keys that an operation or a call names. A call with an unknown number, or a
+ * wrong number of arguments, has no keys. Nor has a batch: see command/command_iterator.h. */
 struct command_keys {
     uint8_t database;        /* of the key that command_keys_next returned last */
     uint8_t target_database; /* that of the target */
@@ -143,6 +143,12 @@ struct command_keys {
 
 void command_keys_begin(struct command_keys *keys, const struct command *command);
 bool command_keys_next(struct command_keys *keys, struct slice *ret_key); /* false at the end */
+
+/* As command_keys_begin, but omits a key that is only the start of a range (HAS_POSITION). */
+void command_keys_begin_without_position(struct command_keys *keys, const struct command *command);
+
+/* Returns the first key of command_keys_begin; false if the command has none. */
+bool command_first_key(const struct command *command, struct slice *ret_key);
 
 /* Encodes a ROW_BLOCKING call with only one of the keys that it waits for: the one that has an
  * element. `place` is that key's position among them, from 0 on. */

@@ -4,7 +4,6 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "base/prefault.h"
-#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/operations.h"

@@ -402,10 +402,8 @@ enum write_target logged_write_target(const struct logged_write *write)
                               etcd_request_of(command, &bytes) != ETCD_INTERNAL;
         return has_keys ? WRITES_KEYS : WRITES_OTHER;
     }
-    struct command_keys keys;
-    command_keys_begin(&keys, command);
     if (!command_is_call(command->operation) || command->number == SWAPDB_NUMBER ||
-        command_keys_next(&keys, &bytes)) {
+        command_first_key(command, &bytes)) {
         return WRITES_KEYS;
     }
     const struct slice name = slice_of_string(command_name(command));

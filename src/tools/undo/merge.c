@@ -109,10 +109,9 @@ static enum action action_of(const struct command *command)
 
 static bool is_first_key(const struct merging *merging)
 {
-    struct command_keys keys;
     struct slice first;
-    command_keys_begin(&keys, merging->write->command);
-    return command_keys_next(&keys, &first) && slice_equal(first, merging->key.name);
+    return command_first_key(merging->write->command, &first) &&
+           slice_equal(first, merging->key.name);
 }
 
 /* Lends the uploads to which the command refers. */

@@ -289,9 +289,8 @@ static void add_all_later(struct tracker *tracker, const struct command *command
         return;
     }
     struct command_keys named;
-    command_keys_begin(&named, command);
-    for (struct slice name;
-         !operation_has(command->operation, HAS_POSITION) && command_keys_next(&named, &name);) {
+    command_keys_begin_without_position(&named, command);
+    for (struct slice name; command_keys_next(&named, &name);) {
         const struct key_name key = {named.database, name};
         if (!has_changed(tracker, &tracker->before, key)) {
             add_later(tracker, &write, key);

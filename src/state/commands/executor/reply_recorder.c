@@ -172,10 +172,8 @@ static void note_expire(struct reply_recorder *recorder, const struct store *sto
 
 static bool has_keys(const struct command *command)
 {
-    struct command_keys keys;
     struct slice key;
-    command_keys_begin(&keys, command);
-    return !operation_has(command->operation, HAS_POSITION) && command_keys_next(&keys, &key);
+    return !operation_has(command->operation, HAS_POSITION) && command_first_key(command, &key);
 }
 
 /* Whether the command is a SORT that may look up other keys, with BY or GET. */

@@ -102,13 +102,12 @@ static uint64_t last_byte(const struct command *command)
 static uint64_t copied_or_padded(const struct map *map, const struct command *command,
                                  struct slice *previous_key)
 {
-    struct reader arguments = reader_of(command->arguments);
-    const struct slice key = command_has_key(command) ? command->key : reader_sized(&arguments);
     if (command->operation == OPERATION_COPY) {
-        return stored_weight(map, command->database, key);
+        return stored_weight(map, command->database, command->key);
     }
     const uint64_t byte = last_byte(command);
-    if (byte == 0 || slice_equal(key, *previous_key)) {
+    struct slice key;
+    if (byte == 0 || !command_first_key(command, &key) || slice_equal(key, *previous_key)) {
         return 0;
     }
     *previous_key = key;
