@@ -7,10 +7,10 @@
  * frame gets past its checksums, any other is a frame's type and its payload, and the frame is made
  * here.
  */
-#include "command/command_iterator.h"
 #include "messages.h"
 
 #include "base/assert.h"
+#include "command/command_iterator.h"
 #include "state/commands/check.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

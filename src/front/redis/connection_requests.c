@@ -3,9 +3,9 @@
  *
  *     bytes ─► redis->request ─► features: before ─► executed, or translated ─► features: taken
  */
-#include "command/command_iterator.h"
 #include "front/redis/connection.h"
 
+#include "command/command_iterator.h"
 #include "front/front.h"
 #include "state/commands/call.h"
 

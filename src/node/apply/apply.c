@@ -4,9 +4,9 @@
  * chunk takes many turns, so that the server can reply to peers and clients meanwhile. A single
  * expensive entry may also take several turns: state_machine.h.
  */
-#include "command/command_iterator.h"
 #include "node/node.h"
 
+#include "command/command_iterator.h"
 #include "node/scripts/script_results.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/executor/executor.h"

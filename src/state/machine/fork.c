@@ -1,10 +1,10 @@
 /* Forks: private copies of the state machine, on which scripts run. */
-#include "command/command_iterator.h"
 #include "state/commands/executor/fork_notes.h"
 #include "state/machine/state.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "state/commands/admin/follow.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/large/loans.h"

@@ -1,9 +1,9 @@
 /* Finds the entries to show by reading the log again, and describes them in words. Leaves out
  * entries that a later batch has replaced. */
-#include "command/command_iterator.h"
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
+#include "command/command_iterator.h"
 #include "protocol/peer/membership.h"
 #include "protocol/peer/quarantine.h"
 #include "state/commands/call.h"

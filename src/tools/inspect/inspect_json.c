@@ -5,10 +5,10 @@
  *     {"directory":..., "server_running":..., "identity":{...}, "votes":[...], "snapshots":[...],
  *      "segments":[...], "findings":[...], "notes":[...], "restorable":[...], "entries":[...]}
  */
-#include "command/command_iterator.h"
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
+#include "command/command_iterator.h"
 #include "protocol/peer/membership.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"

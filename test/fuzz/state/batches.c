@@ -1,8 +1,8 @@
 /* Turns generated requests into commands of the store, and renders their replies. */
-#include "command/command_iterator.h"
 #include "state.h"
 
 #include "base/memory.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/large/large_elements.h"
 #include "state/commands/large/uploads.h"

@@ -3,12 +3,12 @@
  * the leader's keys. Like a replica, it sees expired keys and purges nothing. Function libraries
  * need Lua, so test/tools/migrate/test_effects.py covers them.
  */
-#include "command/command_iterator.h"
 #include "state.h"
 
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/command_iterator.h"
 #include "command/reply_value.h"
 #include "protocol/peer/peer.h"
 #include "state/commands/call.h"

@@ -1,7 +1,7 @@
 /* Checks that replies are well-formed, and tells from them whether a write has succeeded. */
-#include "command/command_iterator.h"
 #include "state.h"
 
+#include "command/command_iterator.h"
 #include "command/reply_value.h"
 #include "state/commands/call.h"
 #include "state/commands/operations.h"

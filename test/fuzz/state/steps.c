@@ -1,8 +1,8 @@
 /* The steps of a run: each form in which commands reach the state machine, and what else happens.
  */
-#include "command/command_iterator.h"
 #include "state.h"
 
+#include "command/command_iterator.h"
 #include "protocol/peer/peer.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"

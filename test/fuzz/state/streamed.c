@@ -1,8 +1,8 @@
 /* Compares streamed replies with those that the same commands give when they have unlimited room.
  */
-#include "command/command_iterator.h"
 #include "state.h"
 
+#include "command/command_iterator.h"
 #include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/drain.h"

@@ -16,13 +16,13 @@
  *
  * Usage: test_translate DIRECTORY [--rewrite]
  */
-#include "command/command_iterator.h"
 #include "notation.h"
 
 #include "../../state/redis/all_rows.h"
 #include "base/limits.h"
 #include "base/memory.h"
 #include "base/prng.h"
+#include "command/command_iterator.h"
 #include "state/commands/check.h"
 #include "state/redis/translate.h"
 

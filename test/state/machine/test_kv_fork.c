@@ -1,7 +1,7 @@
 /* A fork of the state machine: its writes, and what it notes of them. */
-#include "command/command_iterator.h"
 #include "kv_words.h"
 
+#include "command/command_iterator.h"
 #include "state/commands/check.h"
 #include "state/machine/fork_result.h"
 

@@ -6,10 +6,10 @@
  * executes every request alone on a second state machine. The expected facts get the changes of all
  * requests except the mistake's.
  */
-#include "command/command_iterator.h"
 #include "undo_driver.h"
 
 #include "base/hash.h"
+#include "command/command_iterator.h"
 #include "sim/generated/requests.h"
 #include "state/commands/call.h"
 #include "state/types/sorted_set/sorted_set.h"

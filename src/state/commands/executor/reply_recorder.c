@@ -11,13 +11,13 @@
  *     a transaction with entry_budget.limits_held  fails without an effect
  *     any other entry                              takes effect, and its reply is dropped
  */
-#include "command/command_iterator.h"
 #include "state/commands/executor/continuation_parts.h"
 
 #include "base/amounts.h"
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/operations.h"
 #include "state/values/held_values.h"
