@@ -2,6 +2,7 @@
 
 #include "base/amounts.h"
 #include "base/limits.h"
+#include "command/command_iterator.h"
 #include "command/plain_command.h"
 #include "command/reply_value.h"
 #include "state/access/user.h"
@@ -192,6 +193,12 @@ void command_keys_begin(struct command_keys *keys, const struct command *command
     keys_begin(keys, command, fits ? row : NULL, count);
 }
 
+void command_keys_begin_without_position(struct command_keys *keys, const struct command *command)
+{
+    command_keys_begin(keys, command);
+    keys->is_left[0] = keys->is_left[0] && !operation_has(command->operation, HAS_POSITION);
+}
+
 bool command_keys_next(struct command_keys *keys, struct slice *ret_key)
 {
     for (size_t i = 0; i < 2; i++) {
@@ -214,6 +221,13 @@ bool command_keys_next(struct command_keys *keys, struct slice *ret_key)
     range->first += range->step;
     range->count--;
     return true;
+}
+
+bool command_first_key(const struct command *command, struct slice *ret_key)
+{
+    struct command_keys keys;
+    command_keys_begin(&keys, command);
+    return command_keys_next(&keys, ret_key);
 }
 
 /* ---- calls that wait ---- */
@@ -434,9 +448,8 @@ uint32_t encoded_command_level(struct slice bytes)
 uint32_t commands_level(struct slice commands)
 {
     uint32_t level = 0;
-    struct reader reader = reader_of(commands);
-    while (reader.left > 0) {
-        const struct slice bytes = reader_sized(&reader);
+    struct command_iterator iterator = command_iterator_of_batch(commands);
+    for (struct slice bytes; command_next_encoded(&iterator, &bytes);) {
         struct command command;
         const bool needs_none = command_decode_plain(bytes, &command.key, &command.value) &&
                                 bytes.data[DATABASE_OFFSET] == 0;
@@ -460,16 +473,12 @@ static bool clear_first(uint8_t *command)
 
 struct slice command_for_one_database(struct slice bytes, struct buf *scratch)
 {
-    struct command command;
     buf_clear(scratch);
     buf_append_slice(scratch, bytes);
-    bool has_changed = clear_first(scratch->data);
-    if (command_decode(buf_slice(scratch), &command) == 0) {
-        struct reader commands = reader_of(command.commands);
-        while (commands.left > 0) {
-            const struct slice one = reader_sized(&commands);
-            has_changed = clear_first(&scratch->data[one.data - scratch->data]) || has_changed;
-        }
+    struct command_iterator commands = command_iterator_of_encoded(bytes);
+    bool has_changed = false;
+    for (struct slice one; command_next_encoded(&commands, &one);) {
+        has_changed = clear_first(&scratch->data[one.data - bytes.data]) || has_changed;
     }
     return has_changed ? buf_slice(scratch) : bytes;
 }

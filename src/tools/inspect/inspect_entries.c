@@ -3,6 +3,7 @@
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
+#include "command/command_iterator.h"
 #include "protocol/peer/membership.h"
 #include "protocol/peer/quarantine.h"
 #include "state/commands/call.h"
@@ -258,7 +259,7 @@ static void describe_single(const struct command *command, struct buf *out)
 static void describe_command(const struct command *command, struct buf *out)
 {
     describe_single(command, out);
-    struct reader rest = reader_of(command->commands);
+    struct command_iterator rest = command_iterator_of_batch(command->commands);
     struct command one;
     for (size_t i = 0; command_next(&rest, &one); i++) {
         buf_print(out, i == 0 ? ": " : "; ");

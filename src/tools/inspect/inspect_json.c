@@ -8,6 +8,7 @@
 #include "tools/inspect/inspect.h"
 
 #include "base/escape.h"
+#include "command/command_iterator.h"
 #include "protocol/peer/membership.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
@@ -247,7 +248,7 @@ static void set_command(struct output *output, json_t *object, const struct comm
     set_single(output, object, command);
     if (command->operation == OPERATION_BATCH) {
         json_t *commands = json_array();
-        struct reader rest = reader_of(command->commands);
+        struct command_iterator rest = command_iterator_of_batch(command->commands);
         for (struct command one; command_next(&rest, &one);) {
             json_t *element = json_object();
             set_single(output, element, &one);

@@ -8,6 +8,7 @@
 #include "base/amounts.h"
 #include "base/memory.h"
 #include "base/number.h"
+#include "command/command_iterator.h"
 #include "command/reply_value.h"
 #include "protocol/peer/peer.h"
 #include "state/commands/call.h"
@@ -43,8 +44,8 @@ static size_t read_header(struct reader *effects, char kind)
 
 static void execute_all(struct store *store, struct slice commands)
 {
-    struct reader reader = reader_of(commands);
-    for (struct command command; command_next(&reader, &command);) {
+    struct command_iterator iterator = command_iterator_of_batch(commands);
+    for (struct command command; command_next(&iterator, &command);) {
         struct reply reply = {0};
         store->room = UINT32_MAX;
         store->work = (struct work_budget){0};

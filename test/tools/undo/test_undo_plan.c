@@ -9,6 +9,7 @@
 #include "undo_driver.h"
 
 #include "base/hash.h"
+#include "command/command_iterator.h"
 #include "sim/generated/requests.h"
 #include "state/commands/call.h"
 #include "state/types/sorted_set/sorted_set.h"
@@ -319,8 +320,8 @@ static void add_redis_request(struct model *model, const struct command_row *row
                                                 .now_ms = model->generator.now_ms,
                                                 .database = below(model, 16) == 0};
     if (is_small && translate(row, words, count, context, &commands)) {
-        struct reader reader = reader_of(buf_slice(&commands));
-        for (struct command command; command_next(&reader, &command);) {
+        struct command_iterator iterator = command_iterator_of_batch(buf_slice(&commands));
+        for (struct command command; command_next(&iterator, &command);) {
             if (operation_is_write(command.operation)) {
                 add_command(model, &command);
                 command_encode_into_batch(&command, &model->batch);

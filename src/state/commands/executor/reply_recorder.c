@@ -17,6 +17,7 @@
 #include "base/hash.h"
 #include "base/memory.h"
 #include "base/mutation.h"
+#include "command/command_iterator.h"
 #include "state/commands/call.h"
 #include "state/commands/operations.h"
 #include "state/values/held_values.h"
@@ -171,10 +172,8 @@ static void note_expire(struct reply_recorder *recorder, const struct store *sto
 
 static bool has_keys(const struct command *command)
 {
-    struct command_keys keys;
     struct slice key;
-    command_keys_begin(&keys, command);
-    return !operation_has(command->operation, HAS_POSITION) && command_keys_next(&keys, &key);
+    return !operation_has(command->operation, HAS_POSITION) && command_first_key(command, &key);
 }
 
 /* Whether the command is a SORT that may look up other keys, with BY or GET. */
@@ -457,7 +456,7 @@ struct reply_recorder *recorder_new(struct store *store, struct slice commands, 
     if (!has_client && !can_refuse(store)) {
         return NULL;
     }
-    const uint64_t count = reader_count_sized(reader_of(commands));
+    const uint64_t count = command_batch_count(commands);
     struct reply_recorder *recorder = memory_new(1, sizeof *recorder);
     *recorder = (struct reply_recorder){
         .continuation = continuation_new(store, is_logged),
