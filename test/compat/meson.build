@@ -15,7 +15,7 @@ compat_program = executable(
     dependencies: threads,
 )
 foreach name, suites : {
-    'configuration': ['releases'], 'full_replies': ['releases'], 'mixed_leases': ['releases'],
+    'configuration': ['releases'], 'full_replies': [], 'mixed_leases': ['releases'],
     'mixed_protections': ['releases'], 'program': [], 'samples': [], 'surface': [],
     'upgrade': ['releases'],
 }

@@ -12,8 +12,8 @@ TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
 sys.path[:0] = [os.path.join(TESTS, path) for path in ("front/redis", "lib")]
 
 import random_requests
-import released
 import resp
+import samples
 from cluster import Environment
 from tap import case, expect, expect_equal, run
 
@@ -55,13 +55,13 @@ class Writes:
 
 
 def start_at_level_8(env: Environment) -> str:
-    """Returns the address of a server that has been upgraded from the release with that level."""
-    cluster = env.cluster(size=1, binary=released.build("e33d4c93"))
-    server = cluster.wait_leader()
-    server.terminate()
-    server.binary = env.binary
-    server.start()
-    return cluster.wait_leader().client_address
+    """Returns the address of an empty server, whose directory the release with that level wrote."""
+    samples.unpack("e33d4c93", env.folder, "voided")
+    cluster = samples.single(env, "voided").start()
+    expect_equal(env.json(cluster, "upgrade")["level"], 8, "the feature level")
+    address = cluster.wait_leader().client_address
+    expect_equal(resp.ask(address, "FLUSHALL"), b"OK", "FLUSHALL")
+    return address
 
 
 def execute_with_room(one, tight, room):
