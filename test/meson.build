@@ -1,5 +1,5 @@
 # Every test prints TAP (cmocka with CMOCKA_MESSAGE_OUTPUT=TAP), so that each case is counted.
-# runner/suite.py explains the suites `full`, `cases` and `releases`.
+# runner/suite.py explains the suites `full`, `nightly`, `cases` and `releases`.
 tap = environment({'CMOCKA_MESSAGE_OUTPUT': 'TAP'})
 
 # Debian's own interpreter: another one in PATH may lack the xxhash module.

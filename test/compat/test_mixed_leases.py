@@ -11,18 +11,19 @@ sys.path.insert(0, os.path.join(released.ROOT, "test", "front", "etcd"))
 
 import resp
 from cluster import Cluster, Environment, Server
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import Skip, expect, expect_equal, run, wait_until
 
 import etcd
 
+RELEASE = "6c11fd36"
 TTL = 3
 SCRIPT = "local from = os.clock() while os.clock() - from < 4 do end return 'done'"
 
 
-def upgraded(env: Environment, count: int) -> Cluster:
+def upgraded(env: Environment, release: str, count: int) -> Cluster:
     """A cluster of the release, in which the leader and count - 1 followers are upgraded."""
     try:
-        cluster = env.cluster(binary=released.build("6c11fd36"), start=False)
+        cluster = env.cluster(binary=released.build(release), start=False)
     except released.NoHistory as error:
         raise Skip(str(error)) from error
     for server in cluster.servers:
@@ -54,15 +55,17 @@ def slowest_renewal(leader: Server, server: Server) -> float:
     return slowest
 
 
-@case(timeout=120)
-def a_waiting_keepalive_keeps_its_lease_beside_older_members(env: Environment) -> None:
-    leader, _, old = upgraded(env, 1).servers
+@released.case_with_binary(RELEASE, timeout=120)
+def a_waiting_keepalive_keeps_its_lease_beside_older_members(
+        env: Environment, release: str) -> None:
+    leader, _, old = upgraded(env, release, 1).servers
     slowest_renewal(leader, old)
 
 
-@case(timeout=120)
-def keepalives_are_prompt_before_the_feature_level_is_raised(env: Environment) -> None:
-    leader, follower, _ = upgraded(env, 3).servers
+@released.case_with_binary(RELEASE, timeout=120)
+def keepalives_are_prompt_before_the_feature_level_is_raised(
+        env: Environment, release: str) -> None:
+    leader, follower, _ = upgraded(env, release, 3).servers
     slowest = slowest_renewal(leader, follower)
     expect(slowest < TTL, "a keepalive took", slowest)
 

@@ -5,13 +5,14 @@ import subprocess
 import released  # puts test/lib into the path
 
 from cluster import Environment, Server, environment_of
-from tap import Skip, case, expect_equal, run, wait_until
+from tap import Skip, expect_equal, run, wait_until
 
 
-@case(timeout=120)
-def only_upgraded_members_are_compared_and_released_clients_show_it(env: Environment) -> None:
+@released.case_with_binary("6c11fd36", timeout=120)
+def only_upgraded_members_are_compared_and_released_clients_show_it(
+        env: Environment, release: str) -> None:
     try:
-        old = released.build("6c11fd36")
+        old = released.build(release)
     except released.NoHistory as error:
         raise Skip(str(error)) from error
     cluster = env.cluster(binary=old)

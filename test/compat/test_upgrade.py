@@ -17,7 +17,7 @@ import time
 from collections.abc import Iterator
 
 import released  # puts test/lib into the path
-from released import case_for_each
+from released import case_with_binary, case_with_each_binary
 
 import log_tool
 import native
@@ -27,7 +27,7 @@ from surface import check_holds, use_client
 from cluster import Environment, check_all_there, die_with_parent, environment_of, fill, members
 from migrating import Migrate, Redis, expect_same
 from regular_backups import RegularBackups
-from tap import Skip, case, expect, expect_equal, run, wait_until
+from tap import Skip, expect, expect_equal, run, wait_until
 
 import etcd
 
@@ -203,7 +203,7 @@ def start_version(cluster, server, binary, load):
     wait_for_writes(load, WRITES_BETWEEN_RESTARTS)
 
 
-@case_for_each(timeout=900)
+@case_with_each_binary(timeout=900)
 def the_released_version_is_built(env, release):
     version = of_version(env, old_binary(env, release)).run("--version")
     expect_equal(version.returncode, 0, "exit status")
@@ -271,7 +271,7 @@ def feature_level(env, cluster):
     return env.json(cluster, "upgrade")["level"]
 
 
-@case_for_each(timeout=240)
+@case_with_each_binary(timeout=240)
 def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     old, new = old_binary(env, release), env.binary
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
@@ -308,7 +308,7 @@ def servers_are_upgraded_one_by_one_and_back_under_load(env, release):
     cluster.wait_equal()
 
 
-@case_for_each(timeout=90)
+@case_with_each_binary(timeout=90)
 def a_server_that_was_killed_is_started_in_the_other_version(env, release):
     old, new = old_binary(env, release), env.binary
     cluster = env.cluster(binary=old, arguments=SNAPSHOTS)
@@ -323,7 +323,7 @@ def a_server_that_was_killed_is_started_in_the_other_version(env, release):
     cluster.wait_equal()
 
 
-@case_for_each(timeout=60)
+@case_with_each_binary(timeout=60)
 def an_old_server_is_refused_after_the_upgrade_and_says_why(env, release):
     old = old_binary(env, release)
     cluster = env.cluster(binary=old)
@@ -358,10 +358,10 @@ def swap(server, value):
         return connection.ask("KV.SWAP", "swapped", value)
 
 
-@case(timeout=90)
-def a_newer_command_waits_until_all_members_understand_it(env):
+@case_with_binary("d64cdcb", timeout=90)
+def a_newer_command_waits_until_all_members_understand_it(env, release):
     """The first release has one database, and no commands that the log names by a number."""
-    old = old_binary(env, released.RELEASES[0])
+    old = old_binary(env, release)
     cluster = env.cluster(binary=old)
     first, second, last = cluster.servers
     exchange(cluster, first, env.binary, [])
@@ -391,9 +391,9 @@ def a_newer_command_waits_until_all_members_understand_it(env):
     cluster.wait_equal()
 
 
-@case(timeout=90)
-def functions_wait_until_all_members_know_them(env):
-    cluster = env.cluster(binary=old_binary(env, released.RELEASES[1]))
+@case_with_binary("bd824df", timeout=90)
+def functions_wait_until_all_members_know_them(env, release):
+    cluster = env.cluster(binary=old_binary(env, release))
     first, second, last = cluster.servers
     exchange(cluster, first, env.binary, [])
     exchange(cluster, second, env.binary, [])
@@ -418,9 +418,9 @@ def functions_wait_until_all_members_know_them(env):
     cluster.wait_equal()
 
 
-@case(timeout=90)
-def newer_options_and_expiring_fields_wait_until_all_members_know_them(env):
-    cluster = env.cluster(binary=old_binary(env, released.RELEASES[1]))
+@case_with_binary("bd824df", timeout=90)
+def newer_options_and_expiring_fields_wait_until_all_members_know_them(env, release):
+    cluster = env.cluster(binary=old_binary(env, release))
     first, second, last = cluster.servers
     exchange(cluster, first, env.binary, [])
     exchange(cluster, second, env.binary, [])
@@ -439,9 +439,9 @@ def newer_options_and_expiring_fields_wait_until_all_members_know_them(env):
     cluster.wait_equal()
 
 
-@case(timeout=90)
-def new_options_of_old_commands_wait_until_all_members_know_them(env):
-    cluster = env.cluster(binary=old_binary(env, released.RELEASES[2]))
+@case_with_binary("4b95f18", timeout=90)
+def new_options_of_old_commands_wait_until_all_members_know_them(env, release):
+    cluster = env.cluster(binary=old_binary(env, release))
     first, second, last = cluster.servers
     exchange(cluster, first, env.binary, [])
     exchange(cluster, second, env.binary, [])
@@ -463,9 +463,9 @@ def new_options_of_old_commands_wait_until_all_members_know_them(env):
     cluster.wait_equal()
 
 
-@case(timeout=90)
-def additions_of_redis_8_8_wait_for_feature_level_8(env: Environment) -> None:
-    cluster = env.cluster(size=1, binary=old_binary(env, "732657f8"))
+@case_with_binary("732657f8", timeout=90)
+def additions_of_redis_8_8_wait_for_feature_level_8(env: Environment, release: str) -> None:
+    cluster = env.cluster(size=1, binary=old_binary(env, release))
     server = cluster.wait_settled()
     exchange(cluster, server, env.binary, [])
     newer = ("XADD s ACKED MAXLEN ~ 9 IDMP p m * f v", "BITOP ONE d a b", "INCREX n",
@@ -491,7 +491,7 @@ def additions_of_redis_8_8_wait_for_feature_level_8(env: Environment) -> None:
         expect(not isinstance(ask(server, "EVAL", script, 0, *line.split()), resp.Error), line)
 
 
-@case_for_each(timeout=90, since="732657f8")
+@case_with_each_binary(timeout=90, since="732657f8")
 def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     """Both begin in the released version, and end in this one after the feature level has risen."""
     cluster = etcd.cluster(of_version(env, old_binary(env, release)))
@@ -515,7 +515,7 @@ def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     cluster.wait_equal()
 
 
-@case_for_each(timeout=90, since="e33d4c93")
+@case_with_each_binary(timeout=90, since="e33d4c93")
 def a_migration_outlasts_the_upgrade(env: Environment, release: str) -> None:
     old = of_version(env, old_binary(env, release))
     cluster, redis = old.cluster(size=1), Redis(env)
@@ -529,7 +529,7 @@ def a_migration_outlasts_the_upgrade(env: Environment, release: str) -> None:
     expect_same(redis, cluster)
 
 
-@case_for_each(timeout=90, since="e33d4c93")
+@case_with_each_binary(timeout=90, since="e33d4c93")
 def a_rollback_copies_users_before_the_upgrade_is_finished(env: Environment, release: str) -> None:
     old = of_version(env, old_binary(env, release))
     cluster, redis = old.cluster(size=1), Redis(env)
@@ -545,9 +545,9 @@ def a_rollback_copies_users_before_the_upgrade_is_finished(env: Environment, rel
            "a record without a link needs feature level 10")
 
 
-@case(timeout=90)
-def etcds_clients_use_new_limits_only_once_no_old_server_is_left(env) -> None:
-    cluster = etcd.cluster(of_version(env, old_binary(env, "732657f8")))
+@case_with_binary("732657f8", timeout=90)
+def etcds_clients_use_new_limits_only_once_no_old_server_is_left(env, release) -> None:
+    cluster = etcd.cluster(of_version(env, old_binary(env, release)))
     cluster.wait_settled()
     new, old, _ = cluster.servers
     new.terminate()
@@ -570,9 +570,9 @@ def etcds_clients_use_new_limits_only_once_no_old_server_is_left(env) -> None:
     cluster.wait_equal()
 
 
-@case(timeout=90)
-def a_message_that_an_old_server_cannot_receive_is_refused(env):
-    cluster = mixed(env, env.binary, old_binary(env, "732657f8"))
+@case_with_binary("732657f8", timeout=90)
+def a_message_that_an_old_server_cannot_receive_is_refused(env, release):
+    cluster = mixed(env, env.binary, old_binary(env, release))
     publish = ("EVAL", "return redis.call('PUBLISH', 'c', string.rep('x', 5e6))", 0)
     leader, follower, _ = cluster.servers
     expect_equal(ask(leader, *publish), 0, "receivers without a subscriber")
@@ -623,7 +623,7 @@ def check_consumers(cluster):
         expect_equal(sorted(got), sorted(added), "the entries of the group " + group)
 
 
-@case_for_each(timeout=60, since="bd824df")
+@case_with_each_binary(timeout=60, since="bd824df")
 def consumers_of_both_versions_share_the_entries_of_a_stream(env, release):
     old = old_binary(env, release)
     for leading, following in ((env.binary, old), (old, env.binary)):
@@ -667,17 +667,17 @@ def check_together(env, release, leading, following):
                server.log()[size:])
 
 
-@case_for_each(timeout=60)
+@case_with_each_binary(timeout=60)
 def a_new_leader_serves_old_followers_and_clients(env, release):
     check_together(env, release, env.binary, old_binary(env, release))
 
 
-@case_for_each(timeout=60)
+@case_with_each_binary(timeout=60)
 def an_old_leader_serves_new_followers_and_clients(env, release):
     check_together(env, release, old_binary(env, release), env.binary)
 
 
-@case_for_each(timeout=60)
+@case_with_each_binary(timeout=60)
 def an_old_client_gets_along_with_a_cluster_of_the_new_version(env, release):
     """Also after the upgrade was finished: clients are elsewhere, and upgraded when they like."""
     client = of_version(env, old_binary(env, release))
@@ -704,19 +704,19 @@ def check_snapshot_for_a_new_member(env, leading, following, joining):
     cluster.wait_equal()
 
 
-@case_for_each(timeout=90)
+@case_with_each_binary(timeout=90)
 def a_new_leader_sends_a_snapshot_to_an_old_server(env, release):
     old = old_binary(env, release)
     check_snapshot_for_a_new_member(env, env.binary, old, old)
 
 
-@case_for_each(timeout=90)
+@case_with_each_binary(timeout=90)
 def an_old_leader_sends_a_snapshot_to_a_new_server(env, release):
     old = old_binary(env, release)
     check_snapshot_for_a_new_member(env, old, old, env.binary)
 
 
-@case_for_each(timeout=60)
+@case_with_each_binary(timeout=60)
 def a_backup_of_either_version_is_restored_by_the_other(env, release):
     """Of one cluster, which was upgraded and may still go back."""
     old = old_binary(env, release)
@@ -738,7 +738,7 @@ def a_backup_of_either_version_is_restored_by_the_other(env, release):
         check_all_there(restored, written)
 
 
-@case_for_each(timeout=60)
+@case_with_each_binary(timeout=60)
 def regular_backups_of_an_older_cluster_work_and_leave_the_way_back_open(env, release):
     old = old_binary(env, release)
     cluster = env.cluster(size=1, binary=old)
@@ -751,9 +751,10 @@ def regular_backups_of_an_older_cluster_work_and_leave_the_way_back_open(env, re
         regular.wait_for_more()
 
 
-@case(timeout=90)
-def the_log_is_served_during_an_upgrade_and_retained_after_it(env: Environment) -> None:
-    cluster = env.cluster(binary=old_binary(env, "e33d4c93"))
+@case_with_binary("e33d4c93", timeout=90)
+def the_log_is_served_during_an_upgrade_and_retained_after_it(
+        env: Environment, release: str) -> None:
+    cluster = env.cluster(binary=old_binary(env, release))
     fill(cluster, 10, 100)
     expect_equal([log_tool.fetch(env, cluster)["status"], log_tool.note(env, cluster, 1)],
                  ["VERSION"] * 2, "with old servers")
@@ -766,9 +767,10 @@ def the_log_is_served_during_an_upgrade_and_retained_after_it(env: Environment) 
     expect_equal(log_tool.note(env, cluster, 1), "OK", "the note")
 
 
-@case(timeout=120)
-def an_archive_begins_during_an_upgrade_and_continues_after_it(env: Environment) -> None:
-    cluster = env.cluster(size=1, binary=old_binary(env, "e33d4c93"))
+@case_with_binary("e33d4c93", timeout=120)
+def an_archive_begins_during_an_upgrade_and_continues_after_it(
+        env: Environment, release: str) -> None:
+    cluster = env.cluster(size=1, binary=old_binary(env, release))
     archive, writes = Archive(env), Writes(cluster)
     with archive.archiver(cluster) as archiver:
         archiver.wait_for_text("cannot serve its log: upgrade it")
@@ -784,9 +786,10 @@ def an_archive_begins_during_an_upgrade_and_continues_after_it(env: Environment)
     archive.check(writes, after, 3)
 
 
-@case(timeout=120)
-def a_cluster_at_level_9_gets_a_checked_archive_that_its_release_reads(env: Environment) -> None:
-    old = old_binary(env, "6c11fd36")
+@case_with_binary("6c11fd36", timeout=120)
+def a_cluster_at_level_9_gets_a_checked_archive_that_its_release_reads(
+        env: Environment, release: str) -> None:
+    old = old_binary(env, release)
     cluster = env.cluster(size=1, binary=old)
     archive, writes = Archive(env), Writes(cluster)
     with archive.archiver(cluster, "--keep", "2") as archiver:
@@ -808,9 +811,10 @@ def a_cluster_at_level_9_gets_a_checked_archive_that_its_release_reads(env: Envi
     expect_equal(done.returncode, 0, "exit status of the release's rewind: %r" % done.stderr)
 
 
-@case(timeout=60)
-def large_elements_are_refused_until_the_upgrade_is_finished(env: Environment) -> None:
-    cluster = env.cluster(binary=old_binary(env, "732657f8"))
+@case_with_binary("732657f8", timeout=60)
+def large_elements_are_refused_until_the_upgrade_is_finished(
+        env: Environment, release: str) -> None:
+    cluster = env.cluster(binary=old_binary(env, release))
     large = b"e" * (2 << 20)
     writes = [("RPUSH", "l", large),
               ("EVAL", "return redis.call('HSET', 'h', 1, ARGV[1])", 0, large)]
@@ -827,7 +831,7 @@ def large_elements_are_refused_until_the_upgrade_is_finished(env: Environment) -
     expect_equal([ask(cluster.wait_leader(), *words) for words in writes], [1, 1], "replies")
 
 
-@case_for_each(timeout=60)
+@case_with_each_binary(timeout=60)
 def the_shell_runs_transactions_on_a_released_server(env, release):
     cluster = env.cluster(size=1, binary=old_binary(env, release))
     done = env.client(cluster, "--quiet", stdin="\n".join((

@@ -1,6 +1,7 @@
 """Runs tests and checks for ./dev, which has built what they need. test/README.md explains how."""
 
 import argparse
+import collections
 import contextlib
 import os
 import random
@@ -34,16 +35,24 @@ def parse_options() -> argparse.Namespace:
     return parser.parse_intermixed_args()
 
 
+def without_nightly(jobs: list[Job]) -> list[Job]:
+    left = collections.Counter(job.group for job in jobs if job.nightly)
+    print("jobs left to ./dev nightly: "
+          + ", ".join("%s (%d)" % group for group in sorted(left.items())))
+    return [job for job in jobs if not job.nightly]
+
+
 def test_jobs(options: argparse.Namespace) -> list[Job]:
     settings = suite.Settings(os.path.abspath(options.build), options.seed, options.spread,
                               options.io, options.network_threads)
     programs, jobs = suite.plan(options.patterns, settings)
+    is_ci = options.check == "ci"
     if not options.list and any("releases" in program.suites for program in programs):
         print("building the released versions, unless they are cached")
         # If this fails, the cases that need a release report why.
-        subprocess.run([sys.executable, os.path.join(suite.ROOT, "test", "compat", "released.py")],
-                       stdout=subprocess.DEVNULL, check=False)
-    return jobs
+        subprocess.run([sys.executable, os.path.join(suite.ROOT, "test", "compat", "released.py"),
+                        *(["--ci"] if is_ci else [])], stdout=subprocess.DEVNULL, check=False)
+    return without_nightly(jobs) if is_ci else jobs
 
 
 def main() -> int:

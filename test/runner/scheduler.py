@@ -47,6 +47,7 @@ class Job:
     directory: str | None = None
     alone: bool = False  # no other foreground job runs at the same time
     background: bool = False
+    nightly: bool = False  # CI leaves the job out
     # The command is `python3 SCRIPT ...`, and a fork of this interpreter runs the script. Starting
     # Python and importing modules would cost more than many cases do.
     forked: bool = False

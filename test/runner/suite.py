@@ -3,6 +3,7 @@ Turns the tests that Meson knows into jobs. The suites of a test in meson.build 
 
     cases      a program of test/lib/tap.py: each case is a job; test/quick.txt has the quick ones
     full       any other program that is too slow for the quick tests
+    nightly    like `full`, but also too slow for CI; a single case says so with `nightly=True`
     releases   needs the released versions, which are built first
 
 A case runs once, in one of the VARIANTS, unless its program is registered with --io.
@@ -74,7 +75,7 @@ def quick_patterns(programs: list[Program]) -> list[str]:
     with open(os.path.join(ROOT, "test", "quick.txt"), encoding="utf-8") as file:
         named = [word for line in file for word in line.partition("#")[0].split()]
     return named + [program.name + "/" for program in programs
-                    if not {"full", "cases"} & set(program.suites)]
+                    if not {"full", "nightly", "cases"} & set(program.suites)]
 
 
 def matches_program(pattern: str, program: Program) -> bool:
@@ -107,6 +108,7 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
     job = Job(group=program.name, name=program.name + "/", command=list(program.command),
               repeat="", timeout_s=program.timeout_s * PROGRAM_PATIENCE, directory=settings.build,
               environment=SANITIZERS | program.environment | {"TEST_SEED": str(settings.seed)})
+    job.nightly = "nightly" in program.suites
     options = []
     if case:
         options = variant_options(program, case, settings)
@@ -114,6 +116,7 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
         job.command += options + ["--case", case["name"]]
         job.timeout_s = case["timeout"] * PATIENCE + CLEAN_UP_S
         job.alone = case["alone"]
+        job.nightly |= case["nightly"]
         job.forked = os.path.samefile(program.command[0], sys.executable)
     if os.path.basename(settings.build) != BUILD:
         options = ["--build", os.path.relpath(settings.build, ROOT)] + options

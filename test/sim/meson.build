@@ -5,15 +5,17 @@ test_sim = [
 ]
 test('sim', python, args: test_sim, protocol: 'tap', timeout: 300, priority: 12)
 test('sim_lessons', python, args: [files('test_lessons.py'), '--kvapp', kvapp], protocol: 'tap')
-test(
-    'sim_long',
-    python,
-    args: test_sim + ['--long'],
-    protocol: 'tap',
-    suite: 'full',
-    timeout: 300,
-    priority: 31,
-)
+foreach name, suite : {'sim_long': 'full', 'sim_many_seeds': 'nightly'}
+    test(
+        name,
+        python,
+        args: test_sim + ['--suite', suite],
+        protocol: 'tap',
+        suite: suite,
+        timeout: 300,
+        priority: 31,
+    )
+endforeach
 
 # kvapp with all deliberate bugs, of which one is chosen at run time. Only the files with mutations are
 # compiled again, and the linker prefers them to their copies in the libraries. Reading the header
@@ -36,12 +38,12 @@ alias_target(
     ),
 )
 
-# Other mutations for each commit; ./dev mutations has all of them. Each needs seconds of CPU time,
+# Another mutation for each commit; ./dev mutations has all of them. Each needs seconds of CPU time,
 # which a busy machine may take minutes to give.
 test(
     'sim_mutations',
     python,
-    args: [files('mutations.py'), '--rotate', '2'],
+    args: [files('mutations.py'), '--rotate', '1'],
     protocol: 'tap',
     suite: 'full',
     timeout: 900,

@@ -1,7 +1,7 @@
 """
 Runs the simulator as users do: fixed seeds, seeds of past bugs, and random seeds must pass, and a
-seed must have the same hash in every build. With --long, a large set of seeds must also reach every
-rare branch. Prints TAP.
+seed must have the same hash in every build. --suite selects the slower cases: in `nightly`, a large
+set of seeds must reach every rare branch. Prints TAP.
 """
 
 import argparse
@@ -21,16 +21,16 @@ FRESH_SECONDS = 5
 HUNG_SECONDS = 600           # for runs that never end; a busy machine may be very slow
 
 OPTIONS = argparse.Namespace()
-CASES = []  # pairs: a function, and whether it is only for --long
+CASES = []  # pairs: a function, and its suite
 
 
 class Skip(Exception):
     pass
 
 
-def case(is_long=False):
+def case(suite="quick"):
     def register(function):
-        CASES.append((function, is_long))
+        CASES.append((function, suite))
         return function
     return register
 
@@ -85,7 +85,7 @@ def the_same_seed_is_the_same_run_on_every_build():
             raise AssertionError("\n".join(lines))
 
 
-@case(is_long=True)
+@case(suite="nightly")
 def every_rare_branch_is_reached():
     out = expect_well(release(), "--seeds", BRANCH_SEEDS)
     counts = re.findall(r"^ +(\d+)  (.*)$", out.split("\nreached\n")[1], re.MULTILINE)
@@ -94,14 +94,14 @@ def every_rare_branch_is_reached():
         raise AssertionError("never reached: " + ", ".join(missed))
 
 
-@case(is_long=True)
+@case(suite="full")
 def servers_under_pressure_come_near_their_ceiling_and_stay_below_it() -> None:
     out = expect_well(release(), "--seeds", PRESSURE_SEEDS, "--pressure", "--jobs", "1")
     if int(re.search(r"(\d+) within 10% of the ceiling", out).group(1)) == 0:
         raise AssertionError(out)
 
 
-@case(is_long=True)
+@case(suite="full")
 def every_crash_point_is_survived():
     for seed, seconds, faults in CRASHED:
         out = expect_well(release(), "--seed", seed, "--duration", seconds, "--faults", faults,
@@ -112,7 +112,7 @@ def every_crash_point_is_survived():
             raise AssertionError(out)
 
 
-@case(is_long=True)
+@case(suite="nightly")
 def beyond_the_fault_budget_every_reply_is_correct():
     out = expect_well(release(), "--seeds", BEYOND_SEEDS, "--beyond",
                       "--faults", "io-error,rot,power,kill,stall")
@@ -162,9 +162,9 @@ def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--kvapp", required=True)
     parser.add_argument("--release", required=True)
-    parser.add_argument("--long", action="store_true", help="the cases that take a minute")
+    parser.add_argument("--suite", choices=["quick", "full", "nightly"], default="quick")
     parser.parse_args(namespace=OPTIONS)
-    cases = [function for function, is_long in CASES if is_long == OPTIONS.long]
+    cases = [function for function, suite in CASES if suite == OPTIONS.suite]
     sys.stdout.reconfigure(line_buffering=True)
     print("1..%d" % len(cases))
     failed = False

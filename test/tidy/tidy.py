@@ -495,7 +495,7 @@ def every_test_is_known_to_meson(tree):
 
 
 def quick_cases_exist(tree: dict[str, str]) -> list[str]:
-    """.ci/run runs all cases, so it would not notice an outdated name in test/quick.txt."""
+    """.ci/run does not read test/quick.txt, so it would not notice an outdated name there."""
     named = re.findall(r"^\w+-(\w+)/(\w+)", tree.get("test/quick.txt", ""), re.MULTILINE)
     return ["test/quick.txt: test_%s.py has no case %s" % (program, case) for program, case in named
             if not any("def %s(" % case in tree[path]
