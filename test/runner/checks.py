@@ -3,10 +3,12 @@
 import glob
 import json
 import os
+import random
 import re
 import shlex
 import subprocess
 import sys
+from collections.abc import Iterator
 
 from scheduler import Job
 from suite import ROOT
@@ -23,6 +25,8 @@ CPPCHECK = ["cppcheck", "-q", "--std=c11", "-D_GNU_SOURCE", '-DKVAPP_VERSION="0"
             "--error-exitcode=1", "--suppressions-list=test/tidy/cppcheck.txt"]
 # The analyzer leaves a function after this many steps instead of 225,000, in a fifth of the time.
 CI_ANALYZER = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000"]
+# CI runs the slow linters on so many files. A C file takes about 0.7 s of CPU time.
+CI_FILES_MAX = 250
 ESLINT = ["eslint", "--no-eslintrc", "--format", "unix", "--config"]
 ENVIRONMENT = {
     # A Node.js that is not Debian's does not know where Debian keeps the modules of eslint.
@@ -40,17 +44,18 @@ def files(*patterns: str) -> list[str]:
 def git(*words: str) -> list[str]:
     done = subprocess.run(["git", *words], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
     if done.returncode != 0:
-        sys.exit("dev: cannot compare with the branch main; `./dev check` checks all files")
+        sys.exit("dev: git cannot list the changed files; `./dev check` checks all files")
     return done.stdout.splitlines()
 
 
 def source_for(header: str) -> str:
     """A file through which the linters see the header: its own source, or one that includes it."""
     include = re.compile(r'#include ["<](.*/)?%s[">]' % re.escape(os.path.basename(header)))
-    for path in files(header[:-1] + "c") + files("src/**/*.c") + files("test/**/*.c"):
-        with open(os.path.join(ROOT, path), encoding="utf-8") as file:
-            if include.search(file.read()):
-                return path
+    for pattern in header[:-1] + "c", "src/**/*.c", "test/**/*.c":
+        for path in files(pattern):
+            with open(os.path.join(ROOT, path), encoding="utf-8") as file:
+                if include.search(file.read()):
+                    return path
     return header
 
 
@@ -61,6 +66,40 @@ def changed_files() -> set[str] | None:
     if any(CONFIGURATION.fullmatch(path) for path in changed):
         return None
     return changed | {source_for(path) for path in changed if path.endswith(".h")}
+
+
+def changes() -> Iterator[tuple[str, list[str]]]:
+    """The name and the paths of each change, newest first. The oldest commit of a shallow clone
+    has all paths."""
+    yield "the working tree", (git("diff", "--name-only", "HEAD")
+                               + git("ls-files", "--others", "--exclude-standard"))
+    for commit in git("rev-list", "HEAD"):
+        yield "commit " + commit[:8], git("diff-tree", "-r", "-c", "--root", "--name-only",
+                                          "--no-commit-id", commit)
+
+
+def recently_changed(candidates: set[str]) -> set[str]:
+    """
+    The CI_FILES_MAX candidates that changed last. CI also runs on main itself, and does not know
+    which commit it saw last, so it has nothing to compare with.
+    """
+    chosen: set[str] = set()
+    headers = set(files("include/**/*.h", "src/**/*.h", "test/**/*.h"))
+    for count, (name, paths) in enumerate(changes()):
+        paths = [path for path in paths if path in candidates or path in headers]
+        # If a commit is too large, no directory is always the one that is left out.
+        random.Random(name).shuffle(paths)
+        for position, path in enumerate(paths):
+            if len(chosen) == CI_FILES_MAX:
+                print("analyzing the %d most recently changed files of %d: the last %d commits, "
+                      "and %d of the %d files of %s"
+                      % (len(chosen), len(candidates), max(count - 1, 0), position, len(paths),
+                         name))
+                print("analysis left to ./dev nightly: the other files, even if they include a "
+                      "changed header or a linter's configuration has changed")
+                return chosen
+            chosen |= {source_for(path) if path in headers else path} & candidates
+    return chosen
 
 
 def compiler_flags() -> dict[str, list[list[str]]]:
@@ -97,6 +136,12 @@ def plan(only_changed: bool, is_ci: bool) -> list[Job]:
 
     python = chosen(files("test/**/*.py", "deploy/**/*.py"))
     sources = chosen(files("src/**/*.c"))
+    flags = compiler_flags()
+    # The files for the slow linters: pylint, cppcheck, clang and clang-tidy.
+    analyzed = {*python, *sources, *chosen(list(flags))}
+    if is_ci:
+        analyzed = recently_changed(analyzed)
+    sources = [path for path in sources if path in analyzed]
     # In CI, gcc has already compiled the tests for the sanitizers, with warnings as errors.
     completion = "src/tools/manual/kvapp"
     targets = completion if is_ci else "all"
@@ -106,7 +151,8 @@ def plan(only_changed: bool, is_ci: bool) -> list[Job]:
         job("house rules", [sys.executable, "test/tidy/tidy.py", "--brief"]),
     ]
     jobs += [job(group, command + paths) for group, command, paths in [
-        ("pylint", [sys.executable, "-m", "pylint", "--rcfile", "test/tidy/pylint.cfg"], python),
+        ("pylint", [sys.executable, "-m", "pylint", "--rcfile", "test/tidy/pylint.cfg"],
+         [path for path in python if path in analyzed]),
         ("flake8", [sys.executable, "-m", "flake8", "--config", "test/tidy/flake8.cfg"], python),
         ("clang-format", ["clang-format-14", "--dry-run", "--Werror"],
          chosen(files(*(top + "/**/*.[ch]" for top in ("include", "src", "test", "examples"))))),
@@ -117,11 +163,11 @@ def plan(only_changed: bool, is_ci: bool) -> list[Job]:
          chosen(files("src/front/web/pages/**/*.js"))),
     ] if paths]
     jobs += [job("cppcheck", CPPCHECK + [path], path) for path in sources]
-    flags = compiler_flags()
     # clang's warnings come from its front end, so no code needs to be generated. For the product,
     # clang-tidy reports them.
     jobs += [job("clang", ["clang-14", "-fsyntax-only", *words, "../" + path], path, BUILD)
-             for path in chosen(sorted(flags)) for words in flags[path][int(path in sources):]]
+             for path in sorted(analyzed & flags.keys())
+             for words in flags[path][int(path in sources):]]
     # One file at a time: with several, version 14 takes a va_list for uninitialized.
     jobs += [job("clang-tidy", ["clang-tidy-14", "--quiet", "../" + path, "--",
                                 *flags.get(path, flags["src/main.c"])[0],
