@@ -46,6 +46,10 @@ SMALL_SEGMENTS = ["--segment-size", "4M"]
 
 REPORTS = re.compile(
     r"(ERROR: AddressSanitizer|LeakSanitizer|ThreadSanitizer|runtime error:|kvapp: bug:).*")
+# In CI's build, UBSan raises SIGILL. ASan then reports the stack, and ignores the server's handler.
+REPORT_TRAPS = "handle_sigill=2"
+# A thread that blocks all signals gets no report, so this exit status is the only evidence.
+TRAPPED = -signal.SIGILL
 LOG_TAIL_LINES = 40
 POLL_S = 1.0  # how long a server may take to answer if it is asked again otherwise
 PR_SET_PDEATHSIG = 1
@@ -63,7 +67,7 @@ def environment_of(**more):
             if not name.startswith(("KVAPP_", "AWS_"))}
     # AddressSanitizer keeps freed memory for a while, which is not the server's own growth.
     kept["ASAN_OPTIONS"] = ":".join(filter(None, [kept.get("ASAN_OPTIONS"),
-                                                  "quarantine_size_mb=16"]))
+                                                  "quarantine_size_mb=16", REPORT_TRAPS]))
     kept["XDG_CONFIG_HOME"] = os.devnull  # hides the administrator's file of `kvapp init`
     kept.update(more)
     return kept
@@ -146,6 +150,7 @@ class Server:
         self.process = None
         self.paused = False
         self.expected_end = True
+        self.trapped_earlier = False
 
     def start(self, *more, environment=None):
         """
@@ -153,6 +158,7 @@ class Server:
         out among sessions first, and in one session all servers wait while one is busy.
         """
         command = [self.binary, "server"] + self.arguments + list(more)
+        self.trapped_earlier = self.has_trapped
         with open(self.log_path, "ab") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
                                             stderr=subprocess.STDOUT, start_new_session=True,
@@ -164,6 +170,11 @@ class Server:
     @property
     def running(self):
         return self.process is not None and self.process.poll() is None
+
+    @property
+    def has_trapped(self) -> bool:
+        return self.trapped_earlier or (self.process is not None
+                                        and self.process.returncode == TRAPPED)
 
     def kill(self):
         """kill -9, as by a power cut of the process."""
@@ -469,6 +480,8 @@ class Environment:
                               env=environment_of(**(environment or {})))
         if REPORTS.search(done.stderr.decode("utf-8", "replace")):
             raise AssertionError("a report of the client:\n" + done.stderr.decode())
+        if done.returncode == TRAPPED:
+            raise AssertionError("the client was killed by SIGILL, which is UBSan's trap")
         return done
 
     def storage(self, data, *words):
@@ -528,6 +541,9 @@ class Environment:
             if found:
                 complaints.append("a report in the log of server %d: %s"
                                   % (server.id, found.group(0)))
+            if server.has_trapped:
+                complaints.append("server %d was killed by SIGILL, which is UBSan's trap"
+                                  % server.id)
         self.ports.give_back()
         return complaints
 

@@ -23,7 +23,7 @@ from scheduler import CORES, Job
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
-from cluster import uring_is_allowed
+from cluster import REPORT_TRAPS, uring_is_allowed
 from tap import PATIENCE
 
 BUILD = "build-asan"
@@ -31,7 +31,8 @@ BUILD = "build-asan"
 # cores.
 VARIANTS = [(io, threads) for io in ("uring", "portable") for threads in (None, None, "2")]
 SANITIZERS = {
-    "ASAN_OPTIONS": "abort_on_error=0:halt_on_error=1:detect_leaks=1:strict_string_checks=1",
+    "ASAN_OPTIONS": "abort_on_error=0:halt_on_error=1:detect_leaks=1:strict_string_checks=1:"
+                    + REPORT_TRAPS,
     "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
 }
 # A slow machine may need several times the timeout in meson.build.
