@@ -3,6 +3,7 @@ Turns the tests that Meson knows into jobs. The suites of a test in meson.build 
 
     cases      a program of test/lib/tap.py: each case is a job; test/quick.txt has the quick ones
     full       any other program that is too slow for the quick tests
+    nightly    like `full`, but also too slow for CI; a single case says so with `nightly=True`
     releases   needs the released versions, which are built first
 
 A case runs once, in one of the VARIANTS, unless its program is registered with --io.
@@ -22,7 +23,7 @@ from scheduler import CORES, Job
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "test", "lib"))
 
-from cluster import uring_is_allowed
+from cluster import REPORT_TRAPS, uring_is_allowed
 from tap import PATIENCE
 
 BUILD = "build-asan"
@@ -30,7 +31,8 @@ BUILD = "build-asan"
 # cores.
 VARIANTS = [(io, threads) for io in ("uring", "portable") for threads in (None, None, "2")]
 SANITIZERS = {
-    "ASAN_OPTIONS": "abort_on_error=0:halt_on_error=1:detect_leaks=1:strict_string_checks=1",
+    "ASAN_OPTIONS": "abort_on_error=0:halt_on_error=1:detect_leaks=1:strict_string_checks=1:"
+                    + REPORT_TRAPS,
     "UBSAN_OPTIONS": "halt_on_error=1:print_stacktrace=1",
 }
 # A slow machine may need several times the timeout in meson.build.
@@ -74,7 +76,7 @@ def quick_patterns(programs: list[Program]) -> list[str]:
     with open(os.path.join(ROOT, "test", "quick.txt"), encoding="utf-8") as file:
         named = [word for line in file for word in line.partition("#")[0].split()]
     return named + [program.name + "/" for program in programs
-                    if not {"full", "cases"} & set(program.suites)]
+                    if not {"full", "nightly", "cases"} & set(program.suites)]
 
 
 def matches_program(pattern: str, program: Program) -> bool:
@@ -107,6 +109,7 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
     job = Job(group=program.name, name=program.name + "/", command=list(program.command),
               repeat="", timeout_s=program.timeout_s * PROGRAM_PATIENCE, directory=settings.build,
               environment=SANITIZERS | program.environment | {"TEST_SEED": str(settings.seed)})
+    job.nightly = "nightly" in program.suites
     options = []
     if case:
         options = variant_options(program, case, settings)
@@ -114,6 +117,7 @@ def job_of(program: Program, case: dict | None, settings: Settings) -> Job:
         job.command += options + ["--case", case["name"]]
         job.timeout_s = case["timeout"] * PATIENCE + CLEAN_UP_S
         job.alone = case["alone"]
+        job.nightly |= case["nightly"]
         job.forked = os.path.samefile(program.command[0], sys.executable)
     if os.path.basename(settings.build) != BUILD:
         options = ["--build", os.path.relpath(settings.build, ROOT)] + options
