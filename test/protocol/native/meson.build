@@ -23,7 +23,7 @@ test(
         'test_recorded',
         'test_recorded.c',
         link_with: wire_messages,
-        dependencies: [protocol, cmocka],
+        dependencies: [protocol, store, cmocka],
     ),
     args: [meson.current_source_dir(), docs / 'reference/native-examples.md'],
     protocol: 'tap',
@@ -35,7 +35,7 @@ test(
         'test_protocol',
         'layout.c', 'test_protocol.c',
         link_with: wire_messages,
-        dependencies: [protocol, storage, cmocka],
+        dependencies: [protocol, store, storage, cmocka],
     ),
     args: [
         docs / 'reference/native-protocol.md', docs / 'reference/native-admin.md',

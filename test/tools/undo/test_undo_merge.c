@@ -6,6 +6,7 @@
 
 #include "state/commands/call.h"
 #include "state/types/sorted_set/sorted_set.h"
+#include "state/types/stream/stream.h"
 
 struct example {
     const char *history;
