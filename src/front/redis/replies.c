@@ -331,7 +331,8 @@ static void take_continuation(struct client_connection *connection, struct writi
 {
     struct continuation *continuation =
         continuation_take(connection->front->loans, writing->answered.reply);
-    writing->replies = (struct store_replies){.continuation = continuation};
+    writing->replies =
+        (struct store_replies){.continuation = continuation, .next = continuation_next};
     if (continuation != NULL) {
         writing->stream = reply_stream_new(connection, continuation);
     } else {

@@ -1,6 +1,5 @@
 #include "state/commands/rendering.h"
 
-#include "state/commands/executor/continuation.h"
 #include "state/commands/large/loans.h"
 
 static inline struct reply next_reply(struct store_replies *replies, const struct value_sink *sink)
@@ -14,7 +13,7 @@ static inline struct reply next_reply(struct store_replies *replies, const struc
         /* If this fails, `reply` keeps the status KV_ERR_MALFORMED. */
         (void)reply_decode(bytes, &reply);
     } else if (replies->continuation != NULL) {
-        reply = continuation_next(replies->continuation, sink);
+        reply = replies->next(replies->continuation, sink);
     }
     return reply;
 }

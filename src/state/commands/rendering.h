@@ -13,12 +13,15 @@
 struct continuation;
 struct loan;
 struct loans;
+struct value_sink;
 
 /* The replies to the commands of a batch, in order. */
 struct store_replies {
     struct reader reader;      /* reads the replies in the data of a batch's reply */
     const struct reply *alone; /* the reply to a command that was sent without a batch; else NULL */
     struct continuation *continuation; /* has all replies, if it is not NULL */
+    /* continuation_next, as a pointer, because the client library cannot execute commands */
+    struct reply (*next)(struct continuation *continuation, const struct value_sink *sink);
 };
 
 /* Takes the next reply. After the last one it returns replies with the status KV_ERR_MALFORMED. */

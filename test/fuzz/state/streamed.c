@@ -145,8 +145,10 @@ static void compare(struct run *run, const struct batch *batch, const struct com
     if (continuation != NULL) {
         run_reached(run, batch->writes ? EVENT_CONTINUED : EVENT_STREAMED_READ);
         step_squeezed(run); /* A later write must not show in the reply. */
-        struct buf found = render(run, batch, (struct store_replies){.continuation = continuation},
-                                  continuation_loans(continuation));
+        struct buf found =
+            render(run, batch,
+                   (struct store_replies){.continuation = continuation, .next = continuation_next},
+                   continuation_loans(continuation));
         const bool has_limit =
             has_text(&found, "would be too large") || has_text(&found, "too much work");
         CHECK(!has_limit || !batch->writes);

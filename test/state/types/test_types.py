@@ -82,8 +82,10 @@ class Site:
         return replies
 
     def grow(self) -> None:
+        """Adds elements to all values, in one transaction."""
+        writes = [write for value in self.values for write in value.writes(value.count + 1, 2)]
+        self.send([("MULTI",), *writes, ("EXEC",)])
         for value in self.values:
-            self.send(value.writes(value.count + 1, 2))
             value.count += 2
 
     def read(self, address: str, suffix: str = "") -> dict[str, Any]:

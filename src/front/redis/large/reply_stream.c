@@ -119,7 +119,8 @@ static bool on_flush(struct reply_outlet *outlet)
 static void render_all(void *context)
 {
     struct reply_stream *stream = context;
-    struct store_replies replies = {.continuation = stream->continuation};
+    struct store_replies replies = {.continuation = stream->continuation,
+                                    .next = continuation_next};
     struct reader requests = reader_of(buf_slice(&stream->requests));
     while (requests.left > 0 && stream->connection != NULL && stream->outlet.status == 0) {
         struct reply_form form;
