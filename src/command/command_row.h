@@ -89,6 +89,8 @@ enum command_trait {
     DELIVERS_ENTRIES = 1 << 12,
     MAY_OVERFLOW = 1 << 13,    /* It may find its reply too large after it has changed something. */
     LIMITS_OWN_WORK = 1 << 14, /* Its work is limited even in a JOIN without a budget. */
+    /* Its reply has another form in RESP3, so the call has the version: see is_resp3. */
+    USES_PROTOCOL = 1 << 15,
 };
 
 typedef void operation_function(struct store *store, const struct command *command,
@@ -122,6 +124,7 @@ enum element_layout {
     ELEMENTS_ALL,
     ELEMENTS_IN_PAIRS,     /* the values in the trailing field-value pairs */
     ELEMENTS_AFTER_FIELDS, /* the values in "FIELDS count {field value}..." */
+    ELEMENTS_IN_TRIPLES,   /* the values in "{key path value}..." */
 };
 
 struct command_row {

@@ -6,7 +6,8 @@
  *             │ BYTES, ERROR, STATUS, LOAN: size u32, bytes
  *             │ DOUBLE, COORDINATE: u64, its bits │ ARRAY, SET: count u32, then that many values
  *             │ MAP, PAIRS: count u32, then twice as many values
- *             │ TABLE: count u32, then that many ROWs │ ROW: two values
+ *             │ TABLE: count u32, then that many ROWs │ ROW: two values │ BOOLEAN: u8
+ *             │ LONG_BYTES: size u32, then CHUNKs like BYTES, of which only the last is empty
  */
 #ifndef COMMAND_REPLY_VALUE_H
 #define COMMAND_REPLY_VALUE_H
@@ -31,6 +32,9 @@ enum reply_value_kind {
     VALUE_ROW = 13,    /* a key and its value */
     VALUE_COORDINATE = 14, /* a double as text with up to 17 digits after the decimal point */
     VALUE_LOAN = 15,       /* stands for the bytes of a large element: large/loans.h */
+    VALUE_BOOLEAN = 16,    /* in RESP2, the integer 0 or 1 */
+    VALUE_LONG_BYTES = 17, /* a string that is sent in chunks; only in a streamed reply */
+    VALUE_CHUNK = 18,
     VALUE_KINDS,
 };
 
@@ -40,8 +44,8 @@ enum { VALUE_SIZE_SMALL = 9 };
 
 struct reply_value {
     enum reply_value_kind kind;
-    int64_t integer;    /* of an INTEGER; the count of an ARRAY, SET, MAP, PAIRS or TABLE */
-    double number;      /* of a DOUBLE or COORDINATE */
+    int64_t integer; /* of an INTEGER or BOOLEAN; the count of an ARRAY, SET, MAP, PAIRS or TABLE */
+    double number;   /* of a DOUBLE or COORDINATE */
     struct slice bytes; /* borrowed */
 };
 
@@ -54,6 +58,12 @@ static inline void reply_put_integer(struct buf *out, int64_t integer)
 {
     buf_put_u8(out, VALUE_INTEGER);
     buf_put_u64(out, (uint64_t)integer);
+}
+
+static inline void reply_put_boolean(struct buf *out, bool value)
+{
+    buf_put_u8(out, VALUE_BOOLEAN);
+    buf_put_u8(out, value);
 }
 
 static inline void reply_put_ok(struct buf *out)
@@ -123,6 +133,8 @@ static inline void reply_put_value(struct buf *out, const struct reply_value *va
     buf_put_u8(out, (uint8_t)value->kind);
     if (value->kind == VALUE_INTEGER) {
         buf_put_u64(out, (uint64_t)value->integer);
+    } else if (value->kind == VALUE_BOOLEAN) {
+        buf_put_u8(out, (uint8_t)value->integer);
     } else if (value->kind == VALUE_BYTES || value->kind == VALUE_STATUS ||
                value->kind == VALUE_ERROR) {
         buf_put_sized(out, value->bytes);
@@ -145,14 +157,17 @@ static inline bool reply_value_next(struct reader *reader, struct reply_value *r
     if (result.kind == VALUE_INTEGER) {
         result.integer = (int64_t)reader_u64(reader);
     } else if (result.kind == VALUE_BYTES || result.kind == VALUE_ERROR ||
-               result.kind == VALUE_STATUS || result.kind == VALUE_LOAN) {
+               result.kind == VALUE_STATUS || result.kind == VALUE_LOAN ||
+               result.kind == VALUE_CHUNK) {
         result.bytes = reader_sized(reader);
     } else if (result.kind == VALUE_DOUBLE || result.kind == VALUE_COORDINATE) {
         const uint64_t bits = reader_u64(reader);
         memcpy(&result.number, &bits, sizeof bits);
     } else if ((result.kind >= VALUE_ARRAY && result.kind <= VALUE_PAIRS) ||
-               result.kind == VALUE_TABLE) {
+               result.kind == VALUE_TABLE || result.kind == VALUE_LONG_BYTES) {
         result.integer = reader_u32(reader);
+    } else if (result.kind == VALUE_BOOLEAN) {
+        result.integer = reader_u8(reader);
     }
     *ret_result = result;
     return !reader->failed && (unsigned)result.kind < VALUE_KINDS;

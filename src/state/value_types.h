@@ -4,7 +4,7 @@
  *
  * Snapshots contain the type's number, which is below 32. Log entries contain the numbers of
  * commands, and the hundreds of those are the block in CALLS. Neither may ever change. The blocks
- * of commands that belong to no type are in state/commands/call.h; those from 41 to 654 are free.
+ * of commands that belong to no type are in state/commands/call.h; those from 46 to 654 are free.
  */
 #ifndef STATE_VALUE_TYPES_H
 #define STATE_VALUE_TYPES_H
@@ -20,6 +20,9 @@
         CALLS(7, sorted_set_range_rows) CALLS(8, sorted_set_algebra_rows) CALLS(25, geo_rows) \
     TYPE(4, TYPE_LIST, list_kind) CALLS(6, list_rows) \
     TYPE(5, TYPE_STREAM, stream_kind) CALLS(10, stream_rows) \
+    TYPE(6, TYPE_JSON, json_kind) CALLS(41, json_read_rows) CALLS(42, json_write_rows) \
+        CALLS(43, json_scalar_rows) CALLS(44, json_array_rows) \
+    TYPE(7, TYPE_BLOOM, bloom_kind) CALLS(45, bloom_rows) \
     /* The next type goes above this line. */
 /* clang-format on */
 

@@ -34,6 +34,12 @@ static inline bool fail_syntax(struct store *store)
     return fail(store, "ERR syntax error");
 }
 
+/* Whether the client of a command with USES_PROTOCOL expects RESP3. */
+static inline bool is_resp3(const struct store *store)
+{
+    return store->random == 3;
+}
+
 /* Returns `fits`. If it is false, puts a WRONGTYPE error. */
 bool fits_type(struct store *store, bool fits);
 

@@ -41,22 +41,22 @@ struct store {
     const struct command_row *row; /* of the call that is being executed */
     bool is_newer;                 /* The call has its row's second or third number. */
     bool is_newest;                /* It has the third one. */
-    uint64_t random;               /* the random number that the server has chosen for a call */
-    uint64_t wait;                 /* the wait that the last entry was to serve; 0: none */
-    struct buf page;               /* the data of the reply, unless these are in an item */
-    struct buf value;              /* a new value, while it is computed */
-    struct buf replies;            /* the replies to the commands of a batch */
-    struct loans *loans;           /* of this server; NULL: nobody reads large strings of replies */
-    bool reads_may_lend;           /* The reply to a read may have a loan (large/loans.h), */
-    bool call_may_lend;            /* and so may that to the call that is being executed. */
-    struct string_value uploaded;  /* with blocks: it stands for the command's value (uploads.h) */
-    struct held_value *held;       /* large elements of the call: large/large_elements.h */
-    bool has_large_option;         /* The call has OPTION_LARGE. */
-    bool elements_may_lend;        /* The reply may have loans in place of large elements, */
-    uint64_t lent_size;            /* and has some for this many bytes. */
-    bool is_joined;                /* A JOIN is being executed. */
-    struct fork_notes *notes;      /* of a fork; else NULL */
-    struct effects *effects;       /* for replicas; NULL: there are none */
+    uint64_t random;              /* what the server has added to a call: usually a random number */
+    uint64_t wait;                /* the wait that the last entry was to serve; 0: none */
+    struct buf page;              /* the data of the reply, unless these are in an item */
+    struct buf value;             /* a new value, while it is computed */
+    struct buf replies;           /* the replies to the commands of a batch */
+    struct loans *loans;          /* of this server; NULL: nobody reads large strings of replies */
+    bool reads_may_lend;          /* The reply to a read may have a loan (large/loans.h), */
+    bool call_may_lend;           /* and so may that to the call that is being executed. */
+    struct string_value uploaded; /* with blocks: it stands for the command's value (uploads.h) */
+    struct held_value *held;      /* large elements of the call: large/large_elements.h */
+    bool has_large_option;        /* The call has OPTION_LARGE. */
+    bool elements_may_lend;       /* The reply may have loans in place of large elements, */
+    uint64_t lent_size;           /* and has some for this many bytes. */
+    bool is_joined;               /* A JOIN is being executed. */
+    struct fork_notes *notes;     /* of a fork; else NULL */
+    struct effects *effects;      /* for replicas; NULL: there are none */
     struct following following;
 };
 

@@ -260,7 +260,8 @@ bool translate_call(struct translation *translation)
         .number = call_number(translation->row, reader_of(arguments), translation->context->level),
         .last = (translation->row->flags & (ROW_USES_RANDOM | ROW_USES_TIME)) != 0
                     ? (int64_t)translation->context->random
-                    : 0,
+                : (translation->row->traits & USES_PROTOCOL) != 0 ? translation->protocol
+                                                                  : 0,
         .arguments = arguments,
         .value = is_reference(translation, value) ? value : slice_of(NULL, 0),
     };

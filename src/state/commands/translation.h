@@ -47,6 +47,7 @@ struct translation {
     const struct slice *arguments; /* the command's name first; as many as the command takes */
     size_t count;
     const struct translation_context *context;
+    uint8_t protocol;       /* the version of RESP; 0: the native protocol */
     struct buf *commands;   /* to which the store's commands are appended, encoded as in a batch */
     struct buf *notes;      /* to which `translate` may append what `render` needs */
     struct reply_form form; /* the result, besides `commands` and `notes` */

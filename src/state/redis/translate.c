@@ -17,6 +17,7 @@ bool redis_translate(const struct command_row *row, const struct resp_request *r
         .arguments = request->arguments,
         .count = request->count,
         .context = context,
+        .protocol = (uint8_t)writer->version,
         .commands = commands,
         .notes = notes,
     };
@@ -99,6 +100,15 @@ static void put_value(const struct value_sink *sink, const struct reply_value *v
         if (writer->version < 3) {
             resp_array(writer, 2);
         }
+        break;
+    case VALUE_BOOLEAN:
+        resp_boolean(writer, value->integer != 0);
+        break;
+    case VALUE_LONG_BYTES:
+        buf_print(writer->out, "$%zu\r\n", count);
+        break;
+    case VALUE_CHUNK:
+        buf_append_slice(writer->out, value->bytes.size > 0 ? value->bytes : slice_of("\r\n", 2));
         break;
     case VALUE_LOAN: /* put_values puts it. */
     case VALUE_KINDS:

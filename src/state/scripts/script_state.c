@@ -323,6 +323,7 @@ static void execute(struct script_state *state, const struct command_row *row,
         .size_max = state->upload_size_max,
     };
     struct translation translation = {.row = row,
+                                      .protocol = (uint8_t)writer->version,
                                       .arguments = request->arguments,
                                       .count = request->count,
                                       .context = &context,

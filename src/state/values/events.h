@@ -27,7 +27,7 @@ enum event_class {
     EVENT_EVICTED = 1 << 9,    /* e */
     EVENT_STREAM = 1 << 10,    /* t */
     EVENT_NEW = 1 << 11,       /* n: a key is created */
-    EVENT_MODULE = 1 << 12,    /* d: there are none */
+    EVENT_MODULE = 1 << 12,    /* d: JSON */
 };
 
 /* The event names of the running command. */

@@ -41,7 +41,8 @@ struct value_shape {
 struct load_form {
     const char *word; /* the call's argument "type"; NULL: the form is unused */
     uint8_t width;
-    uint8_t large; /* a bit for each string that may have STRING_SIZE_MAX bytes */
+    bool is_single; /* The whole value is one element. */
+    uint8_t large;  /* a bit for each string that may have STRING_SIZE_MAX bytes */
     /* Optional. Replaces the size limits that follow from `large`. */
     bool (*fits)(struct slice string, size_t member_max);
     /* Optional. Whether the string may be at this place of an element. */
@@ -59,7 +60,10 @@ struct shown_element {
     double score;
 };
 
-enum { LOAD_FORMS_MAX = 2 };
+enum {
+    LOAD_FORMS_MAX = 2,
+    LEVEL_MODULE_TYPES = 10, /* Servers know JSON documents and Bloom filters. */
+};
 
 struct value_kind {
     const char *name;  /* as TYPE returns it */
@@ -89,8 +93,12 @@ struct value_kind {
      * module's data as the elements of forms[0]. */
     const char *module;
     uint16_t module_version;
+    const char *module_name; /* in MODULE LIST */
     bool (*read_module)(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
     void (*dump)(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
+    /* Optional. Hashes an element of forms[0] for `migrate --verify`, if equal values may differ in
+     * their bytes. */
+    uint64_t (*fingerprint)(struct slice element);
     /* The reply to OBJECT ENCODING. */
     const char *(*encoding)(const struct item *item, uint8_t rdb_type);
     struct load_form forms[LOAD_FORMS_MAX];

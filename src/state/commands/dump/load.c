@@ -112,7 +112,7 @@ static bool are_elements_sound(const struct load *load)
             return false;
         }
     }
-    return count > 0 && count % form->width == 0 && (load->type != TYPE_STRING || count == 1);
+    return count > 0 && count % form->width == 0 && (!form->is_single || count == 1);
 }
 
 static bool parse(struct store *store, struct reader *arguments, struct load *ret_load)
@@ -125,7 +125,7 @@ static bool parse(struct store *store, struct reader *arguments, struct load *re
         return fail_syntax(store);
     }
     load.elements = *arguments;
-    if (!are_elements_sound(&load) || (load.mode == LOAD_MORE && load.type == TYPE_STRING)) {
+    if (!are_elements_sound(&load) || (load.mode == LOAD_MORE && load.form->is_single)) {
         return fail(store, "ERR the elements are not those of such a value");
     }
     *ret_load = load;

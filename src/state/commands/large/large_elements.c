@@ -28,6 +28,9 @@ bool element_places_next(struct element_places *places, struct slice argument)
         places->value_at = place + 3; /* after the count and the first name */
         return false;
     }
+    if (row->elements.layout == ELEMENTS_IN_TRIPLES) {
+        return place % 3 == 0;
+    }
     return row->elements.first != 0 && place >= row->elements.first &&
            (row->elements.layout == ELEMENTS_ALL ||
             (places->value_at != 0 && place % 2 == places->value_at % 2));

@@ -19,6 +19,6 @@ const struct value_kind string_kind = {
     .rdb_type = ON_SERVER(string_rdb_type),
     .dump = ON_SERVER(string_dump),
     .encoding = ON_SERVER(string_encoding),
-    .forms = {{.word = "string", .width = 1, .load = ON_SERVER(string_load)}},
+    .forms = {{.word = "string", .width = 1, .is_single = true, .load = ON_SERVER(string_load)}},
     .emit_diff = ON_SERVER(string_emit_diff),
 };

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/limits.h"
 #include "state/rdb/file.h"
+#include "state/values/value_kind.h"
 
 enum { ID_SIZE = 16, COUNTER_CACHE_AT = 8, COUNTER_HEADER_SIZE = 16 };
 
@@ -83,6 +84,12 @@ static uint64_t hash_element(struct hashing *hashing, const struct slice *string
         return mix(mix(hashing->kind, strings[0]) + (is_zero ? 0 : score), strings[0]);
     }
     default: {
+        const struct value_kind *kind = hashing->kind < RDB_KIND_KNOWN_MODULE
+                                            ? NULL
+                                            : value_kinds[hashing->kind - RDB_KIND_KNOWN_MODULE];
+        if (kind != NULL && kind->fingerprint != NULL) {
+            return kind->fingerprint(strings[0]);
+        }
         uint64_t hash = hashing->kind;
         for (size_t i = 0; i < count; i++) {
             hash = mix(hash, strings[i]);

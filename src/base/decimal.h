@@ -1,0 +1,23 @@
+/*
+ * Converts doubles to and from decimal digits, exactly, so that all servers get the same result.
+ * number.h has the forms that Redis's own commands use.
+ */
+#ifndef BASE_DECIMAL_H
+#define BASE_DECIMAL_H
+
+#include "base/bytes.h"
+
+/* Returns the double that is nearest to digits * 10^exponent. It may be 0 or infinity. */
+double decimal_to_double(uint64_t digits, int exponent);
+
+/* The same for the text of a valid JSON number, which may have any length. */
+double decimal_parse(struct slice text);
+
+enum { DECIMAL_TEXT_SIZE_MAX = 32 };
+
+/* Writes the fewest digits that parse as this finite number, always with a point or an exponent:
+ * "1.0", "-0.0", "0.00001", "1e-7", "1000000000000000.0", "1.5e16". Returns the size; there is no
+ * NUL. */
+size_t decimal_format(double number, uint8_t text[DECIMAL_TEXT_SIZE_MAX]);
+
+#endif
