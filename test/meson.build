@@ -52,7 +52,7 @@ fake_client = static_library(
 unit_tests = {
     'base': {
         'tests': [
-            'base', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
+            'base', 'decimal', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
         ],
         'dependencies': base,
     },

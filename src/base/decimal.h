@@ -10,14 +10,15 @@
 /* Returns the double that is nearest to digits * 10^exponent. It may be 0 or infinity. */
 double decimal_to_double(uint64_t digits, int exponent);
 
-/* The same for the text of a valid JSON number, which may have any length. */
+/* The same for the text of a valid JSON number, which may have any length. May pause
+ * (base/pause.h). */
 double decimal_parse(struct slice text);
 
 enum { DECIMAL_TEXT_SIZE_MAX = 32 };
 
 /* Writes the fewest digits that parse as this finite number, always with a point or an exponent:
- * "1.0", "-0.0", "0.00001", "1e-7", "1000000000000000.0", "1.5e16". Returns the size; there is no
- * NUL. */
+ * "1.0", "-0.0", "0.00001", "1e-7", "1000000000000000.0", "1.5e16". Of several such texts, it
+ * chooses the closest. Returns the size; there is no NUL, and the rest of `text` is overwritten. */
 size_t decimal_format(double number, uint8_t text[DECIMAL_TEXT_SIZE_MAX]);
 
 #endif

@@ -9,6 +9,7 @@ base_sources = files(
     'base64.c',
     'bytes.c',
     'codec.c',
+    'decimal.c',
     'edit_distance.c',
     'err.c',
     'escape.c',
