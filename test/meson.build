@@ -53,6 +53,7 @@ unit_tests = {
     'base': {
         'tests': [
             'base', 'decimal', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
+            'regex',
         ],
         'dependencies': base,
     },
