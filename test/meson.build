@@ -170,6 +170,12 @@ unit_tests = {
         ],
         'dependencies': tree,
     },
+    'state/types/json': {
+        'tests': [
+            'cbor',
+        ],
+        'dependencies': store,
+    },
     'state/values': {
         'tests': [
             'sorted_set', 'string_value',
