@@ -206,6 +206,9 @@ static void put_values(const struct value_sink *sink, struct slice values)
             resp->left += (uint64_t)value.integer;
         } else if (value.kind == VALUE_ROW) {
             resp->left += 2;
+        } else if (value.kind == VALUE_LONG_BYTES ||
+                   (value.kind == VALUE_CHUNK && value.bytes.size > 0)) {
+            resp->left++;
         } else if (value.kind == VALUE_LOAN) {
             rendering_loan(resp->rendering, value.bytes);
         }

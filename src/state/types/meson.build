@@ -1,6 +1,7 @@
 # Each type has one line. Its directory has a meson.build with its files.
 types_sources = []
 subdir('hash')
+subdir('json')
 subdir('list')
 subdir('mixed')
 subdir('set')

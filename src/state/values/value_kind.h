@@ -18,6 +18,7 @@ struct emitter_key;
 struct load;
 struct rdb_input;
 struct rdb_sink;
+struct reply;
 struct store;
 
 /* What a collection's second tree, `members`, is used for. */
@@ -47,6 +48,9 @@ struct load_form {
     bool (*fits)(struct slice string, size_t member_max);
     /* Optional. Whether the string may be at this place of an element. */
     bool (*is_valid)(size_t place, struct slice string);
+    /* Optional. Checks a call before it changes anything, including whether the value fits the
+     * limits. Returns false after it has put an error or set the status. */
+    bool (*prepare)(struct store *store, struct load *load, struct reply *reply);
     /* Adds the valid elements. Returns false after it has put an error. */
     bool (*load)(struct store *store, struct load *load);
 };

@@ -174,38 +174,45 @@ static void restore_use(const struct store *store, struct slice key)
     }
 }
 
-void execute_load(struct store *store, struct reader *arguments, struct reply *reply)
+static void run(struct store *store, struct load *load)
 {
     struct map *map = &store->map;
-    struct load load;
     struct item room;
-    (void)reply;
-    /* Small elements take longer than this, and large ones less. */
-    note_new_work(store, 16 * (uint64_t)arguments->left);
-    if (!parse(store, arguments, &load)) {
-        return;
-    }
-    if (load.mode == LOAD_MORE) {
-        if (extend(store, &load)) {
-            restore_use(store, load.key);
+    if (load->mode == LOAD_MORE) {
+        if (extend(store, load)) {
+            restore_use(store, load->key);
             reply_put_ok(&store->page);
         }
         return;
     }
-    const struct item *item = map_find(map, load.key, &room);
-    if (item != NULL && load.mode == LOAD_NEW) {
+    const struct item *item = map_find(map, load->key, &room);
+    if (item != NULL && load->mode == LOAD_NEW) {
         (void)fail(store, load_busy_error);
         return;
     }
-    const bool is_past = load.expires_ms != 0 && load.expires_ms <= map_expiry_time(map);
+    const bool is_past = load->expires_ms != 0 && load->expires_ms <= map_expiry_time(map);
     if (item != NULL) {
         event_begin(map, NULL, is_past ? "del" : NULL, EVENT_GENERIC);
         map_delete(map, item);
     }
     event_begin(map, "restore", "del", EVENT_GENERIC);
     if (!is_past) {
-        CHECK(load.form->load(store, &load));
-        restore_use(store, load.key);
+        CHECK(load->form->load(store, load));
+        restore_use(store, load->key);
     }
     reply_put_ok(&store->page);
+}
+
+void execute_load(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct load load;
+    /* Small elements take longer than this, and large ones less. */
+    note_new_work(store, 16 * (uint64_t)arguments->left);
+    if (!parse(store, arguments, &load)) {
+        return;
+    }
+    if (load.form->prepare == NULL || load.form->prepare(store, &load, reply)) {
+        run(store, &load);
+    }
+    buf_done(&load.prepared);
 }

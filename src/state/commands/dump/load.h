@@ -70,6 +70,7 @@ struct load {
     const struct load_form *form;
     uint64_t expires_ms;
     struct reader elements;
+    struct buf prepared; /* by the form's function `prepare`, for its function `load` */
 };
 
 /* Reads the strings of one element, and adds it. */

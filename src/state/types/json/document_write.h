@@ -1,0 +1,51 @@
+/*
+ * Changes the containers of a document (document.h). The values that these functions take must not
+ * point into the document's tree, because they modify that tree. A new value may have any size.
+ *
+ * A function with `out` appends the value that replaces the container, which the caller then stores
+ * in the container's parent.
+ */
+#ifndef STATE_TYPES_JSON_DOCUMENT_WRITE_H
+#define STATE_TYPES_JSON_DOCUMENT_WRITE_H
+
+#include "state/types/json/document.h"
+
+/* Call this before the first change. */
+void document_begin_write(struct document *document);
+
+/* Stores the root. The caller has dropped the old one, or has reused its large container. */
+void document_put_root(struct document *document, const uint8_t *root);
+
+/* Replaces the whole content. */
+void document_replace(struct document *document, const uint8_t *root);
+
+/* Removes the elements of a value that is no longer part of the document. */
+void document_drop(struct document *document, const uint8_t *value);
+
+/* Appends a new value, with the `context` of edit_child; or nothing, to remove the child. */
+typedef void child_function(void *context, const uint8_t *value, struct buf *out);
+
+/* Replaces the child of a large container with what `edit` makes of it. */
+void large_edit_child(struct document *document, const uint8_t *large, uint64_t position,
+                      child_function *edit, void *context);
+
+/* Adds a member to a large object, which lacks its name. The value directly follows the name. */
+void large_add_member(struct document *document, const uint8_t *large, const uint8_t *name);
+
+/* Call this after the two functions above, which may leave the container empty. */
+void large_finish(struct document *document, const uint8_t *large, struct buf *out);
+
+/* As large_add_member, for any object. */
+void object_add(struct document *document, const uint8_t *object, const uint8_t *name,
+                struct buf *out);
+
+/* Inserts `count` packed values before the element with this index, or at the end if there is none.
+ */
+void array_insert(struct document *document, const uint8_t *array, uint64_t index,
+                  struct slice values, uint64_t count, struct buf *out);
+
+/* Removes the elements with the indexes from `first` up to, but not including, `end`. */
+void array_remove(struct document *document, const uint8_t *array, uint64_t first, uint64_t end,
+                  struct buf *out);
+
+#endif

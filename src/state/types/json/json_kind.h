@@ -1,0 +1,18 @@
+/* The functions in the row of JSON documents: state/values/value_kind.h has their contracts. */
+#ifndef STATE_TYPES_JSON_JSON_KIND_H
+#define STATE_TYPES_JSON_JSON_KIND_H
+
+#include "state/commands/dump/load.h"
+
+/* The versions of the module's type. Redis 8.8 writes CBOR, but every release reads text. */
+enum { JSON_RDB_OLD_TEXT = 2, JSON_RDB_TEXT = 3, JSON_RDB_CBOR = 4 };
+
+/* ---- json_rdb.c ---- */
+
+void document_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
+bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
+uint64_t document_fingerprint(struct slice text);
+bool document_prepare_load(struct store *store, struct load *load, struct reply *reply);
+bool document_load(struct store *store, struct load *load);
+
+#endif

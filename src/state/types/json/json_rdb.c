@@ -1,0 +1,124 @@
+/* Dumps and loads documents. Their element in KV.LOAD is the JSON text. */
+#include "base/amounts.h"
+#include "base/hash.h"
+#include "base/pause.h"
+#include "state/commands/dump/dump.h"
+#include "state/rdb/write.h"
+#include "state/types/json/cbor.h"
+#include "state/types/json/document_write.h"
+#include "state/types/json/json_kind.h"
+#include "state/types/json/query.h"
+
+void document_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
+{
+    struct document document = {.collection = collection_of_item(item, time_ms)};
+    struct buf text = {0};
+    (void)rdb_type;
+    (void)print_json(&document, document_root(&document), SIZE_MAX, &text);
+    rdb_put_length(out, RDB_MODULE_STRING);
+    if (text.size <= VALUE_SIZE_MAX) {
+        rdb_put_string(out, buf_slice(&text));
+    } else {
+        rdb_put_length(out, text.size); /* Compression could not pause. */
+        packed_append(out, buf_slice(&text));
+    }
+    buf_done(&text);
+}
+
+/* ---- reading RDB ---- */
+
+static void expect_opcode(struct rdb_input *input, enum rdb_module_opcode opcode)
+{
+    if (rdb_read_length(input) != opcode) {
+        rdb_fail(input, "a JSON document is damaged");
+    }
+}
+
+/* Early releases could store the name of an index with a document. */
+static void skip_index(struct rdb_input *input)
+{
+    expect_opcode(input, RDB_MODULE_UNSIGNED);
+    for (int left = rdb_read_length(input) != 0 ? 2 : 0; left > 0; left--) {
+        expect_opcode(input, RDB_MODULE_STRING);
+        rdb_skip_string(input);
+    }
+}
+
+bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_sink *sink)
+{
+    if (version < JSON_RDB_OLD_TEXT || version > JSON_RDB_CBOR) {
+        rdb_cure(input, "save the file with Redis 8.8, or with a RedisJSON release from 2.0 on");
+        rdb_fail(input, "a JSON document has the unknown encoding %u", version);
+        return false;
+    }
+    struct buf room = {0};
+    struct buf converted = {0};
+    expect_opcode(input, RDB_MODULE_STRING);
+    struct slice text = rdb_read_string(input, &room);
+    /* A string that exceeds the input's limit is returned empty, and the sink reports it. */
+    if (version == JSON_RDB_CBOR && (text.size > 0 || input->skipped == 0)) {
+        if (!cbor_to_json(text, least(input->string_max, STRING_SIZE_MAX), &converted)) {
+            rdb_fail(input, "a JSON document is damaged, or its text is too large");
+        }
+        text = buf_slice(&converted);
+    } else if (version == JSON_RDB_OLD_TEXT) {
+        skip_index(input);
+    }
+    const bool wants_more = !input->has_error && sink->take(sink, &text, 1);
+    buf_done(&room);
+    buf_done(&converted);
+    return wants_more;
+}
+
+/* Ignores the order of members, which Redis changes when it deletes one. The recursion ends at
+ * PACKED_DEPTH_MAX. */
+static uint64_t hash_value(const uint8_t *value, uint64_t seed)
+{
+    if (!packed_is_container(value)) {
+        return hash_bytes_seeded(value, packed_size(value), seed);
+    }
+    struct document unused = {0};
+    struct children children;
+    uint64_t sum = *value;
+    uint64_t index = 0;
+    children_begin(&children, &unused, value, 0);
+    for (struct child child; children_next(&children, &child); index++) {
+        sum += hash_value(child.value, child.name != NULL ? hash_value(child.name, 0) : index);
+    }
+    return hash_bytes_seeded(&sum, sizeof sum, seed);
+}
+
+uint64_t document_fingerprint(struct slice text)
+{
+    struct buf packed = {0};
+    const uint64_t hash = parse_json(text, &(struct parsing){0}, &packed)
+                              ? hash_value(packed.data, 0)
+                              : hash_bytes_seeded(text.data, text.size, 0);
+    buf_done(&packed);
+    return hash;
+}
+
+/* ---- KV.LOAD ---- */
+
+bool document_prepare_load(struct store *store, struct load *load, struct reply *reply)
+{
+    struct matcher query = {.store = store, .reply = reply};
+    struct parsing parsing = {0};
+    struct reader elements = load->elements;
+    if (!query_parse(&query, reader_sized(&elements), &parsing, &load->prepared)) {
+        return false;
+    }
+    const uint64_t size = load->prepared.size + parsing.overhead;
+    return size <= VALUE_SIZE_MAX ||
+           growth_fits(store, size + size / 4 + load->prepared.size, reply);
+}
+
+bool document_load(struct store *store, struct load *load)
+{
+    struct document document = {.collection = collection_new(TYPE_JSON)};
+    document.collection.key = load->key;
+    document_replace(&document, load->prepared.data);
+    collection_create(&store->map, &document.collection, load->expires_ms);
+    note_work(store, document.work);
+    return true;
+}

@@ -1,0 +1,299 @@
+/* The commands that change the numbers, strings and booleans of JSON documents. */
+#include "base/portable_math.h"
+#include "state/commands/call.h"
+#include "state/commands/effects/verbatim.h"
+#include "state/types/json/update.h"
+#include "state/values/value_kind.h"
+
+#include <math.h>
+
+/* ---- numbers ---- */
+
+enum { ADD, MULTIPLY, RAISE };
+
+/* Returns false on overflow, or if the exponent is negative. */
+static bool raise_integer(int64_t base, int64_t exponent, int64_t *ret_power)
+{
+    int64_t power = 1;
+    for (; exponent > 0; exponent /= 2) {
+        if ((exponent % 2 != 0 && __builtin_mul_overflow(power, base, &power)) ||
+            (exponent > 1 && __builtin_mul_overflow(base, base, &base))) {
+            return false;
+        }
+    }
+    *ret_power = power;
+    return exponent == 0;
+}
+
+/* Appends the result, which is an integer if both numbers fit an int64_t. Returns an error text, or
+ * NULL on success. */
+static const char *calculate(const struct update *update, const uint8_t *number, struct buf *out)
+{
+    const unsigned operation = update->query.store->row->variant;
+    const uint8_t *operand = update_operand(update);
+    if (*number <= PACKED_I64 && *operand <= PACKED_I64) {
+        const int64_t a = (int64_t)packed_integer_of(number);
+        const int64_t b = (int64_t)packed_integer_of(operand);
+        int64_t result = 0;
+        const bool overflows = operation == ADD        ? __builtin_add_overflow(a, b, &result)
+                               : operation == MULTIPLY ? __builtin_mul_overflow(a, b, &result)
+                                                       : !raise_integer(a, b, &result);
+        packed_put_integer(out, result);
+        return overflows ? "ERR numeric overflow: the result is not a 64-bit integer" : NULL;
+    }
+    const double a = packed_double_of(number);
+    const double b = packed_double_of(operand);
+    const double result = operation == ADD        ? a + b
+                          : operation == MULTIPLY ? a * b
+                                                  : portable_pow(a, b);
+    packed_put_double(out, result);
+    return isfinite(result) ? NULL : "ERR result is not a number, or is out of range";
+}
+
+/* Returns the result, which is valid until the next call. */
+static const uint8_t *result_of(struct update *update, const uint8_t *number)
+{
+    enum { POWER_WORK = 4000 };
+    struct store *store = update->query.store;
+    const char *error;
+    buf_clear(&store->value);
+    if ((error = calculate(update, number, &store->value)) != NULL) {
+        update->query.error = error;
+    }
+    update->query.document.work += store->row->variant == RAISE ? POWER_WORK : 0;
+    return store->value.data;
+}
+
+static enum verdict check_number(struct update *update, const uint8_t *value)
+{
+    if (!packed_is_number(value)) {
+        return EDIT_WRONG_TYPE;
+    }
+    (void)result_of(update, value);
+    return update->query.error == NULL ? EDIT_CHANGES : EDIT_FAILS;
+}
+
+static void change_number(struct update *update, const uint8_t *value, struct buf *out)
+{
+    (void)calculate(update, value, out);
+}
+
+static void put_number(struct update *update, const uint8_t *value)
+{
+    put_json_number(update->query.store, result_of(update, value));
+}
+
+/* A text_function for the array of results. */
+static bool print_numbers(struct printer *printer, void *context)
+{
+    static const uint8_t null = PACKED_NULL;
+    struct update *update = context;
+    print_open(printer, IS_ARRAY);
+    for (size_t i = 0; i < update_match_count(update) && !printer->has_stopped; i++) {
+        const uint8_t *value = update_match(update, i);
+        print_before_child(printer, i);
+        print_value(printer, value == NULL ? &null : result_of(update, value));
+    }
+    print_close(printer, IS_ARRAY, update_match_count(update));
+    return true;
+}
+
+/* RESP3 gets an array for both kinds of path, and RESP2 gets JSON text. */
+static void run_arithmetic(struct update *update, struct reader *arguments)
+{
+    static const struct edit edit = {.check = check_number,
+                                     .apply = change_number,
+                                     .put_result = put_number,
+                                     .type_error = NO_PATH_ERROR " or is not a number"};
+    struct matcher *query = &update->query;
+    if (!update_open(update, arguments) || !update_add_operand(update, reader_sized(arguments))) {
+        return;
+    }
+    if (!packed_is_number(update_operand(update))) {
+        (void)fail(query->store, "ERR the value is not a number");
+    } else if (is_resp3(query->store)) {
+        query->path.is_legacy = false;
+        update_each(update, &edit);
+    } else if (update_find(update, &edit)) {
+        const uint8_t *value = query->path.is_legacy ? update_legacy_match(update) : NULL;
+        if (value != NULL) {
+            put_json(query, NULL, result_of(update, value));
+            (void)update_commit(update);
+        } else if (!query->path.is_legacy && put_printed(query, NULL, print_numbers, update)) {
+            (void)update_commit(update);
+        }
+    }
+}
+
+/* ---- strings ---- */
+
+static size_t appended_size(const struct update *update, const uint8_t *string)
+{
+    return packed_content(string).size + packed_content(update_operand(update)).size;
+}
+
+static enum verdict check_string(struct update *update, const uint8_t *value)
+{
+    if (packed_type(value) != IS_STRING) {
+        return EDIT_WRONG_TYPE;
+    }
+    update->query.document.work += packed_size(value);
+    if (appended_size(update, value) > PACKED_STRING_SIZE_MAX) {
+        update->query.error = "ERR the string would have more than 32 MiB";
+        return EDIT_FAILS;
+    }
+    return EDIT_CHANGES;
+}
+
+static void append_string(struct update *update, const uint8_t *value, struct buf *out)
+{
+    packed_put_string(out, packed_content(value), packed_content(update_operand(update)));
+}
+
+static void put_string_size(struct update *update, const uint8_t *value)
+{
+    reply_put_integer(&update->query.store->page, (int64_t)appended_size(update, value));
+}
+
+static void run_strappend(struct update *update, struct reader *arguments)
+{
+    static const struct edit edit = {.check = check_string,
+                                     .apply = append_string,
+                                     .put_result = put_string_size,
+                                     .type_error = NO_PATH_ERROR " or not a string"};
+    struct reader place = take_arguments(arguments, reader_count_sized(*arguments) > 2 ? 2 : 1);
+    if (update_open(update, &place) && update_add_operand(update, reader_sized(arguments)) &&
+        (packed_type(update_operand(update)) == IS_STRING ||
+         fail(update->query.store, "ERR the value is not a JSON string in double quotes"))) {
+        update_each(update, &edit);
+    }
+}
+
+static bool is_portable_strappend(struct reader arguments)
+{
+    return reader_count_sized(arguments) == 2 || has_portable_path(arguments);
+}
+
+/* ---- booleans ---- */
+
+static enum verdict check_boolean(struct update *update, const uint8_t *value)
+{
+    (void)update;
+    return packed_type(value) == IS_BOOLEAN ? EDIT_CHANGES : EDIT_WRONG_TYPE;
+}
+
+static void toggle(struct update *update, const uint8_t *value, struct buf *out)
+{
+    (void)update;
+    buf_put_u8(out, *value == PACKED_TRUE ? PACKED_FALSE : PACKED_TRUE);
+}
+
+static void put_toggled(struct update *update, const uint8_t *value)
+{
+    struct buf *page = &update->query.store->page;
+    if (update->query.path.is_legacy) {
+        reply_put_bytes(page, slice_of_string(*value == PACKED_TRUE ? "false" : "true"));
+    } else {
+        reply_put_integer(page, *value != PACKED_TRUE);
+    }
+}
+
+static void run_toggle(struct update *update, struct reader *arguments)
+{
+    static const struct edit edit = {.check = check_boolean,
+                                     .apply = toggle,
+                                     .put_result = put_toggled,
+                                     .type_error = NO_PATH_ERROR " or not a bool"};
+    if (update_open(update, arguments)) {
+        update_each(update, &edit);
+    }
+}
+
+static void execute_arithmetic(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    update_run(store, arguments, reply, run_arithmetic);
+}
+
+static void execute_strappend(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    update_run(store, arguments, reply, run_strappend);
+}
+
+static void execute_toggle(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    update_run(store, arguments, reply, run_toggle);
+}
+
+/* ---- rows ---- */
+
+static const struct command_row rows[] = {
+    {.name = "json.numincrby",
+     .number = 4301,
+     .level = LEVEL_MODULE_TYPES,
+     .arity = 4,
+     .flags = ROW_WRITES,
+     .traits = USES_PROTOCOL,
+     .variant = ADD,
+     .group = "json",
+     .since = "1.0.0",
+     .complexity = "O(log n)",
+     .summary = "Adds to numbers",
+     .syntax = "key path number:double",
+     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
+     .execute = ON_SERVER(execute_arithmetic)},
+    {.name = "json.nummultby",
+     .number = 4302,
+     .level = LEVEL_MODULE_TYPES,
+     .arity = 4,
+     .flags = ROW_WRITES,
+     .traits = USES_PROTOCOL,
+     .variant = MULTIPLY,
+     .group = "json",
+     .since = "1.0.0",
+     .complexity = "O(log n)",
+     .summary = "Multiplies numbers",
+     .syntax = "key path number:double",
+     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
+     .execute = ON_SERVER(execute_arithmetic)},
+    {.name = "json.numpowby",
+     .number = 4303,
+     .level = LEVEL_MODULE_TYPES,
+     .arity = 4,
+     .flags = ROW_WRITES,
+     .traits = USES_PROTOCOL,
+     .variant = RAISE,
+     .group = "json",
+     .since = "1.0.0",
+     .complexity = "O(log n)",
+     .summary = "Raises numbers to a power",
+     .syntax = "key path number:double",
+     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
+     .execute = ON_SERVER(execute_arithmetic)},
+    {.name = "json.strappend",
+     .number = 4304,
+     .level = LEVEL_MODULE_TYPES,
+     .arity = -3,
+     .flags = ROW_WRITES | ROW_DENYOOM,
+     .elements.first = 2,
+     .group = "json",
+     .since = "1.0.0",
+     .complexity = "O(n)",
+     .summary = "Appends to strings",
+     .syntax = "key [path] json",
+     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(is_portable_strappend)},
+     .execute = ON_SERVER(execute_strappend)},
+    {.name = "json.toggle",
+     .number = 4305,
+     .level = LEVEL_MODULE_TYPES,
+     .arity = 3,
+     .flags = ROW_WRITES,
+     .group = "json",
+     .since = "2.0.0",
+     .complexity = "O(log n)",
+     .summary = "Negates booleans",
+     .syntax = "key path",
+     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
+     .execute = ON_SERVER(execute_toggle)},
+};
+
+const struct command_rows json_scalar_rows = COMMAND_ROWS(rows);

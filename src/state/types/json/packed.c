@@ -1,0 +1,106 @@
+#include "state/types/json/packed.h"
+
+#include "base/amounts.h"
+#include "base/pause.h"
+
+#include <math.h>
+
+double packed_double_of(const uint8_t *number)
+{
+    if (*number != PACKED_DOUBLE) {
+        return (double)packed_integer_of(number);
+    }
+    const uint64_t bits = get_u64(number + 1);
+    double value;
+    memcpy(&value, &bits, sizeof value);
+    return value;
+}
+
+int packed_compare_numbers(const uint8_t *a, const uint8_t *b)
+{
+    if (*a == PACKED_DOUBLE || *b == PACKED_DOUBLE) {
+        const double x = packed_double_of(a);
+        const double y = packed_double_of(b);
+        if (x != y || *a == *b) {
+            return (x > y) - (x < y);
+        }
+    }
+    /* A double that equals a rounded integer is an integer itself. */
+    const packed_integer x =
+        *a == PACKED_DOUBLE ? (packed_integer)packed_double_of(a) : packed_integer_of(a);
+    const packed_integer y =
+        *b == PACKED_DOUBLE ? (packed_integer)packed_double_of(b) : packed_integer_of(b);
+    return (x > y) - (x < y);
+}
+
+/* ---- writing ---- */
+
+void packed_put_double(struct buf *out, double number)
+{
+    uint64_t bits;
+    memcpy(&bits, &number, sizeof bits);
+    buf_put_u8(out, PACKED_DOUBLE);
+    buf_put_u64(out, bits);
+}
+
+static bool is_plain(struct slice text)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        if (packed_needs_escape(text.data[i])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void packed_put_string(struct buf *out, struct slice first, struct slice second)
+{
+    const size_t size = first.size + second.size;
+    if (size < PACKED_SHORT && is_plain(first) && is_plain(second)) {
+        buf_put_u8(out, (uint8_t)(PACKED_SHORT + size));
+    } else {
+        buf_put_u8(out, PACKED_STRING);
+        buf_put_u32(out, (uint32_t)size);
+    }
+    packed_append(out, first);
+    packed_append(out, second);
+}
+
+void packed_append(struct buf *out, struct slice bytes)
+{
+    enum { CHUNK_SIZE = 256 * 1024 };
+    for (struct reader rest = reader_of(bytes); rest.left > 0;) {
+        const struct slice chunk = reader_bytes(&rest, least(rest.left, CHUNK_SIZE));
+        buf_append_slice(out, chunk);
+        pause_point(chunk.size / PAUSE_COPIED_BYTES);
+    }
+}
+
+/* ---- checking ---- */
+
+/* The recursion ends at `depth_max`. */
+size_t packed_check(struct slice bytes, size_t depth_max)
+{
+    const uint8_t *value = bytes.data;
+    if (bytes.size == 0 || (*value > PACKED_STRING && *value < PACKED_SHORT) ||
+        packed_is_large(value) ||
+        (*value >= PACKED_ARRAY && *value < PACKED_SHORT && bytes.size < PACKED_HEADER_SIZE) ||
+        packed_size(value) > bytes.size ||
+        (*value == PACKED_DOUBLE && !isfinite(packed_double_of(value))) ||
+        (packed_is_container(value) && depth_max == 0)) {
+        return 0;
+    }
+    if (!packed_is_container(value)) {
+        return packed_size(value);
+    }
+    bool is_name = *value == PACKED_OBJECT;
+    for (struct reader rest = reader_of(packed_content(value)); rest.left > 0;) {
+        const size_t size = packed_check(slice_of(rest.at, rest.left), depth_max - 1);
+        if (size == 0 || (is_name && (packed_type(rest.at) != IS_STRING || size == rest.left))) {
+            return 0;
+        }
+        (void)reader_bytes(&rest, size);
+        is_name = !is_name && *value == PACKED_OBJECT;
+    }
+    return packed_size(value);
+}

@@ -1,0 +1,369 @@
+#include "state/types/json/update.h"
+
+#include "base/amounts.h"
+#include "base/pause.h"
+#include "base/sorter.h"
+
+enum {
+    /* The matches may take this much memory even if the store is full, so that deleting works. */
+    FREE_MEMORY = 4 * VALUE_SIZE_MAX,
+    MEMORY_PER_BYTE = 32, /* Beyond that, at most this much for each byte of the document. */
+    MATCH_WORK = 300,
+    STORED_BYTE_WORK = 4,
+};
+
+/* ---- arguments ---- */
+
+void update_clear(struct update *update)
+{
+    buf_done(&update->operand);
+    buf_done(&update->matches);
+    buf_done(&update->places);
+    buf_done(&update->order);
+    *update = (struct update){.query = update->query};
+}
+
+void update_run(struct store *store, struct reader *arguments, struct reply *reply,
+                void run(struct update *update, struct reader *arguments))
+{
+    struct update update = {.query = {.store = store, .reply = reply}};
+    run(&update, arguments);
+    update_clear(&update);
+    query_done(&update.query);
+}
+
+bool update_open(struct update *update, struct reader *arguments)
+{
+    struct matcher *query = &update->query;
+    return query_open(query, reader_sized(arguments)) &&
+           (query->root != NULL || fail(query->store, NO_KEY_ERROR)) &&
+           query_path(query, arguments);
+}
+
+bool update_add_operand(struct update *update, struct slice argument)
+{
+    struct buf room = {0};
+    struct slice text;
+    const bool is_valid = query_text(&update->query, argument, &room, &text) &&
+                          query_parse(&update->query, text, &update->parsing, &update->operand);
+    buf_done(&room);
+    update->operand_count++;
+    return is_valid;
+}
+
+bool has_portable_path(struct reader arguments)
+{
+    struct path path = {0};
+    (void)reader_sized(&arguments);
+    const bool is_portable =
+        arguments.left == 0 || (path_parse(&path, reader_sized(&arguments)) && path.is_portable);
+    path_done(&path);
+    return is_portable;
+}
+
+/* ---- finding ---- */
+
+struct finder {
+    struct match_sink sink;
+    struct update *update;
+    uint64_t memory_max; /* that has been granted so far */
+};
+
+static bool has_memory(struct finder *finder)
+{
+    struct update *update = finder->update;
+    struct matcher *query = &update->query;
+    /* Sorting takes as much as `matches`, and so does its result. */
+    const uint64_t memory = 3 * update->matches.size + update->places.size;
+    if (memory <= finder->memory_max) {
+        return true;
+    }
+    if (memory > MEMORY_PER_BYTE * document_size(&query->document)) {
+        query->error = too_many_matches_error;
+        return false;
+    }
+    finder->memory_max = memory + memory / 8;
+    return growth_fits(query->store, finder->memory_max, query->reply);
+}
+
+static bool on_match(struct match_sink *sink, const uint8_t *value)
+{
+    struct finder *finder = CONTAINER_OF(sink, struct finder, sink);
+    struct update *update = finder->update;
+    const struct edit *edit = update->edit;
+    const enum verdict verdict = edit->check == NULL ? EDIT_CHANGES : edit->check(update, value);
+    value = verdict == EDIT_WRONG_TYPE ? NULL : value;
+    buf_append(&update->matches, &value, sizeof value);
+    if (verdict == EDIT_CHANGES) {
+        if (sink->depth + edit->adds_child + update->parsing.depth > PACKED_DEPTH_MAX) {
+            update->query.error = "ERR the document would have more than 127 levels of nesting";
+        }
+        const uint64_t depth = sink->depth;
+        buf_append(&update->places, &depth, sizeof depth);
+        buf_append(&update->places, sink->positions, depth * sizeof *sink->positions);
+        update->query.document.work += MATCH_WORK;
+    }
+    return update->query.error == NULL && has_memory(finder);
+}
+
+/* Returns how many levels two places have in common. */
+static uint64_t common_depth(const uint64_t *a, const uint64_t *b)
+{
+    uint64_t depth = 0;
+    while (depth < a[0] && depth < b[0] && a[1 + depth] == b[1 + depth]) {
+        depth++;
+    }
+    return depth;
+}
+
+static int compare_places(const void *first, const void *second, void *context)
+{
+    const uint64_t *a = *(const uint64_t *const *)first;
+    const uint64_t *b = *(const uint64_t *const *)second;
+    const uint64_t depth = common_depth(a, b);
+    const size_t at = depth == a[0] || depth == b[0] ? 0 : 1 + depth;
+    (void)context;
+    return (a[at] > b[at]) - (a[at] < b[at]);
+}
+
+static void sort_places(struct update *update)
+{
+    const uint64_t *place = (const uint64_t *)(void *)update->places.data;
+    const uint64_t *end = (const uint64_t *)(void *)(update->places.data + update->places.size);
+    if (place + 1 + place[0] == end) {
+        buf_append(&update->order, &place, sizeof place);
+        return;
+    }
+    struct sorter sorter;
+    sorter_init(&sorter, sizeof place, compare_places, NULL, SIZE_MAX);
+    for (; place != end; place += 1 + place[0]) {
+        sorter_add(&sorter, &place);
+    }
+    sorter_begin(&sorter);
+    const uint64_t *kept = NULL;
+    for (const void *entry; (entry = sorter_next(&sorter)) != NULL;) {
+        memcpy(&place, entry, sizeof place);
+        const bool is_within = kept != NULL && common_depth(kept, place) == kept[0];
+        if (!is_within || (place[0] > kept[0] && !update->edit->ignores_content)) {
+            buf_append(&update->order, &place, sizeof place);
+            kept = place;
+        }
+    }
+    sorter_done(&sorter);
+}
+
+bool update_find(struct update *update, const struct edit *edit)
+{
+    uint64_t positions[PACKED_DEPTH_MAX];
+    struct finder finder = {.sink = {.on_match = on_match, .positions = positions},
+                            .update = update,
+                            .memory_max = FREE_MEMORY};
+    update->edit = edit;
+    buf_clear(&update->matches);
+    buf_clear(&update->places);
+    buf_clear(&update->order);
+    if (!matcher_run(&update->query, &finder.sink)) {
+        return false;
+    }
+    if (update->places.size > 0) {
+        sort_places(update);
+    }
+    update->count = update->order.size / sizeof(const uint64_t *);
+    return true;
+}
+
+void update_select_root(struct update *update)
+{
+    update->edit = NULL;
+    update->count = 1;
+}
+
+/* ---- changing ---- */
+
+/* The places at or below a value of this depth. */
+struct subtree {
+    struct update *update;
+    const uint64_t *const *first;
+    const uint64_t *const *end;
+    size_t depth;
+};
+
+/* Takes the places below the next child, and returns false if there are none. */
+static bool next_subtree(struct subtree *parent, struct subtree *ret_child, uint64_t *ret_position)
+{
+    if (parent->first == parent->end) {
+        return false;
+    }
+    *ret_child = *parent;
+    ret_child->depth++;
+    *ret_position = (*parent->first)[ret_child->depth];
+    while (parent->first != parent->end && (*parent->first)[ret_child->depth] == *ret_position) {
+        parent->first++;
+    }
+    ret_child->end = parent->first;
+    return true;
+}
+
+static void rewrite(void *context, const uint8_t *value, struct buf *out);
+
+static void rewrite_children(struct subtree subtree, const uint8_t *container, struct buf *out)
+{
+    struct document *document = &subtree.update->query.document;
+    struct subtree below;
+    uint64_t position;
+    if (packed_is_large(container)) {
+        while (next_subtree(&subtree, &below, &position)) {
+            large_edit_child(document, container, position, rewrite, &below);
+        }
+        large_finish(document, container, out);
+        return;
+    }
+    const size_t offset = out->size;
+    const uint8_t *copied = container;
+    while (next_subtree(&subtree, &below, &position)) {
+        const struct child child = container_child(document, container, position);
+        buf_append(out, copied, (size_t)(child.value - copied));
+        const size_t value_offset = out->size;
+        rewrite(&below, child.value, out);
+        if (out->size == value_offset && child.name != NULL) {
+            out->size -= packed_size(child.name);
+        }
+        copied = child.value + packed_size(child.value);
+    }
+    buf_append(out, copied, (size_t)(container + packed_size(container) - copied));
+    packed_end(out, offset);
+}
+
+/* A child_function for a struct subtree. The recursion ends at PACKED_DEPTH_MAX. */
+static void rewrite(void *context, const uint8_t *value, struct buf *out)
+{
+    struct subtree subtree = *(const struct subtree *)context;
+    struct update *update = subtree.update;
+    pause_point(MATCH_WORK / 2);
+    if ((*subtree.first)[0] > subtree.depth) {
+        rewrite_children(subtree, value, out);
+    } else if (++subtree.first == subtree.end) {
+        update->edit->apply(update, value, out);
+    } else {
+        struct buf inner = {0};
+        rewrite_children(subtree, value, &inner);
+        update->edit->apply(update, inner.data, out);
+        buf_done(&inner);
+    }
+}
+
+static void rewrite_root(struct update *update)
+{
+    struct document *document = &update->query.document;
+    const uint64_t *const *order = (const uint64_t *const *)(void *)update->order.data;
+    struct subtree all = {.update = update, .first = order, .end = order + update->count};
+    struct buf before = {0};
+    struct buf after = {0};
+    packed_append(&before, packed_bytes(update->query.root));
+    (void)buf_reserve(&after, before.size + least(update->operand.size, VALUE_SIZE_MAX));
+    document_begin_write(document);
+    rewrite(&all, before.data, &after);
+    if (!slice_equal(buf_slice(&before), buf_slice(&after))) {
+        document_put_root(document, after.data);
+    }
+    buf_done(&before);
+    buf_done(&after);
+}
+
+static bool limits_allow(struct update *update)
+{
+    enum { CHILD_SIZE = 32 }; /* the most that an operand needs as a child of a large container */
+    struct matcher *query = &update->query;
+    const uint64_t size = update->operand.size + update->name_size + update->parsing.overhead +
+                          update->operand_count * CHILD_SIZE;
+    const uint64_t growth = update->count * size;
+    /* The executor undoes a small change that exceeds the budget. A large one also needs memory for
+     * the operand, and for the copy of it that an edit makes. */
+    const uint64_t copies = (update->edit != NULL ? update->count + 1 : 1) * update->operand.size;
+    if (update->count > 1 && growth > UINT32_MAX / 2) {
+        query->error = "ERR one command cannot add more than 2 GiB to a document";
+        return false;
+    }
+    return (growth <= VALUE_SIZE_MAX ||
+            growth_fits(query->store, growth + growth / 4 + copies, query->reply)) &&
+           spend_work(query->store, growth * STORED_BYTE_WORK, query->reply);
+}
+
+static void change(struct update *update)
+{
+    struct document *document = &update->query.document;
+    if (update->edit == NULL) {
+        document_replace(document, update_operand(update));
+    } else {
+        rewrite_root(update);
+    }
+    collection_close(&update->query.store->map, &document->collection);
+}
+
+bool update_apply(struct update *update)
+{
+    if (update->count == 0) {
+        return true;
+    }
+    const bool is_allowed = limits_allow(update);
+    if (is_allowed) {
+        change(update);
+    }
+    return is_allowed;
+}
+
+bool update_commit(struct update *update)
+{
+    struct matcher *query = &update->query;
+    if (!matcher_spend(query) || !limits_allow(update) ||
+        !result_fits(query->store, query->reply)) {
+        return false;
+    }
+    if (update->count > 0) {
+        change(update);
+    }
+    return true;
+}
+
+/* ---- replies ---- */
+
+const uint8_t *update_legacy_match(struct update *update)
+{
+    const size_t count = update_match_count(update);
+    for (size_t i = 0; i < count; i++) {
+        const uint8_t *value =
+            update_match(update, update->edit->returns_first ? i : count - 1 - i);
+        if (value != NULL) {
+            return value;
+        }
+    }
+    reply_put_error(&update->query.store->page, update->edit->type_error);
+    return NULL;
+}
+
+void update_each(struct update *update, const struct edit *edit)
+{
+    struct store *store = update->query.store;
+    if (!update_find(update, edit)) {
+        return;
+    }
+    if (update->query.path.is_legacy) {
+        const uint8_t *value = update_legacy_match(update);
+        if (value == NULL) {
+            return;
+        }
+        edit->put_result(update, value);
+    } else {
+        (void)reply_put_many(&store->page, VALUE_ARRAY, update_match_count(update));
+        for (size_t i = 0; i < update_match_count(update) && matcher_spend(&update->query) &&
+                           !reply_is_finished(store);
+             i++) {
+            if (update_match(update, i) == NULL) {
+                reply_put_null(&store->page);
+            } else {
+                edit->put_result(update, update_match(update, i));
+            }
+        }
+    }
+    (void)update_commit(update);
+}
