@@ -68,7 +68,8 @@ def the_client_library_has_the_whole_client_and_no_server(env: library.Environme
                   if name.startswith("kvapp_")},
                  set(re.findall(r"^KVAPP_PUBLIC [^(]*\b(kvapp_\w+)\(", headers, re.MULTILINE)))
     foreign = ("kvapp_node_", "raft_step", "storage_", "kv_apply", "lua_", "luaL_",
-               "execute_h", "execute_x", "etcd_execute_", "call_execute", "operation_write", "map_put")
+               "execute_h", "execute_x", "etcd_execute_", "call_execute", "operation_write",
+               "map_put")
     expect_equal([name for name in symbols("libkvapp-client.so") if name.startswith(foreign)], [])
 
 

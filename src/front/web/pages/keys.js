@@ -99,8 +99,9 @@ function showList() {
 }
 
 async function loadKeyspaces(db, signal) {
+    const reply = await ask('keyspaces', { db }, signal);
     const { types } = overview;
-    overview = await ask('keyspaces', { db }, signal);
+    overview = reply;
     showKeyspaces();
     if (String(overview.types) !== String(types)) { // A refresh must not disturb an open menu.
         showTypes();
