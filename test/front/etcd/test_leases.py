@@ -89,7 +89,10 @@ def running_script(server: Server, command: str = "EVAL") -> Iterator[None]:
     """No write is logged until the block ends, or the server is killed."""
     def blocks_a_write() -> bool:
         probe.send(resp.encode("SET", "probe", ""))
-        return probe.is_silent(0.5) or probe.receive() != b"OK"
+        try:
+            return bool(probe.receive(0.5) != b"OK")
+        except resp.NoAnswer:
+            return True
 
     with resp.Connection(server.client_address, WAIT_S) as connection, \
             resp.Connection(server.client_address, WAIT_S) as probe:
