@@ -53,8 +53,9 @@ unit_tests = {
     'base': {
         'tests': [
             'base', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
+            'portable_math',
         ],
-        'dependencies': base,
+        'dependencies': [base, math],
     },
     'client': {
         'tests': [

@@ -27,6 +27,7 @@ base_sources = files(
     'metrics_text.c',
     'number.c',
     'pause.c',
+    'portable_math.c',
     'prng.c',
     'protobuf.c',
     'relocation.c',
