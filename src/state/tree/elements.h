@@ -56,6 +56,7 @@ struct elements {
     bool has_values;
     bool has_digest;            /* Writes update `digest`. */
     bool has_items;             /* The values are records (item_record.h). */
+    bool has_words;             /* The values are arrays of words (elements_words.h). */
     bool has_expiries;          /* Some elements of the run expire. */
     struct elements_node *root; /* NULL: the elements are in `run` */
     struct slice run;           /* borrowed */

@@ -9,6 +9,7 @@
 #include "base/hash.h"
 #include "base/pause.h"
 #include "state/tree/elements_node.h"
+#include "state/tree/elements_words.h"
 #include "state/tree/large_element.h"
 
 static const uint64_t PRIME = (UINT64_C(1) << 61) - 1;
@@ -54,6 +55,8 @@ static inline uint64_t hash_of(const struct elements *elements, const struct ele
     uint64_t hash;
     if (element->is_large) {
         hash = hash_of_large(element, elements->has_values);
+    } else if (elements->has_words) {
+        hash = element_words_hash(element);
     } else {
         hash = hash_bytes_seeded(element->key.data, element->key.size, seed_element);
         if (elements->has_values) {

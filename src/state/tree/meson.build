@@ -5,6 +5,7 @@ tree_sources = files(
     'elements_digest.c',
     'elements_node.c',
     'elements_pack.c',
+    'elements_words.c',
     'elements_write.c',
     'item_record.c',
     'items.c',
