@@ -10,6 +10,8 @@
  */
 #include "state/rdb/input.h"
 
+#include "base/amounts.h"
+#include "base/assert.h"
 #include "base/number.h"
 #include "state/rdb/crc64.h"
 #include "state/rdb/lzf.h"
@@ -274,4 +276,78 @@ void rdb_skip_string(struct rdb_input *input)
     } else {
         rdb_fail(input, "unknown string encoding %" PRIu64, size);
     }
+}
+
+/* ---- strings in chunks ---- */
+
+uint64_t rdb_chunks_begin(struct rdb_chunks *chunks, struct rdb_input *input)
+{
+    uint64_t size;
+    *chunks = (struct rdb_chunks){.input = input};
+    if (!read_length(input, &size)) {
+        chunks->left = size;
+    } else if (size == STRING_COMPRESSED) {
+        chunks->is_compressed = true;
+        chunks->compressed_left = rdb_read_length(input);
+        chunks->left = rdb_read_length(input);
+    } else if (size < STRING_COMPRESSED) {
+        return read_number(input, size, &chunks->bytes).size;
+    } else {
+        rdb_fail(input, "unknown string encoding %" PRIu64, size);
+    }
+    return chunks->left;
+}
+
+/* Appends up to PIECE_SIZE bytes of a compressed string, and the rest of the last match. */
+static void decompress_piece(struct rdb_chunks *chunks)
+{
+    struct buf *bytes = &chunks->bytes;
+    const uint64_t wanted =
+        least(chunks->compressed_left, minus(PIECE_SIZE, chunks->compressed.size));
+    append(chunks->input, wanted, &chunks->compressed);
+    chunks->compressed_left -= wanted;
+    const size_t before = bytes->size;
+    const size_t room = least(chunks->left, PIECE_SIZE + LZF_STEP_WRITTEN_MAX);
+    const size_t stop = before + least(room, PIECE_SIZE);
+    const size_t needed = chunks->compressed_left > 0 ? LZF_STEP_READ_MAX : 0;
+    struct reader compressed = reader_of(buf_slice(&chunks->compressed));
+    bool is_sound = !chunks->input->has_error;
+    (void)buf_reserve(bytes, room);
+    while (is_sound && bytes->size < stop && compressed.left >= needed) {
+        is_sound = lzf_decompress_step(&compressed, bytes->data, before + room, &bytes->size);
+    }
+    buf_consume(&chunks->compressed, chunks->compressed.size - compressed.left);
+    chunks->left -= bytes->size - before;
+    if (!is_sound || (chunks->left == 0 && compressed.left + chunks->compressed_left > 0)) {
+        rdb_fail(chunks->input, "a compressed string is damaged");
+    }
+}
+
+struct slice rdb_chunks_next(struct rdb_chunks *chunks, size_t size)
+{
+    struct buf *bytes = &chunks->bytes;
+    while (bytes->size - chunks->returned < size && !chunks->input->has_error) {
+        const size_t dropped = minus(chunks->returned, LZF_DISTANCE_MAX);
+        CHECK(chunks->left > 0);
+        buf_consume(bytes, dropped);
+        chunks->returned -= dropped;
+        if (chunks->is_compressed) {
+            decompress_piece(chunks);
+        } else {
+            const size_t count = least(chunks->left, PIECE_SIZE);
+            append(chunks->input, count, bytes);
+            chunks->left -= count;
+        }
+    }
+    if (chunks->input->has_error) {
+        return slice_of(NULL, 0);
+    }
+    chunks->returned += size;
+    return slice_of(bytes->data + chunks->returned - size, size);
+}
+
+void rdb_chunks_done(struct rdb_chunks *chunks)
+{
+    buf_done(&chunks->compressed);
+    buf_done(&chunks->bytes);
 }

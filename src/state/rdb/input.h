@@ -81,4 +81,23 @@ struct slice rdb_read_packed(struct rdb_input *input, struct buf *room);
 
 void rdb_skip_string(struct rdb_input *input);
 
+/* Reads a string of any size in little memory. `string_max` does not apply. */
+struct rdb_chunks {
+    struct rdb_input *input;
+    uint64_t left; /* bytes of the string that are not in `bytes` yet */
+    bool is_compressed;
+    uint64_t compressed_left; /* in the input */
+    struct buf compressed;    /* read, but not decompressed yet */
+    struct buf bytes;         /* recent bytes of the string, to which matches may refer */
+    size_t returned;          /* of `bytes` */
+};
+
+/* Returns the size of the string. */
+uint64_t rdb_chunks_begin(struct rdb_chunks *chunks, struct rdb_input *input);
+
+/* Returns the next `size` bytes, which the string must have. They are valid until the next call. */
+struct slice rdb_chunks_next(struct rdb_chunks *chunks, size_t size);
+
+void rdb_chunks_done(struct rdb_chunks *chunks);
+
 #endif

@@ -4,40 +4,52 @@
 
 enum {
     LITERALS_MAX = 32,
-    DISTANCE_MAX = 8192,
     MATCH_MIN = 3,
-    MATCH_MAX = 264,
+    MATCH_MAX = LZF_STEP_WRITTEN_MAX,
     LONG_MATCH = 9, /* the smallest match whose size has a byte of its own */
     HASH_BITS = 12,
 };
 
 /* ---- decompressing ---- */
 
-bool lzf_decompress(struct slice compressed, uint8_t *out, size_t size)
+bool lzf_decompress_step(struct reader *compressed, uint8_t *out, size_t size, size_t *at)
 {
-    struct reader reader = reader_of(compressed);
-    size_t at = 0;
-    while (reader.left > 0) {
-        const uint8_t control = reader_u8(&reader);
-        if (control < LITERALS_MAX) {
-            const struct slice literals = reader_bytes(&reader, control + 1u);
-            if (reader.failed || literals.size > size - at) {
-                return false;
-            }
-            memcpy(out + at, literals.data, literals.size);
-            pause_point(literals.size);
-            at += literals.size;
-            continue;
-        }
-        size_t count = control >> 5;
-        count += count == 7 ? reader_u8(&reader) + 2u : 2u;
-        const size_t distance = ((control & 0x1fu) << 8) + reader_u8(&reader) + 1u;
-        if (reader.failed || distance > at || count > size - at) {
+    uint8_t *to = out + *at;
+    const uint8_t control = reader_u8(compressed);
+    if (control < LITERALS_MAX) {
+        const struct slice literals = reader_bytes(compressed, control + 1u);
+        if (compressed->failed || literals.size > size - *at) {
             return false;
         }
-        pause_point(count);
-        for (; count > 0; count--, at++) { /* The match may overlap itself. */
-            out[at] = out[at - distance];
+        memcpy(to, literals.data, literals.size);
+        pause_point(literals.size);
+        *at += literals.size;
+        return true;
+    }
+    size_t count = control >> 5;
+    count += count == 7 ? reader_u8(compressed) + 2u : 2u;
+    const size_t distance = ((control & 0x1fu) << 8) + reader_u8(compressed) + 1u;
+    if (compressed->failed || distance > *at || count > size - *at) {
+        return false;
+    }
+    pause_point(count);
+    *at += count;
+    if (distance == 1) {
+        memset(to, to[-1], count);
+        return true;
+    }
+    for (; count > 0; count--, to++) { /* The match may overlap itself. */
+        *to = *(to - distance);
+    }
+    return true;
+}
+
+bool lzf_decompress(struct slice compressed, uint8_t *out, size_t size)
+{
+    size_t at = 0;
+    for (struct reader reader = reader_of(compressed); reader.left > 0;) {
+        if (at == size || !lzf_decompress_step(&reader, out, size, &at)) {
+            return false;
         }
     }
     return at == size;
@@ -66,6 +78,21 @@ static void put_match(size_t distance, size_t size, struct buf *out)
         buf_put_u8(out, (uint8_t)(size - LONG_MATCH));
     }
     buf_put_u8(out, (uint8_t)offset);
+}
+
+void lzf_compress_zeros(uint64_t count, struct buf *out)
+{
+    static const uint8_t zeros[MATCH_MIN];
+    if (count > MATCH_MIN) {
+        put_literals(zeros, 1, out);
+        for (count--; count >= MATCH_MIN;) {
+            const size_t size = count < MATCH_MAX ? (size_t)count : MATCH_MAX;
+            put_match(1, size, out);
+            pause_point(MATCH_MIN);
+            count -= size;
+        }
+    }
+    put_literals(zeros, (size_t)count, out);
 }
 
 static size_t hash_of(const uint8_t *at)
@@ -98,7 +125,7 @@ bool lzf_compress(struct slice bytes, size_t size_max, struct buf *out)
         *place = (uint32_t)at + 1;
         const size_t distance = at + 1 - earlier;
         const size_t size =
-            earlier == 0 || distance > DISTANCE_MAX
+            earlier == 0 || distance > LZF_DISTANCE_MAX
                 ? 0
                 : match_size(bytes.data + earlier - 1, bytes.data + at, slice_end(bytes));
         if (size < MATCH_MIN) {
