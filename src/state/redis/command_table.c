@@ -64,7 +64,8 @@ bool redis_names(const struct command_row *row, struct slice name)
     }
     for (size_t i = 0; i < name.size; i++) {
         const uint8_t lower = name.data[i] | ('a' - 'A');
-        if (lower != (uint8_t)row->name[i] || lower < 'a' || lower > 'z') {
+        if (lower != (uint8_t)row->name[i] ||
+            ((lower < 'a' || lower > 'z') && name.data[i] != '.')) {
             return false;
         }
     }
