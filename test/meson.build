@@ -170,6 +170,12 @@ unit_tests = {
         ],
         'dependencies': tree,
     },
+    'state/types': {
+        'tests': [
+            'bloom',
+        ],
+        'dependencies': kv,
+    },
     'state/values': {
         'tests': [
             'sorted_set', 'string_value',

@@ -342,6 +342,11 @@ size_t number_format_double(double value, char text[DOUBLE_TEXT_SIZE_MAX])
     return print_double(value, "%.*g", 17, text, DOUBLE_TEXT_SIZE_MAX);
 }
 
+size_t number_format_rounded(double value, int digits, char text[DOUBLE_TEXT_SIZE_MAX])
+{
+    return print_double(value, "%.*g", digits, text, DOUBLE_TEXT_SIZE_MAX);
+}
+
 size_t number_format_fixed(double value, int digits, char text[FIXED_TEXT_SIZE_MAX])
 {
     return print_double(value, "%.*f", digits, text, FIXED_TEXT_SIZE_MAX);

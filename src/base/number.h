@@ -73,6 +73,9 @@ enum { DOUBLE_TEXT_SIZE_MAX = 32 }; /* with a NUL */
  * "0.10000000000000001", "1e+20", "-0", "inf". Returns the size without the NUL. */
 size_t number_format_double(double value, char text[DOUBLE_TEXT_SIZE_MAX]);
 
+/* The same with at most `digits` (up to 17) significant digits. */
+size_t number_format_rounded(double value, int digits, char text[DOUBLE_TEXT_SIZE_MAX]);
+
 enum { FIXED_TEXT_SIZE_MAX = 330 }; /* with a NUL */
 
 /* Writes the number with `digits` (at most 15) digits after the decimal point. Returns the size

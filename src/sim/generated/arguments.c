@@ -39,7 +39,8 @@ static void put_letters(struct generator *generator, size_t size, struct buf *ou
 
 void generate_key(struct generator *generator, const char *group, struct buf *out)
 {
-    static const char typed[] = "string bitmap hyperloglog hash list set sorted-set geo stream";
+    static const char typed[] =
+        "string bitmap hyperloglog hash list set sorted-set geo stream bloom";
     const size_t begin = out->size;
     if (group == NULL || strstr(typed, group) == NULL) {
         group = generate_one_in(generator, 2) ? NULL : generator->focus;
@@ -292,6 +293,12 @@ static const struct rule {
     {"idmp-duration idmp-maxsize", .words = "1 1 2 3 100 0"},
     {"lowerbound upperbound", .words = "-5 0 3 100 2.5 9223372036854775807"},
     {"threshold", .words = "0 1 3 8 20 100 1000"},
+
+    {"error_rate error", "bloom", .words = "0.01 0.01 0.001 0.5 1e-9 1e-40 0"},
+    {"capacity", "bloom", .words = "1 2 2 5 30 100 1000 5000"},
+    {"expansion", "bloom", .words = "0 1 1 2 2 8"},
+    {"iterator", "bloom", .words = "0 1 9 9 9 17 133 1030"},
+    {"data", "bloom", .words = "a 12345678 ~~~~~~~~"},
 
     {"library-name", .put = put_library_name},
     {"function-code", .put = put_library},

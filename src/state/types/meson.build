@@ -1,5 +1,6 @@
 # Each type has one line. Its directory has a meson.build with its files.
 types_sources = []
+subdir('bloom')
 subdir('hash')
 subdir('list')
 subdir('mixed')

@@ -35,6 +35,7 @@ struct collection collection_new(enum value_type type)
         .type = type,
         .elements = {.is_sorted = shape->is_sorted,
                      .has_values = shape->has_values,
+                     .has_words = shape->has_words,
                      .has_digest = has_digest},
         .members = {.is_sorted = true, .has_values = true, .has_digest = has_digest},
     };

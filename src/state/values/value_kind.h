@@ -30,6 +30,7 @@ enum second_tree {
 struct value_shape {
     bool is_sorted;          /* by the elements' keys; otherwise they have positions */
     bool has_values;         /* Each element has a value besides its key. */
+    bool has_words;          /* Single words of values change: state/tree/elements_words.h. */
     bool has_members;        /* Elements have unique names, and a cursor can scan them. */
     bool has_large_elements; /* An element's last part may be in blocks: element_value.h. */
     bool needs_trees;        /* The value is never a run, and its key remains without elements. */
@@ -47,6 +48,8 @@ struct load_form {
     bool (*fits)(struct slice string, size_t member_max);
     /* Optional. Whether the string may be at this place of an element. */
     bool (*is_valid)(size_t place, struct slice string);
+    /* Optional. Whether these elements together form a new value. */
+    bool (*begin_value)(struct reader elements);
     /* Adds the valid elements. Returns false after it has put an error. */
     bool (*load)(struct store *store, struct load *load);
 };
@@ -96,6 +99,8 @@ struct value_kind {
     const char *module_name; /* in MODULE LIST */
     bool (*read_module)(struct rdb_input *input, unsigned version, struct rdb_sink *sink);
     void (*dump)(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out);
+    /* Optional. Estimates the bytes that `dump` writes, if they may far exceed item_weight. */
+    uint64_t (*dump_size)(const struct item *item);
     /* Optional. Hashes an element of forms[0] for `migrate --verify`, if equal values may differ in
      * their bytes. */
     uint64_t (*fingerprint)(struct slice element);

@@ -213,7 +213,9 @@ ERRORS_DIFFER = True
 NEWER = {name.encode() for name in (
     "delex delifeq digest hexpire hexpireat hexpiretime hgetdel hgetex hpersist hpexpire "
     "hpexpireat hpexpiretime hpttl hsetex httl increx msetex waitaof xackdel xcfgset xdelex "
-    "xidmprecord xnack").split()}
+    "xidmprecord xnack "
+    "bf.add bf.card bf.debug bf.exists bf.info bf.insert bf.loadchunk bf.madd bf.mexists "
+    "bf.reserve bf.scandump").split()}
 
 # command, function that compares the replies, reason for the difference
 TABLE = [

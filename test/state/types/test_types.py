@@ -213,7 +213,9 @@ def the_console_shows_each_type(env: Environment) -> None:
         expect_equal(first["type"], name.decode(), "the type")
         if "items" in first:
             shown = viewer.all("value", "items", key=value.key)
-            expect_equal((first["length"], len(shown)), (value.count, value.count), value.key)
+            expect_equal(first["length"], value.count, value.key)
+            # A Bloom filter does not store its items, so the console shows its bits.
+            expect(len(shown) == value.count or (name == b"MBbloom--" and shown), value.key)
         else:
             expect(viewer.whole(key=value.key) == site.contents[value.key], value.key)
 

@@ -20,6 +20,12 @@ const char *dump_encoding(const struct item *item, uint64_t time_ms)
     return value_kind(item->type)->encoding(item, (uint8_t)dump_type(item, time_ms));
 }
 
+uint64_t dump_weight(const struct item *item)
+{
+    const struct value_kind *kind = value_kind(item->type);
+    return larger(item_weight(item), kind->dump_size == NULL ? 0 : kind->dump_size(item));
+}
+
 void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, struct buf *out)
 {
     const struct value_kind *kind = value_kind(item->type);

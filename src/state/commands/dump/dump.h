@@ -13,6 +13,9 @@
  * expire, which only Redis 7.4 and later can read. */
 enum rdb_type dump_type(const struct item *item, uint64_t time_ms);
 
+/* Returns the memory that dump_value needs: about the item's weight, or more for a sparse value. */
+uint64_t dump_weight(const struct item *item);
+
 /* Appends the value in the form of this type, which dump_type has returned, but not the type
  * itself. A hash may also become a RDB_HASH, whose fields do not expire. */
 void dump_value(const struct item *item, uint64_t time_ms, enum rdb_type type, struct buf *out);

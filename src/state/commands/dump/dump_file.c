@@ -103,7 +103,7 @@ static bool put_in_chunks(struct dump_file *file, const struct item *item)
 static bool put_key(struct dump_file *file, const struct item *item)
 {
     struct buf *out = &file->out;
-    const uint64_t weight = item_weight(item);
+    const uint64_t weight = dump_weight(item);
     const bool needs_room = weight > CHUNK_SIZE && file->admits != NULL;
     const uint64_t time_ms = file->keeps_expired ? 0 : file->map->time_ms;
     if (item->facts.expires_ms != 0) {

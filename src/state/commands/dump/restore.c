@@ -77,7 +77,8 @@ static void execute_dump(struct store *store, struct reader *arguments, struct r
         return;
     }
     /* Compressed strings may be much smaller, but nobody can send such a value back. */
-    const uint64_t weight = item_has_trees(item) ? item_weight(item) : item->value.size;
+    const bool is_plain = !item_has_trees(item) && value_kind(item->type)->dump_size == NULL;
+    const uint64_t weight = is_plain ? item->value.size : dump_weight(item);
     const uint64_t large_size = weight / 2 > STRING_SIZE_MAX ? 0 : large_size_of(item);
     const uint64_t size = weight > large_size ? weight : large_size;
     if (store->drain != NULL && (size > INT32_MAX || !scratch_fits(store, 2 * size))) {
@@ -205,6 +206,9 @@ static bool decode(struct translation *translation, struct restoring *restoring)
             translation,
             "ERR the value is larger than %zu MiB: use `kvapp import`, which loads it in chunks",
             restoring->size_max / 1024 / 1024);
+    }
+    if (load->kind >= RDB_KIND_KNOWN_MODULE && input.cure != NULL) {
+        return translation_fail(translation, "ERR Bad data format: %s", input.error);
     }
     if (!is_whole || input.window.size > 0 || load->count == 0) {
         return translation_fail(translation, "ERR Bad data format");

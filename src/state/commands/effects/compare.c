@@ -20,7 +20,7 @@ void emit_expiry(struct emitter *out, struct emitter_key key, const struct item 
 /* Only RESTORE can create every stream, such as one with pending entries that were deleted. */
 static void emit_restore(struct emitter *out, struct emitter_key key, const struct item *item)
 {
-    if (!emitter_fits(out, item_weight(item))) {
+    if (!emitter_fits(out, dump_weight(item))) {
         return;
     }
     struct buf payload = {0};

@@ -1,5 +1,7 @@
 #include "state/types/string/hyperloglog.h"
 
+#include "base/murmur.h"
+
 #include <math.h>
 
 static const uint8_t magic[4] = {'H', 'Y', 'L', 'L'};
@@ -26,24 +28,7 @@ enum {
 /* MurmurHash64A with the seed that Redis uses, so that counters of both can be merged. */
 static uint64_t hash_element(struct slice element)
 {
-    static const uint64_t factor = 0xc6a4a7935bd1e995U;
-    static const int shift = 47;
-    uint64_t hash = 0xadc83b19U ^ (element.size * factor);
-    size_t at = 0;
-    for (; at + 8 <= element.size; at += 8) {
-        uint64_t word = get_u64(element.data + at) * factor;
-        word = (word ^ word >> shift) * factor;
-        hash = (hash ^ word) * factor;
-    }
-    if (at < element.size) {
-        uint64_t rest = 0;
-        for (size_t i = at; i < element.size; i++) {
-            rest |= (uint64_t)element.data[i] << 8 * (i - at);
-        }
-        hash = (hash ^ rest) * factor;
-    }
-    hash = (hash ^ hash >> shift) * factor;
-    return hash ^ hash >> shift;
+    return murmur_hash(element, 0xadc83b19U);
 }
 
 /* ---- the header ---- */

@@ -27,6 +27,7 @@ def dataset() -> Iterator[Request]:
     yield ["MSET", "one", "abc" * 1500, "two", "bca" * 1500]
     yield ["MSET", *(word for number in numbers for word in (f"key:{number}", number))]
     yield ["PFADD", "counter", *numbers]
+    yield ["BF.INSERT", "filter", "CAPACITY", 50 * COUNT, "ITEMS", *numbers]
     yield ["RPUSH", "list", *numbers]
     yield ["SADD", "set", *numbers]
     yield ["SADD", "even", *(2 * number for number in numbers)]
@@ -70,6 +71,10 @@ WORKLOADS = [Workload(*row) for row in [
     (20, "KEYS *nothing"),
     (2000, "KEYS key:1234*"),
     (20, "SCAN 0 MATCH *nothing COUNT 10000"),
+    # Bloom filters
+    (5000, "BF.ADD filter new#; BF.EXISTS filter #"),
+    (20, "BF.MEXISTS filter " + names("", 2000)),
+    (10, "DEL grown; BF.MADD grown " + names("", 2000)),
     # lists
     (50, "LPOS list nothing"),
     (30, "LINSERT list BEFORE 10000 new; LREM list -1 new"),
