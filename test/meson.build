@@ -53,9 +53,9 @@ unit_tests = {
     'base': {
         'tests': [
             'base', 'decimal', 'extended', 'heavy_hitters', 'histogram', 'log_terms', 'number',
-            'regex',
+            'portable_math', 'regex',
         ],
-        'dependencies': base,
+        'dependencies': [base, math],
     },
     'client': {
         'tests': [
@@ -175,6 +175,12 @@ unit_tests = {
             'cbor',
         ],
         'dependencies': store,
+    },
+    'state/types': {
+        'tests': [
+            'bloom',
+        ],
+        'dependencies': kv,
     },
     'state/values': {
         'tests': [
