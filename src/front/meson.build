@@ -39,6 +39,7 @@ front_browse_lib = static_library(
     'front_browse',
     'web/browse/admission.c',
     'web/browse/browse.c',
+    'web/browse/documents.c',
     'web/browse/etcd_keys.c',
     'web/browse/key_list.c',
     'web/browse/memory.c',

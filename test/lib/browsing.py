@@ -9,6 +9,7 @@ import struct
 import threading
 import urllib.parse
 from collections.abc import Iterator
+from typing import Any
 
 import resp
 from cluster import CLIENT_OFFSET, HOST, HTTP_OFFSET, Server
@@ -147,6 +148,26 @@ class Viewer:
 
     def whole(self, **parameters) -> bytes:
         return b"".join(raw(page["value"]["bytes"]) for page in self.pages("value", **parameters))
+
+    def document(self, key: str, path: str | bytes = "$") -> Any:
+        """Reads a value of a JSON document through its pages. Long names are cut."""
+        def scalar(kind: str, content: bytes) -> Any:
+            return content.decode() if kind == "string" else json.loads(content)
+
+        def child(item: dict) -> Any:
+            if "summary" in item and "truncated" not in item:
+                return json.loads(raw(item["summary"]))
+            if "value" in item and len(raw(item["value"]["bytes"])) == item["value"]["size"]:
+                return scalar(item["kind"], raw(item["value"]["bytes"]))
+            return self.document(key, raw(item["path"]))
+
+        pages = self.pages("document", key=key, path=path)
+        kind = pages[0]["kind"]
+        if "items" not in pages[0]:
+            return scalar(kind, b"".join(raw(page["value"]["bytes"]) for page in pages))
+        items = [item for page in pages for item in page["items"]]
+        return ([child(item) for item in items] if kind == "array"
+                else {raw(item["name"]["bytes"]).decode(): child(item) for item in items})
 
 
 @contextlib.contextmanager

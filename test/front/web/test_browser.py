@@ -1,17 +1,22 @@
-"""The cluster page in a real browser. test/accept/test_page.py has the slower cases."""
+"""The console in a real browser. test/accept/test_page*.py have the slower cases."""
 
+import json
 import os
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
 
+from browser import ENTER, ESCAPE, TAB
+from browsing import send
 from cluster import Environment
-from tap import case, run
-from web_pages import HAS_TEXT, opened
+from tap import case, expect, expect_equal, run
+from web_pages import HAS_TEXT, click_link, opened
 
 PATIENCE_S = 60
 OTHER_LEADER = """const leader = document.querySelector('#members li.leader h3')?.innerText;
     return leader !== arguments[0] && leader"""
+DOWN = "\ue015"
+HAS_FOCUS = "return document.activeElement.title === arguments[0]"
 
 
 @case(timeout=180)
@@ -26,6 +31,40 @@ def chromium_shows_a_failover_and_the_lost_redundancy(env: Environment) -> None:
         browser.wait(OTHER_LEADER, shown, seconds=PATIENCE_S)
         browser.wait(HAS_TEXT, ".verdict.warning", "One more failure will stop writes",
                      seconds=PATIENCE_S)
+
+
+@case(timeout=180)
+def chromium_shows_a_document_as_a_tree(env: Environment) -> None:
+    server = env.cluster(size=1).servers[0]
+    document = {"<img src=x>": 2**64 - 1, "jobs": [{"name": f"job-{n}"} for n in range(250)]}
+    send(server, ["JSON.SET", "doc", "$", json.dumps(document)], "BF.ADD seen item")
+    with opened(env, "http://%s/keys.html#key=doc" % server.http_address) as browser:
+        def wait_for(place: str, text: str) -> None:
+            browser.wait(HAS_TEXT, place, text, seconds=PATIENCE_S)
+
+        for place, text in (("#list [data-id=doc] .pill", "JSON"), ("#list", "2 top-level values"),
+                            ("#list [data-id=seen]", "Bloom filter"), (".tree", "<img src=x>"),
+                            (".tree", str(2**64 - 1)), (".tree", "250 elements")):
+            wait_for(place, text)
+        expect(not browser.run("return !!document.querySelector('#value img')"), "no markup")
+        browser.click("#path")
+        browser.press(DOWN, DOWN, ENTER)
+        wait_for(".branch", "job-99")
+        browser.wait(HAS_FOCUS, "$.jobs")
+        browser.press(TAB, ENTER)
+        expect_equal(browser.run("return String(getSelection()).trim()"), "$.jobs", "the path")
+        click_link(browser, ".branch .pager", "Last")
+        wait_for(".branch", "job-249")
+        click_link(browser, ".branch .tree", "249")
+        wait_for(".branch .branch code", "$.jobs[249]")
+        send(server, ["JSON.SET", "doc", "$.jobs[249].name", '"changed"'])
+        wait_for(".branch .branch .tree", "changed")
+        expect_equal(browser.low_contrast(), [], "texts with a low contrast")
+        browser.press(ESCAPE)
+        browser.wait("return document.querySelectorAll('.branch').length === 1")
+        browser.click("#path")
+        browser.press(*"jobs[7].name", ENTER)
+        wait_for("#value > pre", "job-7")
 
 
 if __name__ == "__main__":

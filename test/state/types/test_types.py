@@ -4,6 +4,7 @@ README has an example: a write, in which N is a number, and a read of the whole 
 """
 
 import dataclasses
+import json
 import os
 import pathlib
 import re
@@ -211,7 +212,10 @@ def the_console_shows_each_type(env: Environment) -> None:
         expect_equal(listed, [value.key.encode()], "the keys of this type")
         first = viewer.get("value", key=value.key)
         expect_equal(first["type"], name.decode(), "the type")
-        if "items" in first:
+        if name == b"ReJSON-RL":
+            expect_equal(first["length"], value.count, value.key)
+            expect(viewer.document(value.key) == json.loads(site.contents[value.key]), value.key)
+        elif "items" in first:
             shown = viewer.all("value", "items", key=value.key)
             expect_equal((first["length"], len(shown)), (value.count, value.count), value.key)
         else:

@@ -57,13 +57,14 @@ static const struct route {
     {"value", route_value, route_etcd_value, true},
     {"groups", route_groups, NULL, true},
     {"pending", route_pending, NULL, true},
+    {"document", route_document, NULL, true},
 };
 
 const char *const parameter_names[PARAMETERS] = {
     [PARAMETER_DB] = "db",       [PARAMETER_KEY] = "key",     [PARAMETER_PREFIX] = "prefix",
     [PARAMETER_MATCH] = "match", [PARAMETER_GROUP] = "group", [PARAMETER_ITEM] = "item",
     [PARAMETER_FIELD] = "field", [PARAMETER_FROM] = "from",   [PARAMETER_ORDER] = "order",
-    [PARAMETER_TYPE] = "type",
+    [PARAMETER_TYPE] = "type",   [PARAMETER_PATH] = "path",
 };
 
 const char browse_script_sentence[] =
@@ -169,7 +170,8 @@ static bool take_parameters(struct browse *browse, struct slice text)
     query->viewer.is_etcd = slice_is_word(db, "etcd") && browse->route->for_etcd != NULL;
     if (!query->viewer.is_etcd && db.size > 0 &&
         (!number_parse_digits(db, &number) || number >= DATABASES)) {
-        reply_fail(query, 400, "db must be a number from 0 to 15, or etcd, except for streams");
+        reply_fail(query, 400,
+                   "db must be a number from 0 to 15, or etcd, except for streams and documents");
         return false;
     }
     query->viewer.database = (unsigned)number;

@@ -23,6 +23,7 @@ enum parameter {
     PARAMETER_FROM,
     PARAMETER_ORDER,
     PARAMETER_TYPE,
+    PARAMETER_PATH,
     PARAMETERS,
 };
 
@@ -84,6 +85,9 @@ void values_put_facts(struct query *query, const struct item *item);
 enum route_step route_groups(struct query *query);
 enum route_step route_pending(struct query *query);
 enum route_step streams_put_value(struct query *query, const struct item *item);
+
+/* documents.c */
+enum route_step route_document(struct query *query);
 
 /* etcd_keys.c */
 enum route_step route_etcd_value(struct query *query);

@@ -249,6 +249,9 @@ static enum route_step put_content(struct query *query, const struct item *item)
     if (type_of(item) == TYPE_STREAM) {
         return streams_put_value(query, item);
     }
+    if (value_kind(type_of(item))->show == NULL) {
+        return ROUTE_DONE; /* The type has a route of its own, such as route_document. */
+    }
     const struct collection collection = collection_of_item(item, query->map->time_ms);
     if (query_text(query, PARAMETER_ITEM).size == 0) {
         return put_page(query, &collection);

@@ -1,6 +1,8 @@
 // The keys that the clients of one server use most, and the largest ones. The server counts only
 // while this part of the page is open.
-import { element, fetchData, formatBytes, formatCount, show, sleep } from './common.js';
+import {
+    element, fetchData, formatBytes, formatCount, formatType, show, sleep,
+} from './common.js';
 
 const PERIOD_MS = 1000;
 const ROWS_MAX = 10;
@@ -35,7 +37,7 @@ function makeSizes({ entries }) {
     const progress = scanned < all ? ` (${Math.floor(100 * scanned / all)} % scanned)` : '';
     const section = makeTable(`Largest keys${progress}`, ['', 'size', 'type'], large.map((entry) =>
         (entry.kind === 'large key'
-            ? [nameOf(entry), formatBytes(entry.numbers[0]), entry.type ?? '']
+            ? [nameOf(entry), formatBytes(entry.numbers[0]), formatType(entry.type ?? '')]
             : [entry.name, formatBytes(entry.numbers[0]), 'etcd'])));
     section.append(element('a', { href: 'memory.html' }, 'Memory by prefix and type ›'));
     return section;

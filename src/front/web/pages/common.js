@@ -188,3 +188,13 @@ export function formatAge(ms) {
     const [name, size] = units.find(([, length]) => ms >= length) || units[3];
     return formatAmount(Math.floor(ms / size), name);
 }
+
+// ---- value types ----
+
+export const JSON_TYPE = 'ReJSON-RL';
+export const BLOOM_TYPE = 'MBbloom--';
+
+// TYPE returns the names of Redis's modules for these types, which few people recognize.
+export function formatType(type) {
+    return new Map([[JSON_TYPE, 'JSON'], [BLOOM_TYPE, 'Bloom filter']]).get(type) ?? type;
+}

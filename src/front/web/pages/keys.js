@@ -2,7 +2,7 @@
 // again every two seconds while somebody sees the page; a search or type filter runs only once.
 import { drawVerdict, problemsOf, verdictOf } from './cluster_health.js';
 import {
-    becomeVisible, element, fetchData, formatCount, sentenceOf, show, sleep,
+    becomeVisible, element, fetchData, formatCount, formatType, sentenceOf, show, sleep,
 } from './common.js';
 import { Refusal, addressOf, ask, bytesOfText, currentState, link, listState } from './keys_api.js';
 import { decodeUtf8 } from './keys_bytes.js';
@@ -89,7 +89,7 @@ function showTypes() {
     const types = overview.types ?? (state.type ? [state.type] : []);
     const names = new Set([...FIRST_TYPES.filter((name) => types.includes(name)), ...types]);
     show(typeField, element('option', { value: '' }, 'All types'),
-        [...names].map((name) => element('option', {}, name)));
+        [...names].map((name) => element('option', { value: name }, formatType(name))));
     typeField.value = state.type ?? '';
 }
 
@@ -242,9 +242,11 @@ function searchElements() {
     }
 }
 
-place('value').addEventListener('input', () => {
-    clearTimeout(typing);
-    typing = setTimeout(searchElements, TYPING_MS);
+place('value').addEventListener('input', ({ target }) => {
+    if (target.id === 'find') {
+        clearTimeout(typing);
+        typing = setTimeout(searchElements, TYPING_MS);
+    }
 });
 place('value').addEventListener('keydown', ({ key, target }) => {
     if (key === 'Enter' && target.id === 'find') {

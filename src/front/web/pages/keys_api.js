@@ -1,10 +1,10 @@
 // The key browser's requests, and its state in the fragment of the address.
 //
 // Keys and values are arbitrary bytes. They are held as strings with one character per byte.
-import { element, fetchJson } from './common.js';
+import { Refusal, element, fetchJson } from './common.js';
 import { fetchTicket, firstSession, offerLogin } from './login.js';
 
-export { Refusal } from './common.js';
+export { Refusal };
 
 let access = null; // a promise of what fetchTicket returns
 
@@ -27,7 +27,8 @@ function encode(parameters) {
 
 // Returns {db, prefix, search, type, start} for the list. The value pane has {key, order, find,
 // from, expanded} for a page of elements, {group, unread, groupsFrom} for a stream's groups,
-// {revision, base} for a diff, and {item, fingerprint, field, format, part} for one value.
+// {revision, base} for a diff, {path, from, expanded} for a JSON document, and
+// {item, fingerprint, field, format, part} for one value.
 export function currentState() {
     return Object.fromEntries(location.hash.slice(1).split('&').map((pair) => pair.split('='))
         .filter((pair) => pair.length === 2).map(([name, value]) => [name, decode(value)]));
@@ -88,4 +89,14 @@ export async function ask(route, parameters, signal) {
             }
         }
     }
+}
+
+// Turns a refusal with this status into a result.
+export function unless(status, request, resultOf) {
+    return request.catch((error) => {
+        if (error instanceof Refusal && error.status === status) {
+            return resultOf(error);
+        }
+        throw error;
+    });
 }

@@ -1,5 +1,5 @@
 // Draws a page of a hash, set, sorted set, list or stream, and the consumer groups of a stream.
-import { element, formatAge, formatAmount, formatCount } from './common.js';
+import { BLOOM_TYPE, element, formatAge, formatAmount, formatCount } from './common.js';
 import { decode, link } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { elementNames, expiryOf, formatDuration, formatMoment } from './keys_list.js';
@@ -7,6 +7,8 @@ import { drawLabel, drawWarning, isCut, quiet } from './keys_range.js';
 import { drawHeads, drawPager, drawRows, entryRow, keyState, pill, valueRow } from './keys_rows.js';
 
 const DELIVERIES_FATAL = 2 ** 63; // what XNACK FATAL sets, rounded as JSON.parse does
+const BLOOM_NOTE = 'A Bloom filter does not store its items, so these are its header and bits. ' +
+    'BF.INFO shows its capacity, and BF.EXISTS tests an item.';
 const TYPES = {
     hash: { heads: ['field', 'value'], asc: 'A to Z', desc: 'Z to A' },
     set: { heads: ['member'], asc: 'A to Z', desc: 'Z to A' },
@@ -146,7 +148,7 @@ function drawItems(answer, state) {
 export function drawCollection(answer, state) {
     const isRanked = answer.type !== 'stream' && state.find === undefined;
     const paged = state.unread === undefined ? state : { ...keyState(state), order: 'asc' };
-    return [drawTools(answer, state),
+    return [answer.type === BLOOM_TYPE ? quiet(BLOOM_NOTE) : drawTools(answer, state),
         element('div', {}, answer.groups && drawGroups(answer.groups, state),
             state.find === undefined ? null : drawSearch(answer, state)),
         drawItems(answer, state),

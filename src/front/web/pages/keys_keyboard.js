@@ -3,12 +3,17 @@ import { addressOf, currentState, listState } from './keys_api.js';
 import { focusedPane, isVisible, listPane, rowsOf, valuePane } from './keys_panes.js';
 
 const searchField = document.getElementById('search').elements.text;
+const valueField = () => document.querySelector('#find, #path');
 
 // Returns the state one level up, or null at the top.
 function parentOf(state) {
     const { db, prefix, search, type } = state;
     if (state.expanded !== undefined) {
-        return { ...state, expanded: undefined };
+        // A document has a line for each expanded row, and the newest one is last.
+        return { ...state, expanded: state.expanded.replace(/\n?[^\n]*$/, '') || undefined };
+    }
+    if (state.path !== undefined) {
+        return { ...listState(state), key: state.key };
     }
     if (state.key !== undefined) {
         return listState(state);
@@ -41,7 +46,7 @@ function move(pane, step) {
     const focused = document.activeElement;
     const side = step > 0 ? Node.DOCUMENT_POSITION_FOLLOWING : Node.DOCUMENT_POSITION_PRECEDING;
     const rows = rowsOf(pane).filter((row) => focused.compareDocumentPosition(row) & side);
-    const above = pane === listPane ? searchField : document.getElementById('find');
+    const above = pane === listPane ? searchField : valueField();
     const target = step > 0 ? rows[0] : rows.pop() ?? above;
     target?.focus({ preventScroll: true });
     target?.scrollIntoView({ block: 'nearest' });
@@ -53,14 +58,14 @@ function actionOf({ key, target }) {
     const current = pane ?? (isVisible(listPane) ? listPane : valuePane);
     const rows = rowsOf(current);
     const down = () => (pane ? move(pane, 1) : enter(current));
-    if (target === searchField || target.id === 'find') {
+    if (target === searchField || target === valueField()) {
         // The browser's Escape clears the field.
         return { ArrowDown: down, Escape: target.value === '' && goUp }[key];
     }
-    if (target.closest('input, select, form, dialog') !== null) {
+    if (target.closest('input, select, form:not(.tools), dialog') !== null) {
         return null;
     }
-    const find = pane === valuePane ? document.getElementById('find') : null;
+    const find = pane === valuePane ? valueField() : null;
     return {
         '/': () => {
             (find ?? searchField).focus();

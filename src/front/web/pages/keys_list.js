@@ -1,12 +1,14 @@
 // The list of the key browser: one level of the prefix tree, or the results of a search.
-import { element, formatAmount, formatBytes, formatCount } from './common.js';
+import {
+    BLOOM_TYPE, JSON_TYPE, element, formatAmount, formatBytes, formatCount, formatType,
+} from './common.js';
 import { Refusal, ask, decode, link, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 
 const ENTRIES_MIN = 100; // A page continues until it has that many, or the keys end.
 const ELEMENTS = {
     hash: ['field'], set: ['member'], zset: ['member'], list: ['element'],
-    stream: ['entry', 'entries'],
+    stream: ['entry', 'entries'], [JSON_TYPE]: ['top-level value'], [BLOOM_TYPE]: ['item'],
 };
 
 // Returns the word for an element of this type, and its plural if that is irregular.
@@ -54,7 +56,7 @@ export function keyspaceName(db) {
 }
 
 export function drawType(type) {
-    return type === undefined ? null : element('span', { class: 'pill accent' }, type);
+    return type === undefined ? null : element('span', { class: 'pill accent' }, formatType(type));
 }
 
 function drawEntry(entry, state) {
@@ -86,9 +88,10 @@ function drawPath({ db, prefix = '', search, type }, isExact) {
 
 function drawNoMatch({ db, search, type }, keyspaces) {
     if (!search) {
-        return `No keys of type ${type} here.`;
+        return `No keys of type ${formatType(type)} here.`;
     }
-    return [`No ${type ?? 'key'} in ${keyspaceName(db)} matches. The search is case-sensitive.`,
+    const noun = type === JSON_TYPE ? 'JSON document' : formatType(type ?? 'key');
+    return [`No ${noun} in ${keyspaceName(db)} matches. The search is case-sensitive.`,
         keyspaces.filter((other) => other.db !== db && other.keys !== 0).map((other) =>
             link({ db: other.db, search }, {}, `Search in ${keyspaceName(other.db)} ›`))];
 }

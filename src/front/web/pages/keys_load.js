@@ -1,9 +1,11 @@
 // Loads what the value pane shows, and decodes it. A value that was read completely becomes
 // {bytes, size, decoded, readable}, and is cached until it changes, since the pane is polled.
-import { Refusal, addressOf, ask, decode } from './keys_api.js';
+import { JSON_TYPE } from './common.js';
+import { Refusal, addressOf, ask, decode, unless } from './keys_api.js';
 import { isBinary } from './keys_bytes.js';
 import { DECODED_SIZE_MAX, decodeValue, readableBytes } from './keys_decode.js';
 import { diffValues } from './keys_diff.js';
+import { loadDocument } from './keys_document.js';
 import { patternOf } from './keys_list.js';
 
 const ITEMS_MIN = 100; // A search continues until it has that many matches.
@@ -18,16 +20,6 @@ async function cached(identity, compute) {
     const value = cache.get(identity) ?? previous.get(identity) ?? await compute();
     cache.set(identity, value);
     return value;
-}
-
-// Turns a refusal with this status into a result.
-function unless(status, request, resultOf) {
-    return request.catch((error) => {
-        if (error instanceof Refusal && error.status === status) {
-            return resultOf(error);
-        }
-        throw error;
-    });
 }
 
 // ---- one value ----
@@ -223,6 +215,9 @@ export async function loadValue(state, signal, onProgress) {
         await prepareRows(part.items, state, signal);
         onProgress(part);
     });
+    if (answer.type === JSON_TYPE) {
+        return { ...answer, root: await loadDocument(state, signal) };
+    }
     if (answer.value !== undefined) {
         return addDecoded({ db, key, item, field }, answer, signal);
     }

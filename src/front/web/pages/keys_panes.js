@@ -5,7 +5,7 @@ import { show } from './common.js';
 
 const STORAGE_NAME = 'kvapp-positions';
 const POSITIONS_MAX = 100;
-const CONTROLS = 'a, input';
+const CONTROLS = 'a, input, button';
 
 const paneOf = (id) => ({
     node: document.getElementById(id),

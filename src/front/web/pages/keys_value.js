@@ -3,6 +3,7 @@ import { element } from './common.js';
 import { link, listState } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { drawCollection, drawPending } from './keys_collection.js';
+import { drawDocument } from './keys_document.js';
 import { drawVersions } from './keys_etcd.js';
 import { drawType, factsOf } from './keys_list.js';
 import { drawRange, drawWarning } from './keys_range.js';
@@ -18,6 +19,9 @@ let keyView = null; // the state from which the user opened an element or a grou
 function drawContent(answer, state) {
     if (state.group !== undefined) {
         return drawPending(answer, state);
+    }
+    if (answer.root !== undefined) {
+        return drawDocument(answer.root, state);
     }
     if (answer.versions !== undefined) {
         return drawVersions(answer, state);

@@ -1,5 +1,7 @@
 // Draws a tree of memory_scan.js as a treemap, as a table, and as a bar of types.
-import { element, formatAmount, formatBytes, formatCount, formatPercent } from './common.js';
+import {
+    element, formatAmount, formatBytes, formatCount, formatPercent, formatType,
+} from './common.js';
 import { addressOf } from './keys_api.js';
 import { drawName } from './keys_bytes.js';
 import { keyspaceName } from './keys_list.js';
@@ -15,7 +17,7 @@ const INNER_MARGIN = 3;
 
 const typesOf = ({ types }) => Object.entries(types).filter(([, bytes]) => bytes > 0)
     .sort((one, other) => other[1] - one[1]);
-const classOf = (type) => `type-${type.replace(' ', '-')}`;
+const classOf = (type) => `type-${formatType(type).toLowerCase().replace(' ', '-')}`;
 const shareOf = (bytes, whole) =>
     (bytes < whole / 1000 ? `< ${formatPercent(0.1)}` : formatPercent(100 * bytes / whole));
 
@@ -53,7 +55,7 @@ function drawBar(node, whole) {
 export function drawTypes(tree) {
     return tree.bytes === 0 ? null : [drawBar(tree, tree.bytes),
         element('ul', { 'aria-label': 'Memory by type' }, typesOf(tree).map(([type, bytes]) =>
-            element('li', { class: classOf(type) }, `${type} `,
+            element('li', { class: classOf(type) }, `${formatType(type)} `,
                 element('span', { class: 'quiet number' }, formatBytes(bytes)))))];
 }
 

@@ -7,7 +7,7 @@ page_files = custom_target(
         'keys.css', 'keys.html', 'keys.js', 'keys_api.js', 'keys_bytes.js', 'keys_list.js',
         'keys_collection.js', 'keys_decode.js', 'keys_diff.js', 'keys_etcd.js', 'keys_keyboard.js',
         'keys_load.js', 'keys_msgpack.js', 'keys_panes.js', 'keys_range.js', 'keys_rows.js',
-        'keys_value.js',
+        'keys_document.js', 'keys_value.js',
         'login.js',
         'memory.css', 'memory.html', 'memory.js', 'memory_scan.js', 'memory_treemap.js',
         'memory_views.js',
