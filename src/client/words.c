@@ -35,10 +35,13 @@ void client_set_result(struct kvapp_client *client, struct buf *result, struct k
 static void reject(struct kvapp_client *client, struct slice text, struct kvapp_reply *reply)
 {
     const struct slice wrong_type = slice_of_string("WRONGTYPE ");
-    const struct slice other = slice_of_string("ERR ");
-    reply->status = slice_has_prefix(text, wrong_type) ? KV_ERR_WRONG_TYPE : KV_ERR_INVALID;
-    if (slice_has_prefix(text, other)) {
-        text = slice_of(text.data + other.size, text.size - other.size);
+    /* This error is about a value within a JSON document, and not about the key. */
+    const bool is_of_path = slice_has_prefix(text, slice_of_string("WRONGTYPE wrong type of path"));
+    const struct slice code = is_of_path ? wrong_type : slice_of_string("ERR ");
+    reply->status =
+        slice_has_prefix(text, wrong_type) && !is_of_path ? KV_ERR_WRONG_TYPE : KV_ERR_INVALID;
+    if (slice_has_prefix(text, code)) {
+        text = slice_of(text.data + code.size, text.size - code.size);
     }
     client_explain(client, "%.*s", (int)text.size, (const char *)text.data);
 }

@@ -82,6 +82,18 @@ static void a_result_can_be_walked_through(void **state)
     assert_call(world, "xread streams x 0", "%2 $x *1 *2 $1-1 *2 $f $v ");
 }
 
+static void documents_and_filters_have_the_results_of_resp2(void **state)
+{
+    struct world *world = *state;
+    start(world);
+    assert_call(world, "JSON.SET d $ {\"a\":[1,true]}", "+OK ");
+    assert_call(world, "json.numincrby d $.a[*] 2", "$[3,null] ");
+    assert_call(world, "json.type d $.a", "*1 $array ");
+    assert_call(world, "bf.madd f a a", "*2 :1 :0 ");
+    assert_failure(world, "json.get f", KV_ERR_WRONG_TYPE, "wrong kind of value");
+    assert_failure(world, "json.strlen d .a", KV_ERR_INVALID, "expected string");
+}
+
 static unsigned breaks;
 
 /* Applies a call, but closes the connection instead of sending the reply. */
@@ -190,6 +202,7 @@ int main(void)
 {
     static const struct CMUnitTest cases[] = {
         cmocka_unit_test(a_result_can_be_walked_through),
+        cmocka_unit_test(documents_and_filters_have_the_results_of_resp2),
         cmocka_unit_test(an_element_that_was_removed_is_not_lost_with_the_connection),
         cmocka_unit_test(a_removed_element_beyond_the_limit_is_reported),
         cmocka_unit_test(a_command_that_waits_returns_at_once),

@@ -1,5 +1,6 @@
 """Hashes, lists and other types with kvapp's own client, and examples/queue.c."""
 
+import json
 import os
 import subprocess
 import sys
@@ -46,6 +47,42 @@ def values_are_read_and_written_byte_for_byte(env):
     value = bytes(range(256))
     expect_equal(answer(env, cluster, "hset", "h", "f", "-x", stdin=value), (0, "1\n"), "hset -x")
     expect_equal(env.client(cluster, "hget", "h", "f", "-x").stdout, value, "hget -x")
+
+
+@case()
+def documents_and_filters_work_in_the_shell(env: library.Environment) -> None:
+    cluster = env.cluster(size=1)
+    lines = (
+        ("""JSON.SET cart $ '{"user": "ada", "items": [{"price": 4.5}]}'""", "OK"),
+        ('json.arrappend cart $.items {"price":12}', "2"),
+        ("json.numincrby cart $.items[0].price -1", "[3.5]"),
+        ("json.get cart '$.items[?(@.price > 10)]'", '[{"price":12}]'),
+        ('json.get cart $["user"]', '["ada"]'),
+        ("bf.add seen a", "1"), ("BF.EXISTS seen b", "0"),
+        ("multi", "OK"), ("json.del cart $.user", "QUEUED"), ("bf.add seen a", "QUEUED"),
+        ("exec", "1\n0"))
+    path = os.path.join(env.folder, "commands")
+    with open(path, "w", encoding="utf-8") as file:
+        file.writelines(line + "\n" for line, _ in lines)
+    done = env.client(cluster, "--file", path)
+    expect_equal((done.returncode, done.stderr), (0, b""), "no errors or warnings")
+    results = "".join(result + "\n" for _, result in lines)
+    expect(done.stdout.decode().endswith(results), "the results", done.stdout)
+    for words, wanted in (("get cart", b"'kvapp client json.get cart' prints it"),
+                          ("json.get seen", b"'kvapp client bf.info seen' describes it"),
+                          ("json.set cart $ 1 NX", b"Nothing was changed"),
+                          ("json.set cart $ [1,", b"at line 1 column 4")):
+        done = env.client(cluster, *words.split())
+        expect(done.returncode != 0 and wanted in done.stderr, words, done.stderr)
+
+
+@case(timeout=60)
+def a_large_document_is_read_from_a_file_and_written_to_one(env: library.Environment) -> None:
+    """It exceeds both a log entry and a reply of the native protocol."""
+    cluster = env.cluster(size=1)
+    text = json.dumps(["line\n" + "x" * 100_000] * 45, separators=(",", ":"))
+    expect_equal(answer(env, cluster, "json.set", "doc", "$", "-x", stdin=text), (0, "OK\n"))
+    expect(answer(env, cluster, "json.get", "doc", "-x") == (0, text), "the same text")
 
 
 @case()

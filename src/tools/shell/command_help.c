@@ -146,7 +146,8 @@ static const char *nearest_command(struct slice typed)
     struct cli_row_command scratch;
     const struct cli_command *command = NULL;
     for (size_t i = 0; (command = cli_command_at(i, &scratch)) != NULL; i++) {
-        if (command->group != NULL && nearest != NULL) {
+        /* Names with a prefix such as "json." are all near each other, so compare them all. */
+        if (command->group != NULL && nearest != NULL && strchr(nearest, '.') == NULL) {
             break;
         }
         if (command->name == scratch.name) {

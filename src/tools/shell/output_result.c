@@ -5,8 +5,9 @@
 #include "base/number.h"
 #include "base/utf8.h"
 
-/* No command nests its results so deeply. What a broken server sends beyond this is not printed. */
-enum { NESTED_MAX = 16 };
+/* JSON.RESP nests deepest: 127 levels of a document, in the arrays of its matches and of a
+ * transaction. What a broken server sends beyond this is not printed. */
+enum { NESTED_MAX = 132 };
 
 static bool has_others(const struct kvapp_value *value)
 {

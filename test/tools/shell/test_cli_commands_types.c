@@ -144,6 +144,32 @@ static void help_comes_from_the_row(void **state)
     assert_non_null(strstr(run(fixture, "help xgroup"), "\ndestroy <key> <groupname>: "));
 }
 
+static void help_has_the_commands_of_documents_and_filters(void **state)
+{
+    struct fixture *fixture = *state;
+    const char *text = run(fixture, "help");
+    assert_non_null(strstr(text, " json.arrappend"));
+    assert_non_null(strstr(text, " bloom "));
+    text = run(fixture, "help JSON.SET");
+    assert_non_null(strstr(text, "Usage: json.set <key> <path> <json> "));
+    assert_non_null(strstr(text, "FP16"));
+    assert_string_equal(run(fixture, "bf.add seen"), "Usage: bf.add <key> <item>\n");
+    assert_non_null(strstr(run(fixture, "json.sett doc"), "Did you mean 'json.set'?"));
+}
+
+static void a_document_is_printed_at_any_depth(void **state)
+{
+    enum { DEPTH = 127 };
+    struct fixture *fixture = *state;
+    char line[32 + 2 * DEPTH] = "json.set doc $ ";
+    char *text = line + strlen(line);
+    memset(text, '[', DEPTH);
+    text[DEPTH] = '7';
+    memset(text + DEPTH + 1, ']', DEPTH);
+    assert_string_equal(run(fixture, line), "OK\n");
+    assert_non_null(strchr(run(fixture, "json.resp doc $"), '7'));
+}
+
 static void a_key_of_another_type_names_the_command_for_it(void **state)
 {
     struct fixture *fixture = *state;
@@ -168,6 +194,11 @@ static void the_shell_completes_their_names(void **state)
     assert_string_equal(completion.names[0], "hgetall");
     completion_find(slice_of_string("help zrangeb"), &completion);
     assert_int_equal(completion.count, 2);
+    completion_find(slice_of_string("json.arra"), &completion);
+    assert_int_equal(completion.count, 1);
+    assert_string_equal(completion.names[0], "json.arrappend");
+    completion_find(slice_of_string("bf.exists se"), &completion);
+    assert_true(completion.takes_key);
 }
 
 int main(void)
@@ -182,6 +213,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(help_comes_from_the_row, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_key_of_another_type_names_the_command_for_it, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(help_has_the_commands_of_documents_and_filters, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_document_is_printed_at_any_depth, set_up, tear_down),
         cmocka_unit_test(the_shell_completes_their_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

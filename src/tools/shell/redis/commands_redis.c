@@ -57,7 +57,7 @@ const struct cli_command commands_redis[] = {
      ON_ONE_SERVER},
     {ROW("command", "server", 0, "[count|docs|info|list ...]",
          "Describes the commands of a server")},
-    {ROW("module", "server", 1, "list", "Lists the modules; kvapp has none")},
+    {ROW("module", "server", 1, "list", "Lists the Redis modules that are built in")},
     {ROW("cluster", "server", 1, "info|nodes|shards|slots ...",
          "Shows the cluster as a Redis Cluster")},
     {ROW("sentinel", "server", 1, "masters|replicas|sentinels ...",

@@ -80,6 +80,9 @@ static const char *explain_null(const struct cli_call *call)
         strncmp(name, "fcall", strlen("fcall")) == 0) {
         return "The script returned nothing";
     }
+    if (strcmp(name, "json.set") == 0 || strcmp(name, "json.merge") == 0) {
+        return "Nothing was changed: the path has no parent object, or a condition is not met";
+    }
     const bool is_set = strcmp(name, "set") == 0;
     bool returns_old = strcmp(name, "getset") == 0;
     for (size_t i = 2; is_set && i < call->count; i++) {
@@ -130,6 +133,7 @@ enum exit_status commands_types_run_subcommand(struct cli *cli, const struct cli
 static void write_arguments(const char *syntax, char *out, size_t out_size)
 {
     static const char placeholder[] = "abcdefghijklmnopqrstuvwxyz0123456789-_";
+    static const char keyword[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"; /* such as FP16 */
     FILE *text = fmemopen(out, out_size, "w");
     CHECK(text != NULL);
     for (const char *at = syntax == NULL ? "" : syntax; *at != '\0';) {
@@ -137,6 +141,10 @@ static void write_arguments(const char *syntax, char *out, size_t out_size)
         if (size > 0) {
             (void)fprintf(text, "<%.*s>", (int)size, at);
             at += size;
+        } else if (strchr(keyword, *at) != NULL) {
+            const size_t keyword_size = strspn(at, keyword);
+            (void)fwrite(at, 1, keyword_size, text);
+            at += keyword_size;
         } else if (*at == ':') {
             at += 1 + strspn(at + 1, placeholder);
         } else {
@@ -299,9 +307,12 @@ void commands_types_explain(struct cli *cli, const char *group, struct slice key
         const struct value_kind *kind = value_kinds[type];
         struct buf shown = {0};
         escape_text(key, &shown);
-        (void)snprintf(clause, clause_size, "it is %s: '%s%s %.*s%s' prints it", kind->noun,
-                       output_program(&cli->output), kind->read_command, (int)shown.size,
-                       (const char *)shown.data, kind->read_arguments);
+        const bool is_readable = type != TYPE_BLOOM; /* Its read command returns only bits. */
+        (void)snprintf(clause, clause_size, "it is %s: '%s%s %.*s%s' %s it", kind->noun,
+                       output_program(&cli->output), is_readable ? kind->read_command : "bf.info",
+                       (int)shown.size, (const char *)shown.data,
+                       is_readable ? kind->read_arguments : "",
+                       is_readable ? "prints" : "describes");
         buf_done(&shown);
     }
 }
