@@ -390,7 +390,7 @@ static uint32_t number_level(const struct command *call)
                                                : row->newest.level;
 }
 
-uint32_t command_level(const struct command *command)
+static uint32_t form_level(const struct command *command)
 {
     if (command->budget.work_max != 0) {
         return command->budget.limits_held ? LEVEL_HELD : LEVEL_WORK;
@@ -436,6 +436,28 @@ uint32_t command_level(const struct command *command)
         return with_commands(LEVEL_SERIES, command);
     }
     return needs_databases(command) ? LEVEL_DATABASES : commands_level(command->commands);
+}
+
+/* Returns the level of a call's number, or of the commands in a batch or an upload. */
+static uint32_t content_level(const struct command *command)
+{
+    if (command->operation == OPERATION_JOIN) {
+        return (uint32_t)command->number;
+    }
+    if (!command_is_call(command->operation)) {
+        return commands_level(command->commands);
+    }
+    const bool has_number = !command_is_internal(command) && call_row(command->number) != NULL;
+    return has_number ? number_level(command) : 0;
+}
+
+/* For a budget, a long key or a newer option, form_level does not look at the content. That only
+ * matters if the content is newer than all of these. */
+uint32_t command_level(const struct command *command)
+{
+    const uint32_t level = form_level(command);
+    const uint32_t content = level >= LEVEL_BUDGETS ? content_level(command) : 0;
+    return content > LEVEL_WORK && content > level ? content : level;
 }
 
 uint32_t encoded_command_level(struct slice bytes)
