@@ -32,4 +32,7 @@
 #define TABLE_CONSTANT(number, constant, kind) constant = (number),
 enum value_type { VALUE_TYPE_TABLE(TABLE_CONSTANT, TABLE_SKIP) VALUE_TYPES };
 
+/* The types that Redis 7.0 lacks. */
+enum { LATER_TYPE_FIRST = TYPE_STREAM + 1, LATER_TYPES = VALUE_TYPES - LATER_TYPE_FIRST };
+
 #endif

@@ -48,7 +48,9 @@ ARROWS = {
         "command", "state", "state/access", "state/rdb", "state/tree", "state/values"],
     "state/types": ["command", "state/commands", "state/rdb", "state/tree", "state/values"],
     "state/machine": ["command", "state/commands", "state/etcd", "state/tree", "state/values"],
-    "state/redis": ["command", "protocol", "state/access", "state/commands", "state/tree"],
+    "state/redis": [
+        "command", "protocol", "state/access", "state/commands", "state/tree",
+        "state/values/modules.h"],
     "state/scripts": ["protocol", "state/commands", "state/machine", "state/rdb", "state/redis"],
     "protocol": ["command", "kvapp/raft.h", "storage/entry.h"],
     "node": [
@@ -70,7 +72,8 @@ ARROWS = {
     "front/web/port": ["front", "front/web/browse", "io", "protocol", "peers/reports.h"],
     "front/redis": FOR_FRONTS + [
         "command", "front", "io", "protocol", "state/commands", "state/redis", "state/scripts",
-        "config/option_table.h", "state/types/string/growth.h", "state/values/events.h"],
+        "config/option_table.h", "state/types/string/growth.h", "state/values/events.h",
+        "state/values/modules.h"],
     "front/etcd": FOR_FRONTS + [
         "command", "front", "io", "protocol", "state/access", "state/commands", "state/etcd",
         "state/tree", "storage/snapshot_format.h"],

@@ -38,8 +38,7 @@ static const struct {
 /* Each type that Redis 7.0 lacks has a further category, with the name of its group. */
 enum {
     OWN_CATEGORIES = sizeof categories / sizeof categories[0],
-    LATER_TYPE_FIRST = TYPE_STREAM + 1,
-    CATEGORIES = OWN_CATEGORIES + VALUE_TYPES - LATER_TYPE_FIRST,
+    CATEGORIES = OWN_CATEGORIES + LATER_TYPES,
 };
 
 STATIC_CHECK(CATEGORIES <= 32, "each has a bit");

@@ -112,11 +112,23 @@ struct kv_key_counts kv_database_counts(const struct kv *kv, unsigned database)
     if (database >= kv->store.map.database_count) {
         return (struct kv_key_counts){0};
     }
-    return (struct kv_key_counts){
+    struct kv_key_counts counts = {
         .stored = items_count(&kv->store.map.databases[database].items),
         .expiring = kv->store.map.databases[database].items.expiring,
         .of_fields = kv->store.map.databases[database].items.of_fields,
     };
+    memcpy(counts.of_later_types, kv->store.map.databases[database].of_later_types,
+           sizeof counts.of_later_types);
+    return counts;
+}
+
+uint64_t kv_later_type_count(const struct kv *kv, enum value_type type)
+{
+    uint64_t count = 0;
+    for (unsigned i = 0; i < DATABASES; i++) {
+        count += kv_database_counts(kv, i).of_later_types[type - LATER_TYPE_FIRST];
+    }
+    return count;
 }
 
 uint64_t kv_key_count(const struct kv *kv)

@@ -229,9 +229,12 @@ struct kv_key_counts {
     uint64_t stored;
     uint64_t expiring;  /* those of them that have an expiry */
     uint64_t of_fields; /* hashes with fields that expire */
+    uint64_t of_later_types[LATER_TYPES];
 };
 /* As kv_key_count, for one database. */
 struct kv_key_counts kv_database_counts(const struct kv *kv, unsigned database);
+/* As kv_key_count, for one type from LATER_TYPE_FIRST on. */
+uint64_t kv_later_type_count(const struct kv *kv, enum value_type type);
 /* Returns the number of stored keys that have an expiry. */
 uint64_t kv_expiring_count(const struct kv *kv);
 uint64_t kv_session_count(const struct kv *kv);

@@ -223,6 +223,9 @@ static inline void count_item(struct database *database, unsigned type, int chan
     if (type != TYPE_STRING) {
         *(type == TYPE_LARGE_STRING ? &database->large_strings : &database->collections) +=
             (uint64_t)change;
+        if ((type & ITEM_TYPE) >= LATER_TYPE_FIRST) {
+            database->of_later_types[(type & ITEM_TYPE) - LATER_TYPE_FIRST] += (uint64_t)change;
+        }
     }
 }
 
@@ -511,6 +514,9 @@ static void check_database(const struct database *database)
     }
     CHECK(counted.collections == database->collections);
     CHECK(counted.large_strings == database->large_strings);
+    for (size_t i = 0; i < LATER_TYPES; i++) {
+        CHECK(counted.of_later_types[i] == database->of_later_types[i]);
+    }
     CHECK(database->items_digest == recompute_items_digest(database));
 }
 

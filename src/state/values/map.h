@@ -42,6 +42,7 @@ struct database {
     uint64_t items_digest; /* sum of the digests of all items */
     uint64_t collections;  /* items that are not strings */
     uint64_t large_strings;
+    uint64_t of_later_types[LATER_TYPES]; /* items of each type from LATER_TYPE_FIRST on */
 };
 
 /* The consumers of written keys. The map keeps a separate list for each. */

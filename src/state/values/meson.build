@@ -9,6 +9,7 @@ values_sources = files(
     'key_expiry.c',
     'links.c',
     'map.c',
+    'modules.c',
     'savepoint.c',
     'scan_cursor.c',
     'settings.c',
