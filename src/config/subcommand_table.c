@@ -149,7 +149,7 @@ const struct subcommand subcommand_table[] = {
             "\n"
             "Exit status: 0 all unexpired keys were imported; 1 some were skipped; 2 usage\n"
             "error, or the file cannot be read; 3 the cluster did not accept a key, or the file\n"
-            "has keys of Redis modules and --skip-modules is not given.\n",
+            "has keys of unsupported module types and --skip-modules is not given.\n",
         .takes_arguments = true,
     },
     {

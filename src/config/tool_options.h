@@ -168,8 +168,8 @@ OPTION(REPLACE_KEYS, "replace", OPTION_FLAG, NULL, OWNER_IMPORT | OWNER_MIGRATE 
                   "is not empty, or if an earlier migration has failed.")
 
 OPTION(SKIP_MODULES, "skip-modules", OPTION_FLAG, NULL, OWNER_IMPORT,
-    .help = "Skip keys of Redis module types, such as JSON documents, without an error. Without "
-            "it, import still loads the other keys, but exits with status 3.")
+    .help = "Skip keys of unsupported module types, such as time series, without an error. "
+            "Without it, import still loads the other keys, but exits with status 3.")
 
 OPTION(CHECK, "check", OPTION_FLAG, NULL, OWNER_MIGRATE,
     .help = "List what would prevent the migration, and change nothing.")

@@ -1,5 +1,6 @@
 #include "state/rdb/module.h"
 
+#include "base/fixed_text.h"
 #include "state/rdb/write.h"
 #include "state/values/value_kind.h"
 
@@ -15,6 +16,33 @@ static void decode_name(uint64_t id, char name[MODULE_NAME_SIZE])
         id >>= LETTER_BITS;
     }
     name[MODULE_NAME_SIZE - 1] = '\0';
+}
+
+const char *rdb_describe_module_type(struct slice name, char text[MODULE_TEXT_SIZE])
+{
+    static const struct {
+        const char *name;
+        const char *noun;
+    } known[] = {
+        {"CMSk-TYPE", "count-min sketch"},   {"MBbloomCF", "cuckoo filter"},
+        {"TDIS-TYPE", "t-digest"},           {"TSDB-TYPE", "time series"},
+        {"TopK-TYPE", "top-k list"},         {"bloomfltr", "Valkey's Bloom filter"},
+        {"ft_index0", "search index"},       {"scdtype00", "search dictionary"},
+        {"trietype0", "search suggestions"}, {"vectorset", "vector set"},
+    };
+    text_copy_printable(text, MODULE_TEXT_SIZE, name);
+    for (size_t i = 0; i < sizeof known / sizeof known[0]; i++) {
+        if (slice_equal(name, slice_of_string(known[i].name))) {
+            (void)snprintf(text, MODULE_TEXT_SIZE, "%s (%s)", known[i].name, known[i].noun);
+        }
+    }
+    return text;
+}
+
+struct slice rdb_opened_module_name(const struct rdb_input *input, char room[MODULE_NAME_SIZE])
+{
+    decode_name(input->module_id, room);
+    return slice_of_string(room);
 }
 
 void rdb_put_module_id(struct buf *out, const char *name, unsigned version)
@@ -65,14 +93,21 @@ enum rdb_kind rdb_open_module_value(struct rdb_input *input)
     return RDB_KIND_MODULE;
 }
 
+bool rdb_skip_module_value(struct rdb_input *input)
+{
+    (void)rdb_open_module_value(input);
+    input->has_module_id = false;
+    rdb_skip_module_data(input);
+    return !input->has_error;
+}
+
 bool rdb_read_module_value(struct rdb_input *input, struct rdb_sink *sink)
 {
     const enum rdb_kind kind = rdb_open_module_value(input);
-    input->has_module_id = false;
     if (kind == RDB_KIND_MODULE) {
-        rdb_skip_module_data(input);
-        return !input->has_error;
+        return rdb_skip_module_value(input);
     }
+    input->has_module_id = false;
     const unsigned version = input->module_id % (1 << VERSION_BITS);
     if (!value_kinds[kind - RDB_KIND_KNOWN_MODULE]->read_module(input, version, sink)) {
         return false;

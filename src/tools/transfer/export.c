@@ -17,6 +17,7 @@
 #include "state/etcd/keyspace.h"
 #include "state/machine/kv.h"
 #include "state/rdb/format.h"
+#include "state/values/value_kind.h"
 #include "tools/backup/backup_file.h"
 #include "tools/common/cli.h"
 #include "tools/common/destination.h"
@@ -230,7 +231,7 @@ static bool write_file(struct export *export, struct export_counts *ret_counts)
 }
 
 static void report(const struct export *export, const struct export_counts *counts,
-                   uint64_t etcd_keys)
+                   uint64_t etcd_keys, const uint64_t type_keys[VALUE_TYPES])
 {
     /* Standard output may be the file. */
     FILE *out = export->destination.stream == STDOUT_FILENO ? stderr : stdout;
@@ -244,6 +245,14 @@ static void report(const struct export *export, const struct export_counts *coun
                       "  %" PRIu64 " hashes lose their field TTLs, which Redis 7.0 does not "
                       "support; --target redis-7.4 or valkey-9.0 keeps them\n",
                       counts->expiring_hashes);
+    }
+    for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
+        if (type_keys[type] > 0 && value_kinds[type]->module != NULL) {
+            (void)fprintf(out,
+                          "  %" PRIu64 " keys have the type %s, so Redis needs the module %s to "
+                          "load the file\n",
+                          type_keys[type], value_type_name(type), value_kinds[type]->module_name);
+        }
     }
     if (etcd_keys > 0) {
         (void)fprintf(out,
@@ -271,11 +280,15 @@ static int run(struct export *export)
         is_written = write_keys(export, stream, "the output", &counts);
     }
     const uint64_t etcd_keys = etcd_sizes(kv_map(export->kv)).keys;
+    uint64_t type_keys[VALUE_TYPES] = {0};
+    for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
+        type_keys[type] = kv_later_type_count(export->kv, type);
+    }
     kv_free(export->kv);
     if (!is_written) {
         return tool_error("export", EXIT_FAILED, "%s", export->sentence);
     }
-    report(export, &counts, etcd_keys);
+    report(export, &counts, etcd_keys, type_keys);
     return EXIT_DONE;
 }
 

@@ -6,6 +6,7 @@
  */
 #include "tools/transfer/import_keys.h"
 #include "tools/transfer/import_lz4.h"
+#include "tools/transfer/missing_types.h"
 #include "tools/transfer/progress.h"
 #include "tools/transfer/transfer.h"
 
@@ -50,6 +51,7 @@ struct import {
     bool is_lz4;
     struct lz4_file lz4;
     bool skips_modules;
+    struct missing_types missing;
     bool is_quiet;
     bool has_later_writes; /* The file is a part of an append-only file. */
     struct progress progress;
@@ -177,7 +179,7 @@ static const struct {
                                 "MiB; split them at the source"},
     [IMPORT_KEY_TOO_LARGE] = {"has a name of %s bytes",
                               "have a name above 64 KiB; rename them at the source"},
-    [IMPORT_MODULE] = {"belongs to a Redis module", "belong to Redis modules"},
+    [IMPORT_MODULE] = {"has the module type %s", "have a module type that kvapp does not support"},
     [IMPORT_FOREIGN] = {"is %s", "have a type that kvapp does not support; copy their elements "
                                  "into hashes or plain sets at the source"},
     [IMPORT_REFUSED] = {"was refused: %s", "were refused; correct them at the source"},
@@ -229,6 +231,11 @@ static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const s
                                                                       : IMPORT_DONE;
     if (result == IMPORT_DONE) {
         return import_key(keys, input, key);
+    }
+    if (result == IMPORT_MODULE) {
+        char name[MODULE_NAME_SIZE];
+        const char *type = missing_types_add(&import->missing, rdb_opened_module_name(input, name));
+        return import_leave_out(keys, input, key, result, type);
     }
     char size[24];
     (void)snprintf(size, sizeof size, "%" PRIu64, name_size);
@@ -299,8 +306,10 @@ static void on_fact(struct rdb_visitor *visitor, struct slice name, struct slice
 static void on_module_data(struct rdb_visitor *visitor, const char *module)
 {
     const struct import *import = CONTAINER_OF(visitor, struct import, visitor);
+    char text[MODULE_TEXT_SIZE];
     if (!import->is_quiet) {
-        (void)fprintf(stderr, "Note: settings of the module %s are left out\n", module);
+        (void)fprintf(stderr, "Note: settings of the module %s are left out\n",
+                      rdb_describe_module_type(slice_of_string(module), text));
     }
 }
 
@@ -316,7 +325,8 @@ static uint64_t count_left_out(const uint64_t counts[IMPORT_RESULTS])
     return all;
 }
 
-static void report_left_out(const uint64_t counts[IMPORT_RESULTS], const char *what)
+static void report_left_out(const uint64_t counts[IMPORT_RESULTS], const char *what,
+                            const struct missing_types *missing)
 {
     if (count_left_out(counts) > 0) {
         (void)printf("Left out: %" PRIu64 "%s\n", count_left_out(counts), what);
@@ -324,6 +334,9 @@ static void report_left_out(const uint64_t counts[IMPORT_RESULTS], const char *w
     for (size_t i = IMPORT_DONE + 1; i < IMPORT_RESULTS; i++) {
         if (counts[i] > 0) {
             (void)printf("  %" PRIu64 " %s\n", counts[i], reasons[i].all);
+        }
+        for (size_t j = 0; i == IMPORT_MODULE && counts[i] > 0 && j < missing->count; j++) {
+            (void)printf("    %" PRIu64 " %s\n", missing->at[j].key_count, missing->at[j].text);
         }
     }
 }
@@ -342,8 +355,8 @@ static void report(const struct import *import)
     if (import->libraries[IMPORT_DONE] > 0) {
         (void)printf("  %" PRIu64 " function libraries\n", import->libraries[IMPORT_DONE]);
     }
-    report_left_out(keys->counts, "");
-    report_left_out(import->libraries, " function libraries");
+    report_left_out(keys->counts, "", &import->missing);
+    report_left_out(import->libraries, " function libraries", &import->missing);
     (void)fflush(stdout);
     if (keys->left_behind.size > 0) {
         (void)fputs("Note: a partial value may remain in the key ", stderr);
@@ -395,8 +408,8 @@ static int judge(const struct import *import, bool is_read)
     }
     if (keys->counts[IMPORT_MODULE] > 0 && !import->skips_modules) {
         return tool_error("import", EXIT_NO_ANSWER,
-                          "keys of Redis module types were not imported, because kvapp does not "
-                          "support modules; if that is expected, add --skip-modules");
+                          "some keys were not imported, because kvapp does not support their "
+                          "module types; if that is expected, add --skip-modules");
     }
     const uint64_t missing = count_left_out(keys->counts) - keys->counts[IMPORT_EXPIRED] +
                              count_left_out(import->libraries);

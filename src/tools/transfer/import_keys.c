@@ -4,6 +4,7 @@
 #include "base/memory.h"
 #include "base/number.h"
 #include "state/commands/call.h"
+#include "state/rdb/module.h"
 #include "tools/common/clock.h"
 #include "tools/common/interrupt.h"
 
@@ -109,6 +110,22 @@ static enum import_result result_of(struct import_keys *keys, const struct kvapp
     return IMPORT_FAILED;
 }
 
+/* As result_of, for a KV.LOAD. An older server takes an unknown type for a syntax error. */
+static enum import_result result_of_load(struct import_keys *keys, const struct kvapp_reply *reply,
+                                         enum rdb_kind kind)
+{
+    const enum import_result result = result_of(keys, reply);
+    if (result == IMPORT_REFUSED && kind >= RDB_KIND_KNOWN_MODULE &&
+        strcmp(keys->refusal, "ERR syntax error") == 0) {
+        (void)import_fail(keys,
+                          "the servers are too old for the type %s: upgrade them, and run `kvapp "
+                          "client upgrade finish`",
+                          rdb_kind_name(kind));
+        return IMPORT_FAILED;
+    }
+    return result;
+}
+
 static void count(struct import_keys *keys, enum import_result result, enum rdb_kind kind)
 {
     if (result != IMPORT_FAILED) {
@@ -123,7 +140,7 @@ static void on_reply(void *context, const struct kvapp_reply *reply)
     struct import_keys *keys = slot->keys;
     const bool is_judged =
         slot->guarded.size > 0 && (reply->status == 0 || reply->status == KV_ERR_CONDITION);
-    const enum import_result result = !is_judged           ? result_of(keys, reply)
+    const enum import_result result = !is_judged           ? result_of_load(keys, reply, slot->kind)
                                       : reply->status != 0 ? IMPORT_EXISTS
                                       : reply->count == 2  ? IMPORT_DONE
                                                            : IMPORT_REFUSED;
@@ -324,7 +341,7 @@ static void send_call(struct importing *importing)
         call_of(buf_slice(&importing->load.arguments), importing->key->database);
     struct kvapp_reply reply;
     (void)call(importing->keys, &load, &reply);
-    importing->result = result_of(importing->keys, &reply);
+    importing->result = result_of_load(importing->keys, &reply, importing->load.kind);
 }
 
 /* Sends the elements so far of a large value. */
@@ -450,7 +467,8 @@ bool import_leave_out(struct import_keys *keys, struct rdb_input *input, const s
     struct rdb_sink nothing = {.take = take_nothing};
     keys->counts[result]++;
     keys->left_out(keys, result, key, detail);
-    return rdb_read_value(input, key->type, &nothing);
+    return key->kind >= RDB_KIND_KNOWN_MODULE ? rdb_skip_module_value(input)
+                                              : rdb_read_value(input, key->type, &nothing);
 }
 
 /* Sends what is left of a value that was read completely. */

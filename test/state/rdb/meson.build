@@ -7,6 +7,7 @@ foreach name : [
 ]
     test('rdb-' + name, rdb_samples, args: files(name + '.txt'), protocol: 'tap', env: tap)
 endforeach
+test('rdb-modules', python, args: [files('test_modules.py'), binaries], protocol: 'tap', suite: 'cases')
 test(
     'rdb-transfer',
     python,

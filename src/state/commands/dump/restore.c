@@ -14,6 +14,7 @@
 #include "base/prefault.h"
 #include "state/rdb/file.h"
 #include "state/rdb/foreign.h"
+#include "state/rdb/module.h"
 #include "state/rdb/write.h"
 #include "state/values/usage.h"
 
@@ -178,9 +179,11 @@ static bool decode(struct translation *translation, struct restoring *restoring)
     struct load_arguments *load = &restoring->load;
     load->kind = rdb_open_value(&input, type);
     if (!input.has_error && load->kind == RDB_KIND_MODULE) {
+        char name[MODULE_NAME_SIZE];
+        char text[MODULE_TEXT_SIZE];
         return translation_fail(
-            translation,
-            "ERR the value belongs to a Redis module, and kvapp does not support modules");
+            translation, "ERR the value has the module type %s, which kvapp does not support",
+            rdb_describe_module_type(rdb_opened_module_name(&input, name), text));
     }
     if (load->kind == RDB_KIND_FOREIGN) {
         return translation_fail(translation, "ERR the value is %s, which kvapp does not support",

@@ -1,0 +1,98 @@
+"""The values of modules in import, export, DUMP and RESTORE."""
+
+import json
+import os
+import struct
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+
+import resp
+from cluster import Environment
+from module_values import (MODULE_DATA, cbor_document, file_of, payload_of, record, text_document,
+                           value)
+from tap import case, expect, expect_equal, run
+from undoing import ask
+
+# Too large for one log entry.
+LARGE = json.dumps(["%07d" % number * 150 for number in range(1500)], separators=",:").encode()
+
+
+@case()
+def both_encodings_of_documents_are_imported(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    floats = b"\xd8\x55\x48" + struct.pack("<2f", 1.5, -0.25)
+    file = file_of(record(b"text", text_document(b'{"b":1.0,"a":[]}'), expires_ms=2 ** 45),
+                   record(b"cbor", cbor_document(b"\xa2\x61b" + floats + b"\x61a\xf6")),
+                   record(b"large", text_document(LARGE)))
+    done = env.run("import", "--cluster", cluster.text, "-", stdin=file)
+    expect(done.returncode == 0 and b"3 ReJSON-RL" in done.stdout, "the import", done)
+    expect_equal(ask(cluster, ("JSON.GET", "text"), ("PEXPIRETIME", "text"), ("JSON.GET", "cbor")),
+                 [b'{"b":1.0,"a":[]}', 2 ** 45, b'{"b":[1.5,-0.25],"a":null}'], "the documents")
+    expect(ask(cluster, ("JSON.GET", "large")) == [LARGE], "the large document")
+
+
+@case()
+def an_expired_or_invalid_document_does_not_stop_the_import(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    # Its text is above 1 MiB, but its CBOR is not.
+    nulls = b"\x9a" + struct.pack(">I", 300_000) + b"\xf6" * 300_000
+    file = file_of(record(b"expired", cbor_document(nulls), expires_ms=1),
+                   record(b"invalid", text_document(b"[1,")), record(b"last", text_document(b"1")))
+    done = env.run("import", "--cluster", cluster.text, "-", stdin=file)
+    expect(done.returncode == 1 and b"1 had expired" in done.stdout and
+           b'"invalid" was refused' in done.stderr, "the import", done)
+    expect_equal(ask(cluster, ("KEYS", "*")), [[b"last"]], "the keys")
+
+
+@case()
+def missing_types_are_counted_and_search_indexes_are_skipped(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    names = ["MBbloomCF", "TSDB-TYPE", "MBbloomCF", "CMSk-TYPE", "TopK-TYPE", "TDIS-TYPE",
+             "something"]
+    file = file_of(MODULE_DATA + value("ft_index0", 27, 1, 1, b"products"),
+                   *(record(b"k%d" % number, value(name, 0, 7, b"data"))
+                     for number, name in enumerate(names)),
+                   record(b"last", text_document(b"{}")), MODULE_DATA + value("scdtype00", 1, 2, 0))
+    done = env.run("import", "--cluster", cluster.text, "-", stdin=file)
+    expect_equal(done.returncode, 3, "the exit status of %s" % (done,))
+    expect_equal([line.strip() for line in done.stdout.splitlines() if line.startswith(b"    ")],
+                 [b"2 MBbloomCF (cuckoo filter)", b"1 TSDB-TYPE (time series)",
+                  b"1 CMSk-TYPE (count-min sketch)", b"1 TopK-TYPE (top-k list)",
+                  b"1 TDIS-TYPE (t-digest)", b"1 something"], "the summary")
+    expect(b"ft_index0 (search index)" in done.stderr, "a note", done.stderr)
+    expect_equal(ask(cluster, ("KEYS", "*")), [[b"last"]], "the keys")
+
+
+@case()
+def restore_names_a_missing_type_and_keeps_the_key_after_an_error(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    ask(cluster, ("RESTORE", "k", 0, payload_of(cbor_document(b"\x82\x01\xf5"))))
+    for module_value, text in ((value("MBbloomCF", 4, 1), b"MBbloomCF (cuckoo filter)"),
+                               (text_document(b"{"), b""), (cbor_document(b"\x82\x01"), b"")):
+        reply = resp.ask(cluster.client_addresses[0], "RESTORE", "k", 0, payload_of(module_value),
+                         "REPLACE")
+        expect(isinstance(reply, resp.Error) and text in reply, "an error", reply)
+    expect_equal(ask(cluster, ("JSON.GET", "k")), [b"[1,true]"], "the document")
+
+
+@case(timeout=60)
+def large_values_survive_restore_and_export(env: Environment) -> None:
+    cluster, other = env.cluster(size=1), env.cluster(size=1)
+    items = range(600)  # They touch more blocks than one KV.LOAD can hold.
+    ask(cluster, ("JSON.SET", "document", "$", LARGE), ("BF.RESERVE", "filter", 0.01, 2_000_000),
+        ("BF.MADD", "filter", *items))
+    for key in "document", "filter":
+        ask(cluster, ("RESTORE", key, 0, ask(cluster, ("DUMP", key))[0], "REPLACE"))
+    path = os.path.join(env.folder, "dump.rdb")
+    done = env.run("export", "--cluster", cluster.text, path)
+    expect(done.returncode == 0 and b"module ReJSON" in done.stdout and b"module bf" in done.stdout,
+           "the export names the modules", done)
+    env.run("import", "--cluster", other.text, path).check_returncode()
+    document, found = ask(other, ("JSON.GET", "document"), ("BF.MEXISTS", "filter", *items, "new"))
+    expect(document == LARGE, "the document")
+    expect_equal(found, [1] * len(items) + [0], "the items")
+
+
+if __name__ == "__main__":
+    run()
