@@ -58,6 +58,7 @@ static struct changes count_changes(const struct guess *guess, const struct map 
         if (before == NULL || !mistake_has_key(guess->mistake, map, key) ||
             !key_value_has_changed(before, after) ||
             (after != NULL && item_earliest(before) <= map->time_ms &&
+             !key_values_compare_slowly(before, after) &&
              key_values_are_equal(before, after, map->time_ms, true))) {
             continue;
         }

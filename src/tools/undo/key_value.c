@@ -5,8 +5,8 @@
 #include "state/etcd/layout.h"
 #include "state/types/hash/hash_fields.h"
 #include "state/types/sorted_set/sorted_set.h"
-#include "state/types/stream/stream.h"
 #include "state/values/element_value.h"
+#include "state/values/value_kind.h"
 
 static bool has_fields(const struct item *item, uint64_t time_ms)
 {
@@ -117,10 +117,12 @@ bool key_values_are_identical(const struct item *a, const struct item *b)
                              : slice_equal(a->value, b->value);
 }
 
-static bool streams_are_equal(const struct item *a, const struct item *b)
+/* For types whose elements depend on how a value was written, and not only on its content. */
+static bool dumps_are_equal(const struct item *a, const struct item *b)
 {
-    const struct collection streams[] = {collection_of_item(a, 0), collection_of_item(b, 0)};
-    if (stream_of(&streams[0]).length != stream_of(&streams[1]).length) {
+    const struct value_kind *kind = value_kind(a->type);
+    const struct collection values[] = {collection_of_item(a, 0), collection_of_item(b, 0)};
+    if (kind->length(&values[0]) != kind->length(&values[1])) {
         return false;
     }
     struct buf dumps[2] = {{0}};
@@ -154,17 +156,25 @@ bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t t
         return true;
     }
     const enum value_type type = key_value_type(a);
-    if (type != key_value_type(b) || (type != TYPE_HASH && type != TYPE_STREAM)) {
+    if (type != key_value_type(b)) {
         return false;
+    }
+    if (type != TYPE_HASH) {
+        return (type == TYPE_STREAM || value_kind(type)->module != NULL) && dumps_are_equal(a, b);
     }
     const struct collection first = collection_of_item(a, time_ms);
     const struct collection second = collection_of_item(b, time_ms);
-    if (type == TYPE_STREAM) {
-        return streams_are_equal(a, b);
-    }
     const bool has_expired = first.expired_ms != 0 || second.expired_ms != 0;
     return (has_expired || elements_count(&first.elements) == elements_count(&second.elements)) &&
            hashes_are_equal(&first, &second, with_field_ttls);
+}
+
+bool key_values_compare_slowly(const struct item *a, const struct item *b)
+{
+    enum { QUICK_WEIGHT_MAX = 64 * 1024 };
+    return value_kind(a->type)->module != NULL &&
+           larger(item_weight(a), item_weight(b)) > QUICK_WEIGHT_MAX &&
+           !key_values_are_identical(a, b);
 }
 
 bool changed_keys_next(struct changed_keys *keys, struct key_name *ret_key)

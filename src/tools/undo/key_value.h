@@ -42,6 +42,10 @@ bool key_values_are_identical(const struct item *a, const struct item *b);
 bool key_values_are_equal(const struct item *a, const struct item *b, uint64_t time_ms,
                           bool with_field_ttls);
 
+/* Whether key_values_are_equal may have to dump two large values of a module. Code that runs for
+ * each write in the log assumes that they differ; the plan compares them once. */
+bool key_values_compare_slowly(const struct item *a, const struct item *b);
+
 /* Returns an empty collection for NULL. */
 struct collection key_value_collection(const struct item *item, enum value_type type,
                                        uint64_t time_ms);

@@ -6,6 +6,8 @@
 #include "state/commands/executor/executor.h"
 #include "state/types/sorted_set/sorted_set.h"
 #include "state/types/stream/stream.h"
+#include "state/values/modules.h"
+#include "state/values/savepoint.h"
 
 enum action {
     ACTION_UNKNOWN,
@@ -25,6 +27,7 @@ enum action {
     ACTION_LIST_ENDS,
     ACTION_INSERT,
     ACTION_APPEND_ENTRY,
+    ACTION_WHOLE, /* any command of a module */
     ACTIONS,
 };
 
@@ -49,6 +52,7 @@ static const char *const action_names[ACTIONS] = {
                          "rpoplpush rpush rpushx",
     [ACTION_INSERT] = "linsert",
     [ACTION_APPEND_ENTRY] = "xadd",
+    [ACTION_WHOLE] = "",
 };
 
 /* One key of a later write. The items are NULL where the key does not exist. */
@@ -104,7 +108,7 @@ static enum action action_of(const struct command *command)
             return ACTION_REPLACE;
         }
     }
-    return ACTION_UNKNOWN;
+    return module_kind_of_group(row->group) != NULL ? ACTION_WHOLE : ACTION_UNKNOWN;
 }
 
 static bool is_first_key(const struct merging *merging)
@@ -397,6 +401,36 @@ static void adopt_value(const struct merging *merging, uint64_t intended_ms)
                     after_ms != merging->before->facts.expires_ms ? after_ms : intended_ms);
 }
 
+/* Either item may be NULL. */
+static bool are_same_values(const struct item *a, const struct item *b, uint64_t time_ms)
+{
+    return a == NULL || b == NULL
+               ? a == b
+               : !key_values_compare_slowly(a, b) && key_values_are_equal(a, b, time_ms, true);
+}
+
+/* The value of a module is never merged. The write is only tried on the intended value: if that
+ * gives the real result, the write did not depend on the old value, and has replaced it. */
+static enum merge_result merge_whole_value(const struct merging *merging)
+{
+    if (merging->write->has_failed) {
+        return MERGE_DONE;
+    }
+    struct map *map = &merging->write->intended->map;
+    struct savepoint savepoint;
+    struct item rooms[2];
+    savepoint_begin(&savepoint, map);
+    const struct item *old = find_intended(merging, &rooms[0]);
+    execute(merging->write, merging->write->command);
+    const struct item *new = find_intended(merging, &rooms[1]);
+    const enum merge_result result =
+        !merging->has_changed && are_same_values(old, new, merging->time_ms) ? MERGE_DONE
+        : are_same_values(new, merging->after, merging->time_ms)             ? MERGE_REPLACED
+                                                                             : MERGE_CONFLICT;
+    savepoint_rollback(&savepoint, map);
+    return result;
+}
+
 static enum merge_result merge_value(struct merging *merging, enum action action,
                                      struct key_note *note)
 {
@@ -409,6 +443,8 @@ static enum merge_result merge_value(struct merging *merging, enum action action
     if (intended != NULL && merging->before != NULL &&
         key_values_are_identical(intended, merging->before)) {
         adopt_value(merging, intended->facts.expires_ms);
+    } else if (action == ACTION_WHOLE) {
+        return merge_whole_value(merging);
     } else if ((merging->has_changed && intended != NULL &&
                 key_value_type(intended) != merging->type) ||
                !merge_elements(merging, action, note)) {
@@ -448,6 +484,9 @@ enum merge_result merge_write(const struct later_write *write, struct key_name k
         return MERGE_DONE;
     case ACTION_EXPIRE:
         return merge_expiry(&merging);
+    case ACTION_WHOLE:
+        return note->state == KEY_CONFLICT ? merge_whole_value(&merging)
+                                           : merge_value(&merging, action, note);
     default:
         return note->state == KEY_CONFLICT ? MERGE_DONE : merge_value(&merging, action, note);
     }

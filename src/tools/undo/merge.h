@@ -4,7 +4,7 @@
  * A command that names its elements is also executed on the intended value, so it takes effect
  * there even if it was a no-op on the real key. A pop names no elements, so only those that it
  * actually returned are removed. A change that depends on lost data, or that merge.c does not
- * support, is a conflict.
+ * support, is a conflict. So is any change to a module's value that does not replace all of it.
  */
 #ifndef TOOLS_UNDO_MERGE_H
 #define TOOLS_UNDO_MERGE_H

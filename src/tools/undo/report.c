@@ -2,9 +2,10 @@
 
 #include "base/amounts.h"
 #include "base/escape.h"
+#include "state/commands/dump/dump.h"
 #include "state/commands/store.h"
 #include "state/etcd/versions.h"
-#include "state/rdb/format.h"
+#include "state/rdb/value.h"
 #include "state/values/element_value.h"
 #include "state/values/value_kind.h"
 #include "tools/common/shell_quote.h"
@@ -83,6 +84,38 @@ static void put_elements(const struct collection *collection, struct buf *out)
     }
 }
 
+struct text_sink {
+    struct rdb_sink sink;
+    struct buf *out;
+};
+
+static bool take_text(struct rdb_sink *sink, const struct slice *strings, size_t count)
+{
+    (void)count;
+    put_quoted(strings[0], VALUE_SHOWN_MAX, CONTAINER_OF(sink, struct text_sink, sink)->out);
+    return false;
+}
+
+/* The stored elements of a module's value mean nothing to a user. A value that is loaded as a
+ * single element, such as a JSON text, is shown in that form. */
+static void put_module_value(const struct item *item, struct buf *out)
+{
+    const struct value_kind *kind = value_kind(item->type);
+    if (!kind->forms[0].is_single) {
+        const struct collection collection = collection_of_item(item, 0);
+        buf_print(out, "%s of length %" PRIu64, kind->noun, kind->length(&collection));
+        return;
+    }
+    struct buf dump = {0};
+    struct rdb_input input = {0};
+    struct text_sink text = {.sink.take = take_text, .out = out};
+    buf_print(out, "%s: ", kind->noun);
+    dump_value(item, 0, RDB_MODULE, &dump);
+    rdb_input_begin(&input, buf_slice(&dump), NULL);
+    (void)rdb_read_value(&input, RDB_MODULE, &text.sink);
+    buf_done(&dump);
+}
+
 /* The rules of a user have password hashes, so they are not shown. */
 static void put_old_value(const struct planned_key *key, struct buf *out)
 {
@@ -96,6 +129,8 @@ static void put_old_value(const struct planned_key *key, struct buf *out)
         put_quoted(etcd_version_of(item).value, VALUE_SHOWN_MAX, out);
     } else if (item_is_string(item)) {
         put_string(string_value_of(item), out);
+    } else if (value_kind(item->type)->module != NULL) {
+        put_module_value(item, out);
     } else {
         const struct collection collection = collection_of_item(item, 0);
         const struct value_kind *kind = value_kind(item->type);

@@ -108,6 +108,9 @@ static void open_key(struct tracker *tracker, const struct map *before, struct k
 static bool is_repaired(struct tracker *tracker, const struct item *intended,
                         const struct item *present)
 {
+    if (tracker->role == ROLE_MISTAKE && key_values_compare_slowly(intended, present)) {
+        return false;
+    }
     return tracker_is_restored(tracker, intended, present, intended_map(tracker)->time_ms) ||
            (tracker->role == ROLE_OWN && intended->facts.expires_ms == present->facts.expires_ms &&
             patch_lists_have_same_elements(intended, present));
