@@ -130,6 +130,7 @@ front_redis_lib = static_library(
     'redis/replication/full_sync.c',
     'redis/replication/handshake.c',
     'redis/replication/replica.c',
+    'redis/replication/replica_modules.c',
     'redis/replication/report.c',
     'redis/replication/stream.c',
     'redis/server/client_limits.c',

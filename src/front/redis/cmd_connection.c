@@ -8,6 +8,7 @@
 
 #include "base/number.h"
 #include "front/redis/execute.h"
+#include "front/redis/info.h"
 
 /* ---- HELLO, AUTH ---- */
 
@@ -89,7 +90,7 @@ static void cmd_hello(const struct handler_call *call)
     resp_field_string(&reply, "mode", members_redis_mode(call->front));
     resp_field_string(&reply, "role", members_is_master(call->front) ? "master" : "replica");
     resp_bulk_string(&reply, "modules");
-    resp_array(&reply, 0);
+    put_module_list(&reply);
 }
 
 /* ---- SELECT ---- */

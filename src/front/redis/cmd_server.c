@@ -5,9 +5,11 @@
  */
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "front/redis/info.h"
 #include "front/redis/members.h"
 #include "front/redis/replication/replication.h"
 #include "front/redis/sentinel.h"
+#include "state/values/modules.h"
 
 /* ---- ROLE ---- */
 
@@ -60,9 +62,35 @@ static void cmd_time(const struct handler_call *call)
 
 /* ---- MODULE ---- */
 
+void put_module_list(const struct resp_writer *writer)
+{
+    const char *names[VALUE_TYPES];
+    const size_t count = module_names(module_types(), names);
+    resp_array(writer, count);
+    for (size_t i = 0; i < count; i++) {
+        resp_map(writer, 4);
+        resp_field_string(writer, "name", names[i]);
+        resp_field_integer(writer, "ver", MODULE_VERSION);
+        resp_field_string(writer, "path", "");
+        resp_bulk_string(writer, "args");
+        resp_array(writer, 0);
+    }
+}
+
+void info_modules(struct front *front, struct buf *out)
+{
+    const char *names[VALUE_TYPES];
+    const size_t count = module_names(module_types(), names);
+    (void)front;
+    for (size_t i = 0; i < count; i++) {
+        buf_print(out, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",
+                  names[i], MODULE_VERSION);
+    }
+}
+
 static void cmd_module_list(const struct handler_call *call)
 {
-    resp_array(call->writer, 0);
+    put_module_list(call->writer);
 }
 
 /* For a browser that cannot fetch the ticket itself: front/web/browse/ticket.h. */
@@ -92,7 +120,7 @@ static const struct command_row rows[] = {
      .group = "server",
      .since = "4.0.0",
      .complexity = "O(1)",
-     .summary = "Lists the modules; there are none",
+     .summary = "Lists the built-in modules",
      .redis = HANDLER(.execute = cmd_module_list)},
     {.name = "role",
      .arity = 1,

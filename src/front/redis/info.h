@@ -19,6 +19,13 @@ void info_latencystats(struct front *front, struct buf *out);
 void info_errorstats(struct front *front, struct buf *out);
 void info_keyspace(struct front *front, struct buf *out);
 
+/* ---- cmd_server.c: the built-in modules ---- */
+
+void info_modules(struct front *front, struct buf *out);
+
+/* Appends the reply to MODULE LIST, which is also a part of the reply to HELLO. */
+void put_module_list(const struct resp_writer *writer);
+
 /* ---- cmd_memory.c ---- */
 
 /* What the process uses memory for. */

@@ -91,6 +91,7 @@ void info_replication(struct front *front, struct buf *out)
         put_leader(front, out);
     }
     replication_put_stream(front, out);
+    replication_put_modules(front, out);
 }
 
 /* ---- commands and errors ---- */

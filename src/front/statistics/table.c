@@ -523,12 +523,16 @@ static void migration_rows(struct front *front, struct renderer *renderer)
 {
     const struct replication *replication = front->redis->replication;
     const struct kv *kv = keys_for(renderer);
+    struct buf unconfirmed = {0};
+    replication_put_unconfirmed(front, &unconfirmed);
     const struct statistic rows[] = {
         {"migration_replicas", "kvapp_redis_replicas", GAUGE,
          "Redis replicas that are connected to this server.", .value = replication_count(front)},
         {"migration_replica_lag", "kvapp_redis_replica_lag_bytes", GAUGE,
          "Bytes of the replication stream that the slowest replica has not acknowledged.",
          .value = replication_lag(front)},
+        {"migration_unconfirmed_modules", .text = (const char *)unconfirmed.data,
+         .no_info = unconfirmed.data[0] == '\0'},
         {NULL, "kvapp_redis_backlog_bytes", GAUGE,
          "Bytes of the replication stream that this server keeps in memory.",
          .value = replication->stream.backlog.end - replication->stream.backlog.begin},
@@ -541,6 +545,7 @@ static void migration_rows(struct front *front, struct renderer *renderer)
         {"migration_revision", .value = kv == NULL ? 0 : kv_revision(kv)},
     };
     RENDER(renderer, rows);
+    buf_done(&unconfirmed);
     struct migration migration;
     if (!view_migration(front->node, &migration)) {
         return;
@@ -684,7 +689,7 @@ static const struct statistics_section sections[] = {
     {"etcd", "Etcd", .rows = etcd_rows, .is_extra = true, .is_slow = true},
     {"migration", "Migration", .rows = migration_rows, .is_extra = true},
     {"cpu", "CPU", .rows = cpu_rows, .is_slow = true},
-    {"modules", .title = "Modules"}, /* kvapp has no modules, but clients look for the section. */
+    {"modules", "Modules", .lines = info_modules},
     {"commandstats", "Commandstats", .lines = info_commandstats, .is_extra = true},
     {"errorstats", "Errorstats", .lines = info_errorstats},
     {"latencystats", "Latencystats", .lines = info_latencystats, .is_extra = true},

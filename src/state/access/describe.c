@@ -1,9 +1,12 @@
 /*
  * Formats a user's rules. Command rules are written either as they were given or, for ACL LIST, as
  * redis-server derives them: start with all commands or none, repeatedly apply the category that
- * brings the set closest to the user's, and then correct individual commands.
+ * brings the set closest to the user's, and then correct individual commands. The categories
+ * of modules come between these steps, so that the other categories are those that Redis chooses.
  */
 #include "state/access/user.h"
+
+#include "state/values/modules.h"
 
 /* How well a category fits the commands that are left. */
 struct fit {
@@ -58,6 +61,29 @@ static void put_first_arguments(const struct selector *selector,
     }
 }
 
+/* Appends the category of a module if that corrects more of its commands than it makes wrong. */
+static void put_module_category(const struct selector *selector,
+                                const struct access_commands *commands, int category,
+                                struct command_set *reached, struct buf *out)
+{
+    size_t count = 0;
+    size_t allowed = 0;
+    size_t wrong = 0;
+    for (size_t i = 0; i < commands->count; i++) {
+        if ((commands->all[i].categories >> category & 1) != 0) {
+            const bool is_allowed = command_set_has(&selector->allowed, (int)i);
+            count++;
+            allowed += is_allowed;
+            wrong += is_allowed != command_set_has(reached, (int)i);
+        }
+    }
+    const bool is_added = allowed > count - allowed;
+    if ((is_added ? count - allowed : allowed) < wrong) {
+        buf_print(out, " %c@%s", is_added ? '+' : '-', access_category_name((size_t)category));
+        command_set_change_category(reached, commands, category, is_added);
+    }
+}
+
 /* Appends the commands that are still different, after the rules so far have led to `reached`. */
 static void put_single_commands(const struct selector *selector,
                                 const struct access_commands *commands, struct command_set *reached,
@@ -100,6 +126,11 @@ void selector_put_commands(const struct selector *selector, const struct access_
         command_set_change_category(&reached, commands, best.category, is_added);
         command_set_change_category(&left, commands, best.category, !is_added);
         applied |= UINT32_C(1) << best.category;
+    }
+    for (int i = 0; access_category_name((size_t)i) != NULL; i++) {
+        if (module_kind_of_group(access_category_name((size_t)i)) != NULL) {
+            put_module_category(selector, commands, i, &reached, out);
+        }
     }
     put_single_commands(selector, commands, &reached, out);
 }

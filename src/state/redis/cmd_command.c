@@ -14,6 +14,7 @@
 #include "base/limits.h"
 #include "state/access/check.h"
 #include "state/access/command_set.h"
+#include "state/values/modules.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -204,12 +205,16 @@ static void put_info(const struct redis_index *index, const struct command_row *
 static void put_docs_alone(const struct command_row *row, size_t more,
                            const struct resp_writer *writer)
 {
+    const struct value_kind *module = module_kind_of_group(row->group);
     resp_bulk_string(writer, row->name);
-    resp_map(writer, 4U + (row->syntax != NULL) + more);
+    resp_map(writer, 4U + (module != NULL) + (row->syntax != NULL) + more);
     resp_field_string(writer, "summary", row->summary);
     resp_field_string(writer, "since", row->since);
     resp_field_string(writer, "group", row->group);
     resp_field_string(writer, "complexity", row->complexity);
+    if (module != NULL) {
+        resp_field_string(writer, "module", module->module_name);
+    }
     if (row->syntax != NULL) {
         resp_bulk_string(writer, "arguments");
         redis_put_arguments(row, writer);
@@ -416,7 +421,10 @@ static bool passes(const struct command_row *row, const struct resp_request *req
     if (has_filter(request, "pattern")) {
         return fits_pattern(row, request->arguments[4]);
     }
-    return !has_filter(request, "module"); /* There are no modules. */
+    const struct value_kind *module = module_kind_of_group(row->group);
+    return !has_filter(request, "module") ||
+           (module != NULL &&
+            slice_equal(request->arguments[4], slice_of_string(module->module_name)));
 }
 
 /* COMMAND LIST. Unlike COMMAND INFO, the list includes subcommands. */

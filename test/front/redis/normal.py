@@ -4,6 +4,8 @@ All other replies must be equal byte for byte. Errors must always be equal, unle
 they differ, too.
 """
 
+from typing import Any
+
 import commands_geo
 import commands_sort
 import commands_stream
@@ -116,11 +118,18 @@ def near_time(_words, found, wanted):
     return len(ours) == len(theirs) == 2 and abs(int(ours[0]) - int(theirs[0])) <= TIME_TOLERANCE_S
 
 
+def same_modules(_words: Any, found: bytes, wanted: bytes) -> bool:
+    """kvapp has built-in modules, and Debian's Redis has none."""
+    names = [resp.elements(module)[1] for module in resp.elements(found)]
+    return wanted == b"*0\r\n" and names == [b"$6\r\nReJSON\r\n", b"$2\r\nbf\r\n"]
+
+
 def same_hello(_words, found, wanted):
     ours, theirs = resp.elements(found), resp.elements(wanted)
     role = {b"$6\r\nmaster\r\n", b"$7\r\nreplica\r\n"}
     return found[:1] == wanted[:1] and len(ours) == 14 and ours[11] in role and \
-        ours[:7] + ours[8:11] + ours[12:] == theirs[:7] + theirs[8:11] + theirs[12:]
+        ours[:7] + ours[8:11] + ours[12:13] == theirs[:7] + theirs[8:11] + theirs[12:13] and \
+        (ours[13] == theirs[13] or same_modules(None, ours[13], theirs[13]))
 
 
 def beyond_redis(_words, _found, wanted):
@@ -174,7 +183,7 @@ def words_in(value):
     # redis-server 7.0 does not know these commands.
     return [word for word in words if word[1:].encode() not in NEWER and
             not word[1:].startswith(("kv.", "sentinel", "client|setinfo", "client|no-touch",
-                                     "cluster|myshardid"))]
+                                     "cluster|myshardid", "json.", "bf.", "@json", "@bloom"))]
 
 
 def same_rules(_words, found, wanted):
@@ -206,6 +215,11 @@ def same_search(words, found, wanted):
     if is_error(found) and is_error(wanted):
         return found.lower() == wanted.lower()
     return commands_geo.same_distances(words, found, wanted)
+
+
+def is_of_module(name: bytes) -> bool:
+    """redis-server 7.0 lacks these commands. test/state/types tests them."""
+    return name.startswith((b"json.", b"bf."))
 
 
 ERRORS_DIFFER = True
@@ -266,6 +280,7 @@ TABLE = [
     ("role", same_kind, "the position is that in kvapp's log, the replicas are its followers"),
     ("wait", same_kind, "kvapp has replicas; a quorum has every acknowledged write"),
     ("hello", same_hello, "the connection's id; a follower is a replica"),
+    ("module|list", same_modules, "JSON documents and Bloom filters are built in"),
     ("client|id", same_kind, "the connection's id"),
     ("client|list", same_kind, "addresses and numbers"),
     ("client|info", same_kind, "addresses and numbers"),

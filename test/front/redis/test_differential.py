@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../
 import blocked_clients
 import differential
 import resp
-from normal import NEWER
+from normal import NEWER, is_of_module
 from tap import case, expect, expect_equal, run
 
 FIXED_SEED = 20240501
@@ -89,7 +89,7 @@ def every_command_of_redis_for_keys_is_among_the_requests(env):
     for category in "read", "write":
         names = resp.ask(address, "COMMAND", "LIST", "FILTERBY", "ACLCAT", category)
         missing = [name for name in names if name not in made | NEWER and b"|" not in name
-                   and not name.startswith(b"kv.")]
+                   and not name.startswith(b"kv.") and not is_of_module(name)]
         expect(not missing, "random_requests.py makes no", *missing)
 
 
@@ -143,6 +143,7 @@ def command_info_equals_that_of_redis(env):
             names = [name for name in ours.ask("COMMAND", "LIST") if b"|" not in name]
             expect(len(names) > 60, "commands", names)
             own = {name for name in names if name.startswith(b"kv.")} | {b"sentinel"} | NEWER
+            own |= set(filter(is_of_module, names))
             wrong = []
             for name in names:
                 found, = ours.ask("COMMAND", "INFO", name)

@@ -458,7 +458,7 @@ static void every_container_has_help(void **state)
     }
     describe(&out, 2, "module help");
     assert_string_equal((const char *)out.data, "*5\r\n+MODULE and one of these:\r\n+LIST\r\n"
-                                                "+    Lists the modules; there are none\r\n"
+                                                "+    Lists the built-in modules\r\n"
                                                 "+HELP\r\n+    Lists the subcommands\r\n");
     buf_done(&out);
 }

@@ -1,1 +1,2 @@
+test('types-modules', python, args: [files('test_modules.py'), binaries], protocol: 'tap', suite: 'cases')
 test('types', python, args: [files('test_types.py'), binaries], protocol: 'tap', suite: 'cases', timeout: 120)

@@ -107,6 +107,9 @@ static void acknowledge(struct replica *replica, struct slice text)
     }
     replica->acked_offset = (uint64_t)offset;
     replica->acked_ms = front_now_ms(replica->connection->front);
+    if (replica->state == REPLICA_LOADING || replica->state == REPLICA_ONLINE) {
+        replica->confirmed_types |= replica->copied_types;
+    }
     if (replica->state == REPLICA_LOADING) {
         replica->state = REPLICA_ONLINE;
         node_wake(replica->connection->front->node);
@@ -142,6 +145,7 @@ static const char *set_option(struct replica *replica, struct slice name, struct
     } else if (slice_is_word(name, "capa")) {
         replica->options.takes_eof_mark |= slice_is_word(value, "eof");
         replica->options.is_redis_8 |= slice_is_word(value, "rdb-channel-repl");
+        replica_announces(replica, value);
     } else if (slice_is_word(name, "version")) { /* Only Valkey and kvapp migrate send it. */
         const uint8_t *dot = value.size == 0 ? NULL : memchr(value.data, '.', value.size);
         replica->options.is_valkey_9 =

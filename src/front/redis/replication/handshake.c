@@ -150,6 +150,8 @@ static void begin_copy(struct replica *replica)
         replica_send(replica, slice_of_string(line));
     }
     join(replica, REPLICA_COPYING, stream->backlog.end);
+    replica->copied_types = replica->options.omits_keys ? 0 : replication_stored_modules(front);
+    replica_warn_of_modules(replica);
     replica->copy = full_sync_new(front, &replica->options);
     replication->copy_count++;
     replication->full_syncs++;

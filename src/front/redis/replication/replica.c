@@ -252,6 +252,10 @@ static void step_replicas(struct front *front)
     if (now_ms >= replication->timeout_read_ms) {
         replication->timeout_read_ms = now_ms + KEEPALIVE_MS;
         replication->timeout_ms = 1000 * kept_number(&front->redis->kept, "repl-timeout");
+        for (struct list *at = replication->replicas.next; at != &replication->replicas;
+             at = at->next) {
+            replica_warn_of_modules(REPLICA_OF(at));
+        }
     }
     uint64_t needed_offset = UINT64_MAX;
     for (struct list *at = replication->replicas.next; at != &replication->replicas;) {

@@ -51,6 +51,10 @@ struct replica {
     uint64_t progress_ms;     /* when it was last known to read */
     uint64_t keepalive_ms;    /* when the next newline is due */
     uint64_t behind_since_ms; /* for output_limit_is_broken */
+    /* Sets of module types: replica_modules.c */
+    uint32_t confirmed_types; /* The replica has their modules. */
+    uint32_t copied_types;    /* Its full sync has keys of these. */
+    uint32_t warned_types;
 };
 
 enum { COPIES_MAX = 4 }; /* Each takes a part of every turn. Other replicas wait. */
@@ -94,6 +98,17 @@ void replica_end(struct replica *replica);
 void handshake_step(struct replica *replica);
 void handshake_on_result(struct caller *caller, const struct request *request,
                          const struct result *result);
+
+/* ---- replica_modules.c ---- */
+
+/* Returns the set of module types of which the cluster has keys. */
+uint32_t replication_stored_modules(const struct front *front);
+
+/* Takes a value of REPLCONF CAPA, which may be the name of a type. */
+void replica_announces(struct replica *replica, struct slice capability);
+
+/* Logs each module that the replica needs and has not confirmed, once for each connection. */
+void replica_warn_of_modules(struct replica *replica);
 
 /* ---- cmd_replication.c ---- */
 
