@@ -16,8 +16,8 @@ compat_program = executable(
 )
 foreach name, suites : {
     'configuration': ['releases'], 'full_replies': [], 'mixed_leases': ['releases'],
-    'mixed_protections': ['releases'], 'program': [], 'samples': [], 'surface': [],
-    'upgrade': ['releases'],
+    'mixed_protections': ['releases'], 'module_types': [], 'program': [], 'samples': [],
+    'surface': [], 'upgrade': ['releases'],
 }
     test(
         'compat-' + name,

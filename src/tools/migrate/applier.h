@@ -45,6 +45,7 @@ struct applier {
     size_t count;
     size_t select_count;
     size_t costly_count; /* The caller counts commands whose work grows with the stored data. */
+    size_t module_count; /* And the commands of modules, whose work depends on their arguments. */
     uint64_t database;
 
     /* Transactions in flight, in a ring. */

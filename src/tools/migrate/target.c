@@ -110,6 +110,7 @@ bool target_read_abilities(struct target *target, struct target_abilities *ret_a
     }
     const uint64_t level = response_info_number(info.text, "migration_feature_level");
     const uint64_t limit = response_info_number(info.text, "maxmemory");
+    ret_abilities->level = level;
     ret_abilities->has_level_9 = level >= 9;
     ret_abilities->has_level_10 = level >= 10;
     /* Version 0.5 reports neither its level nor its free memory. */

@@ -35,6 +35,7 @@ bool target_call(struct target *target, const char *const *words, struct respons
 bool target_demand(struct target *target, const char *const *words, struct response *ret_reply);
 
 struct target_abilities {
+    uint64_t level;       /* the feature level; 0: unknown */
     bool has_level_9;     /* supports link records and KV.ETCDIMPORT COMPACT */
     bool has_level_10;    /* supports records that belong to no link */
     uint64_t free_memory; /* how much the data may grow on the fullest server */

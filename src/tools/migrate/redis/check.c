@@ -9,6 +9,7 @@
 #include "tools/migrate/redis/one_way.h"
 #include "tools/migrate/redis/scan.h"
 #include "tools/migrate/redis/site.h"
+#include "tools/transfer/missing_types.h"
 
 #include <inttypes.h>
 
@@ -27,6 +28,8 @@ struct check {
     uint64_t problem_count;
     uint64_t bad_key_count;
     uint64_t key_count;
+    uint64_t type_counts[VALUE_TYPES];
+    struct missing_types missing;
     struct memory_estimate memory;
 };
 
@@ -102,9 +105,14 @@ static bool check_key(struct check *check, struct slice key, struct buf *noted)
         return false;
     }
     const struct key_type *type = find_type(reply.text);
-    char unknown[128];
-    (void)snprintf(unknown, sizeof unknown, "kvapp does not support the type %.*s",
-                   SHOWN(reply.text));
+    const enum value_type known = value_type_named(reply.text);
+    char unknown[128] = "";
+    if (known < VALUE_TYPES) {
+        check->type_counts[known]++;
+    } else if (type == NULL) {
+        (void)snprintf(unknown, sizeof unknown, "kvapp does not support the type %s",
+                       missing_types_add(&check->missing, reply.text));
+    }
     if (!channel_read(check->scan.channel, &reply)) {
         return false;
     }
@@ -302,6 +310,29 @@ static bool check_memory(struct check *check)
     return true;
 }
 
+static bool check_types(struct check *check)
+{
+    struct migration *migration = check->source->migration;
+    struct target_abilities abilities;
+    if (!target_read_abilities(&migration->target, &abilities)) {
+        return migrate_fail_at_target(migration);
+    }
+    for (size_t i = 0; i < check->missing.count; i++) {
+        const struct missing_type *type = &check->missing.at[i];
+        migrate_say("kvapp does not support the type %s: %" PRIu64 " key%s", type->text,
+                    type->key_count, type->key_count == 1 ? "" : "s");
+    }
+    for (unsigned type = LATER_TYPE_FIRST; type < VALUE_TYPES; type++) {
+        if (check->type_counts[type] > 0 && abilities.level < value_kinds[type]->level) {
+            check->problem_count++;
+            migrate_say("Problem: the keys of the type %s need feature level %u. Upgrade the "
+                        "cluster's servers, and run `kvapp client upgrade finish`.",
+                        value_type_name(type), value_kinds[type]->level);
+        }
+    }
+    return true;
+}
+
 static bool check_cluster(struct check *check)
 {
     struct migration *migration = check->source->migration;
@@ -341,8 +372,8 @@ static bool check_all(struct check *check)
             return false;
         }
     }
-    if (!check_memory(check) || !check_cluster(check) || !source_compare_settings(source) ||
-        !source_check_users(source)) {
+    if (!check_types(check) || !check_memory(check) || !check_cluster(check) ||
+        !source_compare_settings(source) || !source_check_users(source)) {
         return false;
     }
     check->problem_count += !site_check(source);

@@ -8,6 +8,7 @@
 #include "base/escape.h"
 #include "state/commands/dump/load.h"
 #include "state/rdb/file.h"
+#include "state/rdb/module.h"
 
 struct copy {
     struct follower *follower;
@@ -81,10 +82,23 @@ static bool refuse_key(struct copy *copy, const struct rdb_key *key, const char 
     return false;
 }
 
+static bool refuse_module_type(struct copy *copy, const struct rdb_key *key)
+{
+    char name[MODULE_NAME_SIZE];
+    char text[MODULE_TEXT_SIZE];
+    char problem[2 * MODULE_TEXT_SIZE];
+    (void)snprintf(problem, sizeof problem, "kvapp does not support the type %s",
+                   rdb_describe_module_type(rdb_opened_module_name(&copy->input, name), text));
+    return refuse_key(copy, key, problem);
+}
+
 static bool on_key(struct rdb_visitor *visitor, struct rdb_input *input, const struct rdb_key *key)
 {
     struct copy *copy = CONTAINER_OF(visitor, struct copy, visitor);
-    const char *problem = key->kind == RDB_KIND_MODULE || key->kind == RDB_KIND_FOREIGN
+    if (key->kind == RDB_KIND_MODULE) {
+        return refuse_module_type(copy, key);
+    }
+    const char *problem = key->kind == RDB_KIND_FOREIGN
                               ? "kvapp does not support its type"
                               : source_key_problem(key->name, key->database);
     if (problem != NULL) {
@@ -129,8 +143,10 @@ static void on_fact(struct rdb_visitor *visitor, struct slice name, struct slice
 
 static void on_module_data(struct rdb_visitor *visitor, const char *module)
 {
+    char text[MODULE_TEXT_SIZE];
     (void)visitor;
-    migrate_say("Note: the settings of the module %s are not migrated", module);
+    migrate_say("Note: the settings of the module %s are not migrated",
+                rdb_describe_module_type(slice_of_string(module), text));
 }
 
 static bool load(struct copy *copy)

@@ -88,6 +88,9 @@ void memory_estimate_add(struct memory_estimate *estimate, struct slice key, uin
         load_arguments_begin(&loading.load);
         if (rdb_read_value(&input, type, &loading.load.sink) && apply_part(&loading.load)) {
             estimate->sample_size += weight_of(size);
+        } else if (loading.load.kind >= RDB_KIND_KNOWN_MODULE) {
+            /* The value is too large for one call, although its module reported little memory. */
+            estimate->large_size += estimate->stride * loading.load.arguments.size;
         }
     }
     load_arguments_done(&loading.load);

@@ -1,5 +1,6 @@
 #include "tools/migrate/redis/mirror.h"
 
+#include "state/values/value_kind.h"
 #include "tools/common/interrupt.h"
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/scan.h"
@@ -26,6 +27,8 @@ struct mirror {
     struct buf value;
     struct stream_keys streams;
     struct silent_counts counts; /* when they were last looked at */
+    struct silent_counts copied; /* before the keys without events were last copied */
+    struct scan silent_scan;     /* of those keys; it may run within a page of `scan` */
     struct position history;     /* Its id identifies the source after a failover. */
     uint64_t transaction_count;
     bool is_scanned;
@@ -195,6 +198,30 @@ static bool copy_streams(struct mirror *mirror)
     return is_copied;
 }
 
+static bool on_silent_page(struct scan *scan, struct response keys)
+{
+    struct mirror *mirror = CONTAINER_OF(scan, struct mirror, silent_scan);
+    while (keys.text.size > 0) {
+        note_change(mirror, slice_of_string(scan->database), response_next(&keys).text);
+    }
+    return copy_changed(mirror);
+}
+
+/* Not even the creation of such a key has an event, so only a scan finds them all. */
+static bool copy_silent_types(struct mirror *mirror)
+{
+    for (unsigned type = 0; type < VALUE_TYPES; type++) {
+        mirror->silent_scan = (struct scan){
+            .channel = &mirror->dumps, .on_page = on_silent_page, .type = value_type_name(type)};
+        if (mirror->counts.writes[type] != mirror->copied.writes[type] &&
+            !scan_all(&mirror->silent_scan)) {
+            return false;
+        }
+    }
+    mirror->copied = mirror->counts;
+    return true;
+}
+
 /* An idle source sends no events, so this call is also what notices that it is unreachable. */
 static bool read_counts(struct mirror *mirror, struct response *ret_info)
 {
@@ -211,7 +238,8 @@ static bool read_counts(struct mirror *mirror, struct response *ret_info)
     return is_read;
 }
 
-/* Also returns false after a flush. Streams are costly to copy, so they need `is_requested`. */
+/* Also returns false after a flush. Streams and Bloom filters are costly to copy, so they need
+ * `is_requested`. */
 static bool apply_silent_changes(struct mirror *mirror, bool is_requested)
 {
     const struct silent_counts before = mirror->counts;
@@ -227,7 +255,7 @@ static bool apply_silent_changes(struct mirror *mirror, bool is_requested)
     }
     return ((!is_requested && mirror->counts.functions == before.functions) ||
             copy_functions(mirror)) &&
-           (!is_requested || copy_streams(mirror));
+           (!is_requested || (copy_streams(mirror) && copy_silent_types(mirror)));
 }
 
 /* ---- events ---- */
@@ -347,8 +375,10 @@ static bool copy(struct link_follower *base, char ret_position[LINK_TEXT_SIZE])
     if (!read_counts(mirror, &info)) {
         return false;
     }
+    mirror->copied = mirror->counts;
     if (info.type != '$' || info.text.size == 0) {
-        migrate_say("Warning: without INFO commandstats, FLUSHALL, FLUSHDB and SWAPDB are missed.");
+        migrate_say("Warning: without INFO commandstats, FLUSHALL, FLUSHDB and SWAPDB are missed. "
+                    "So are writes to Bloom filters.");
     }
     if (!copy_functions(mirror) || !scan_all(&mirror->scan) || !submit(mirror)) {
         return mirror->scan.channel->is_refused && applier_end(&base->applier, LINK_FAILED);
@@ -413,8 +443,8 @@ enum link_end mirror_run(struct source *source, bool may_replace)
         .events = source_channel(migration, SOURCE_TIMEOUT_MS),
         .dumps = source_channel(migration, SOURCE_TIMEOUT_MS),
     };
-    migrate_say("With --scan, transactions are not atomic, and consumer groups are only up to date "
-                "after --verify or --cut-over.");
+    migrate_say("With --scan, transactions are not atomic, and consumer groups and Bloom filters "
+                "are only up to date after --verify or --cut-over.");
     mirror.events.on_wait = on_events_wait;
     mirror.dumps.on_wait = on_dumps_wait;
     applier_init(&mirror.base.applier, &migration->target, &shard->link);

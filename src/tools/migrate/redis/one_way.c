@@ -1,6 +1,7 @@
 #include "tools/migrate/redis/one_way.h"
 
 #include "io/address.h"
+#include "tools/migrate/redis/source_modules.h"
 #include "tools/migrate/redis/trial_login.h"
 
 #define ONE_WAY "the cut-over will be one-way: a rollback loses the writes after it"
@@ -115,7 +116,8 @@ bool source_find_way_back(struct source *source, bool uses_scan, enum way_back *
                     "with which it keeps them.");
     }
     bool has_doubts = false;
-    if (!check_commands(shard, &has_obstacle) || !check_psync(source, &has_doubts)) {
+    if (!check_commands(shard, &has_obstacle) || !check_psync(source, &has_doubts) ||
+        !source_note_missing_modules(source)) {
         return false;
     }
     memcpy(server, source->migration->target.channel.address, sizeof server);

@@ -14,6 +14,7 @@
 #include "tools/migrate/redis/position.h"
 #include "tools/migrate/redis/rollback_users.h"
 #include "tools/migrate/redis/site.h"
+#include "tools/migrate/redis/source_modules.h"
 #include "tools/migrate/redis/user_records.h"
 
 enum { POLL_MS = 5 };
@@ -26,6 +27,17 @@ static bool check_no_errors(struct shard *shard)
             migrate_fail("%s failed to apply some writes from the cluster; its log lists them. To "
                          "roll back without them, send it CONFIG RESETSTAT.",
                          shard->address));
+}
+
+/* This comes first, because the other remedies would lead to a full sync that cannot be loaded. */
+static bool check_modules(struct source *source)
+{
+    bool has_all = false;
+    return source_find_needed_modules(source, "Problem", &has_all) &&
+           (has_all ||
+            migrate_fail("the rollback was not started. Load the modules at the source, and let "
+                         "it do a full sync from the cluster. --force rolls back without these "
+                         "keys, and without the transactions that wrote them."));
 }
 
 static bool check_replica(struct source *source)
@@ -136,9 +148,13 @@ bool source_say_what_is_lost(void *context, bool is_cluster_fenced)
     struct shard *shard = &source->shards[0];
     struct response info;
     bool replicates = false;
+    bool has_modules = false;
+    if (is_cluster_fenced) {
+        (void)source_find_needed_modules(source, "Warning", &has_modules);
+    }
     if (is_cluster_fenced && shard_replicates_cluster(source, shard, &replicates) && replicates &&
         await_replica(source) && check_no_errors(shard)) {
-        source->has_all_writes = !source->is_kvapp;
+        source->has_all_writes = !source->is_kvapp && has_modules;
         return true;
     }
     if (!shard_demand(shard, WORDS("INFO", "replication"), &info)) {
@@ -307,7 +323,7 @@ bool source_roll_back(struct source *source)
         return migrate_fail("nothing was rolled back. If the cluster is down, add --force, which "
                             "may lose its most recent writes.");
     }
-    if (!check_replica(source) || !check_no_errors(shard)) {
+    if (!check_modules(source) || !check_replica(source) || !check_no_errors(shard)) {
         return false;
     }
     uint64_t users_digest = 0;

@@ -1,7 +1,12 @@
 #include "tools/migrate/redis/rollback_plan.h"
 
+#include "base/fixed_text.h"
 #include "base/memory.h"
+#include "state/commands/call.h"
+#include "state/values/modules.h"
+#include "tools/migrate/redis/source_modules.h"
 
+#include <ctype.h>
 #include <stdlib.h>
 
 /* ACL SETUSER changes nothing unless all rules are valid, and quotes the first invalid one. So a
@@ -276,6 +281,55 @@ static void omit_rule(const struct planner *planner, struct user_step *step, str
     buf_move(&step->rules, &kept);
 }
 
+/* Returns the type whose category a rule such as "-@json" names, or NULL. */
+static const struct value_kind *module_of_rule(struct slice rule)
+{
+    char group[32] = "";
+    if (rule.size > 2 && rule.data[1] == '@' && (rule.data[0] == '+' || rule.data[0] == '-')) {
+        text_copy(group, sizeof group, slice_of(rule.data + 2, rule.size - 2));
+    }
+    for (char *at = group; *at != '\0'; at++) {
+        *at = (char)tolower((unsigned char)*at);
+    }
+    return module_kind_of_group(group);
+}
+
+/* Replaces the rule for a module's category with a rule for each of its commands. */
+static void expand_rule(struct user_step *step, struct slice rule, const char *group)
+{
+    struct buf expanded = {0};
+    for (struct slice rest = buf_slice(&step->rules); rest.size > 0;) {
+        const struct slice next = acl_next_rule(&rest);
+        if (next.data != rule.data) {
+            buf_print(&expanded, "%.*s ", SHOWN(next));
+            continue;
+        }
+        const struct command_row *row;
+        for (size_t i = 0; (row = call_at(i)) != NULL; i++) {
+            if (row->group != NULL && strcmp(row->group, group) == 0) {
+                buf_print(&expanded, "%c%s ", rule.data[0], row->name);
+            }
+        }
+    }
+    buf_move(&step->rules, &expanded);
+}
+
+/* An older module has no category. Omitting "-@json" would then grant its commands. */
+static bool replace_rule(const struct planner *planner, struct user_step *step, struct slice rule)
+{
+    const struct value_kind *module = module_of_rule(rule);
+    bool has_module = false;
+    if (module != NULL && !shard_find_module(planner->shard, module, &has_module)) {
+        return false;
+    }
+    if (module != NULL && has_module) {
+        expand_rule(step, rule, module->group);
+    } else {
+        omit_rule(planner, step, rule);
+    }
+    return true;
+}
+
 static bool dry_run_rules(struct shard *shard, const struct user_step *step,
                           struct response *ret_reply)
 {
@@ -289,7 +343,7 @@ static bool dry_run_rules(struct shard *shard, const struct user_step *step,
     return is_sent;
 }
 
-/* Each round shortens the rules. */
+/* Each round removes a rule, or replaces a category with commands. */
 static bool try_rules(const struct planner *planner, struct user_step *step)
 {
     struct response reply;
@@ -299,8 +353,8 @@ static bool try_rules(const struct planner *planner, struct user_step *step)
             return false;
         }
         refused = acl_refused_rule(buf_slice(&step->rules), reply.text);
-        if (refused.size > 0) {
-            omit_rule(planner, step, refused);
+        if (refused.size > 0 && !replace_rule(planner, step, refused)) {
+            return false;
         }
     } while (refused.size > 0);
     if (!text_contains(reply.text, slice_of_string("modifier '" INVALID_RULE))) {

@@ -25,7 +25,11 @@ static bool scan_database(struct scan *scan, struct buf *page)
     bool continues = demand(scan, WORDS("SELECT", scan->database), &reply);
     buf_append(&cursor, "0", 2);
     while (continues) {
-        continues = demand(scan, WORDS("SCAN", (const char *)cursor.data, "COUNT", "200"), &reply);
+        continues = demand(scan,
+                           WORDS("SCAN", (const char *)cursor.data, "COUNT",
+                                 scan->type == NULL ? "200" : "2000",
+                                 scan->type == NULL ? NULL : "TYPE", scan->type),
+                           &reply);
         if (!continues) {
             break;
         }

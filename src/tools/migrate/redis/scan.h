@@ -10,6 +10,7 @@ struct scan {
     /* Gets an array of keys. Their database is selected on the channel, and the callback may send
      * requests on it. */
     bool (*on_page)(struct scan *scan, struct response keys);
+    const char *type; /* Only keys of this type are visited. NULL: all keys */
     char database[24];
 };
 

@@ -1,6 +1,7 @@
 #include "tools/migrate/redis/silent_changes.h"
 
 #include "base/memory.h"
+#include "state/commands/call.h"
 #include "state/rdb/value.h"
 #include "tools/migrate/target.h"
 
@@ -16,14 +17,37 @@ static uint64_t count_calls(struct slice info, const char *const *fields)
     return total;
 }
 
+/* A module may spell the names of its commands in capitals. */
+static uint64_t count_writes(struct slice info, const char *group)
+{
+    uint64_t total = 0;
+    while (info.size > 0) {
+        struct slice line = text_split(&info, '\n');
+        struct slice name = text_split(&line, ':');
+        (void)text_split(&name, '_'); /* "cmdstat" */
+        const struct command_row *row = command_row_named(name);
+        if (row != NULL && (row->flags & ROW_WRITES) != 0 && strcmp(row->group, group) == 0) {
+            total += first_number_in_info(line);
+        }
+    }
+    return total;
+}
+
 struct silent_counts silent_counts_in_info(struct slice info)
 {
-    return (struct silent_counts){
+    struct silent_counts counts = {
         .flushes =
             count_calls(info, WORDS("cmdstat_flushall", "cmdstat_flushdb", "cmdstat_swapdb")),
         .functions = count_calls(info, WORDS("cmdstat_function|load", "cmdstat_function|delete",
                                              "cmdstat_function|flush", "cmdstat_function|restore")),
     };
+    for (unsigned type = 0; type < VALUE_TYPES; type++) {
+        const struct value_kind *kind = value_kinds[type];
+        if (kind->module != NULL && kind->event_class == 0) {
+            counts.writes[type] = count_writes(info, kind->group);
+        }
+    }
+    return counts;
 }
 
 /* ---- streams ---- */

@@ -1,16 +1,18 @@
 /*
  * Changes for which Redis sends no keyspace event, so that --scan must look for them: flushes,
- * SWAPDB, functions, and the reads and ACKs of consumer groups.
+ * SWAPDB, functions, the reads and ACKs of consumer groups, and all writes to Bloom filters.
  */
 #ifndef TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H
 #define TOOLS_MIGRATE_REDIS_SILENT_CHANGES_H
 
+#include "state/values/value_kind.h"
 #include "tools/connection/resp_channel.h"
 
 /* How often the source has executed such commands. */
 struct silent_counts {
     uint64_t flushes;
     uint64_t functions;
+    uint64_t writes[VALUE_TYPES]; /* to each module type that has no events */
 };
 
 /* Takes the text of INFO commandstats. */

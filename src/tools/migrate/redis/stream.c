@@ -6,6 +6,7 @@
 
 #include "command/command_row.h"
 #include "state/commands/call.h"
+#include "state/values/modules.h"
 
 /* Takes a command whose name was removed, but still counts in `number`. Returns whether the command
  * is passed on unchanged. */
@@ -159,6 +160,18 @@ static bool filter_hpersist(struct follower *follower, struct response arguments
     return restore_fields(follower, "HPERSIST", arguments);
 }
 
+/* A source may replicate a BF.ADD that a full filter has refused. Its error would stop the
+ * migration, but BF.MADD returns it in an array. */
+static bool filter_bloom_add(struct follower *follower, struct response arguments)
+{
+    struct buf *out = applier_add_in(&follower->base.applier, follower->position.database);
+    follower->base.applier.module_count++;
+    request_begin(out, (size_t)arguments.number);
+    request_add(out, slice_of_string("BF.MADD"));
+    buf_append_slice(out, arguments.text);
+    return false;
+}
+
 #define NAME(text)                                                                                 \
     {                                                                                              \
         (const uint8_t *)(text), sizeof(text) - 1                                                  \
@@ -184,6 +197,7 @@ static const struct {
     {NAME("lset"), wrap_index},
     {NAME("hgetdel"), filter_hgetdel},
     {NAME("hpersist"), filter_hpersist},
+    {NAME("bf.add"), filter_bloom_add},
 };
 
 static bool passes(struct follower *follower, struct response command)
@@ -197,6 +211,7 @@ static bool passes(struct follower *follower, struct response command)
     }
     const struct command_row *row = command_row_named(name);
     follower->base.applier.costly_count += row != NULL && (row->traits & IS_COSTLY) != 0;
+    follower->base.applier.module_count += row != NULL && module_kind_of_group(row->group) != NULL;
     return true;
 }
 

@@ -1,0 +1,57 @@
+"""Until an upgrade from feature level 9 is finished, no write may create a key of a module."""
+
+import os
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../lib"))
+
+import resp
+import samples
+from cluster import Cluster, Environment
+from migrating import Migrate
+from module_values import file_of, payload_of, record, text_document
+from tap import case, expect, expect_equal, run
+
+REMEDY = "kvapp client upgrade finish"
+LARGE = b'"%s"' % (b"x" * 1_300_000)
+
+
+def start_at_level_9(env: Environment) -> Cluster:
+    samples.unpack("6c11fd36", env.folder, "voided")
+    cluster = samples.single(env, "voided").start()
+    expect_equal(env.json(cluster, "upgrade")["level"], 9, "the feature level")
+    expect_equal(resp.ask(cluster.wait_leader().client_address, "FLUSHALL"), b"OK", "FLUSHALL")
+    return cluster
+
+
+@case(timeout=60)
+def each_way_to_write_a_module_type_names_the_remedy(env: Environment) -> None:
+    cluster = start_at_level_9(env)
+    script = "return redis.call('JSON.SET', KEYS[1], '$', ARGV[1])"
+    with resp.Connection(cluster.client_addresses[0], timeout=30) as connection:
+        for requests in ([("JSON.SET", "k", "$", 1)], [("JSON.SET", "k", "$", LARGE)],
+                         [("BF.ADD", "", "item")], [("JSON.SET", "k" * 5000, "$", 1)],
+                         [("RESTORE", "k", 0, payload_of(text_document(b"1")))],
+                         [("EVAL", script, 1, "k", 1)], [("EVAL", script, 1, "k", LARGE)],
+                         [("MULTI",), ("SET", "a", 1), ("BF.ADD", "", "item"), ("EXEC",)]):
+            reply = connection.pipeline(requests)[-1]
+            expect(isinstance(reply, resp.Error) and REMEDY.encode() in reply,
+                   "a refusal of %.80r" % (requests,), reply)
+        expect_equal(connection.ask("DBSIZE"), 0, "the keys")
+
+
+@case(timeout=60)
+def import_and_migrate_name_the_remedy(env: Environment) -> None:
+    cluster, source = start_at_level_9(env), env.cluster(size=1)
+    resp.ask(source.wait_settled().client_address, "JSON.SET", "k", "$", 1)
+    Migrate(env, cluster, "redis://" + source.client_addresses[0], "--check").expect_exit(
+        1, "ReJSON-RL need feature level 10", REMEDY)
+    file = file_of(record(b"k", text_document(b"1")))
+    done = env.run("import", "--cluster", cluster.text, "-", stdin=file)
+    expect(done.returncode == 3 and REMEDY.encode() in done.stderr, "the import", done)
+    env.client(cluster, "upgrade", "finish").check_returncode()
+    env.run("import", "--cluster", cluster.text, "-", stdin=file).check_returncode()
+
+
+if __name__ == "__main__":
+    run()

@@ -1,0 +1,177 @@
+"""
+Migrations and replicas with the types of modules. Debian's Redis lacks the modules, so a kvapp
+cluster or a mock is the source that has them.
+"""
+
+import contextlib
+import os
+import socket
+import sys
+import threading
+from collections.abc import Callable
+from typing import Any
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../lib"))
+
+import resp
+from cluster import HOST, Environment, Server
+from migrating import PATIENCE_S, Migrate, Redis, info, links
+from module_values import cbor_document, file_of, record, value
+from tap import case, expect, expect_equal, run, wait_until
+from undoing import ask
+
+STREAM_ID = b"a" * 40
+
+
+class MockSource:
+    """Forwards requests to a Redis, unless `reply_to` returns the bytes of a reply."""
+
+    def __init__(self, env: Environment, reply_to: Callable[[list[bytes]], bytes | None]) -> None:
+        self.redis, self.reply_to = Redis(env), reply_to
+        port = env.ports.take()
+        self.url = f"redis://{HOST}:{port}"
+        self.listener = socket.create_server((HOST, port))
+        env.load.append(self)
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while client := self.listener.accept()[0]:
+                threading.Thread(target=self.serve, args=(client,), daemon=True).start()
+
+    def serve(self, client: socket.socket) -> None:
+        data = bytearray()
+
+        def more() -> None:
+            received = client.recv(1 << 16)
+            if not received:
+                raise resp.Closed()
+            data.extend(received)
+
+        with client, contextlib.suppress(OSError, resp.Closed), \
+                resp.Connection(self.redis.address, PATIENCE_S) as redis:
+            while True:
+                words, end = resp.parse(data, 0, more)
+                del data[:end]
+                if words[:2] != [b"REPLCONF", b"ACK"]:
+                    client.sendall(self.reply_to(words) or redis.ask_raw(*words))
+
+    def stop_quietly(self) -> None:
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+
+def primary_with(env: Environment, file: bytes, *commands: tuple[Any, ...]) -> MockSource:
+    sync = b"+FULLRESYNC %s 0\r\n$%d\r\n%s" % (STREAM_ID, len(file), file)
+    sync += b"".join(resp.encode(*command) for command in commands)
+    return MockSource(env, lambda words: sync if words[0].upper() == b"PSYNC" else None)
+
+
+def unconfirmed(server: Server) -> list[str]:
+    lines = resp.ask(server.client_address, "INFO", "replication").decode().splitlines()
+    return [line.split(":", 1)[1] for line in lines if line.startswith("repl_unconfirmed_module")]
+
+
+@case(timeout=60)
+def replicated_commands_are_applied_even_if_a_filter_is_full(env: Environment) -> None:
+    cluster = env.cluster(size=1)
+    source = primary_with(
+        env, file_of(record(b"document", cbor_document(b"\xa1\x61a\x80"))), ("SELECT", 0),
+        *(("JSON.ARRAPPEND", "document", "$..a", number) for number in range(600)),
+        ("BF.RESERVE", "filter", 0.000001, 1, "NONSCALING"), ("BF.ADD", "filter", "first"),
+        ("BF.ADD", "filter", "refused"), ("SET", "end", 1))
+    migrate = Migrate(env, cluster, source.url).wait_for("caught up")
+    wait_until(lambda: ask(cluster, ("GET", "end"))[0] or migrate.process.poll() is not None,
+               PATIENCE_S, "the end of the stream")
+    expect_equal(ask(cluster, ("GET", "end"), ("JSON.ARRLEN", "document", ".a"),
+                     ("BF.MEXISTS", "filter", "first", "refused")),
+                 [b"1", 600, [1, 0]], "the keys, after " + migrate.output())
+    expect(not links(cluster)[0][b"error"], "the link is intact", links(cluster))
+
+
+@case(timeout=60)
+def a_full_sync_names_a_missing_type(env: Environment) -> None:
+    source = primary_with(env, file_of(record(b"temperature", value("TSDB-TYPE", 9, 1))))
+    Migrate(env, env.cluster(size=1), source.url).expect_exit(1, "TSDB-TYPE (time series)")
+
+
+@case(timeout=60)
+def check_counts_missing_types_and_names_other_filter_defaults(env: Environment) -> None:
+    def reply_to(words: list[bytes]) -> bytes | None:
+        if words[-1] == b"bf-*":
+            return resp.encode("bf-error-rate", "0.01", "bf-initial-size", 5000)
+        return b"+%s\r\n" % words[1].split(b":")[0] if words[0] == b"TYPE" else None
+
+    source = MockSource(env, reply_to)
+    keys = "MBbloomCF:1", "MBbloomCF:2", "TDIS-TYPE:1", "ReJSON-RL:1", "MBbloom--:1"
+    source.redis.send(*(("SET", key, 1) for key in keys))
+    output = Migrate(env, env.cluster(size=1), source.url, "--check").expect_exit(
+        1, "MBbloomCF (cuckoo filter): 2 keys", "TDIS-TYPE (t-digest): 1 key",
+        "3 cannot be migrated", "bf-initial-size is 5000")
+    expect("bf-error-rate" not in output, "no warning of a default value", output)
+
+
+@case(timeout=60)
+def scan_copies_bloom_filters_although_they_have_no_events(env: Environment) -> None:
+    source, cluster = env.cluster(size=1), env.cluster(size=1)
+    url = "redis://" + source.wait_settled().client_address
+    ask(source, ("CONFIG", "SET", "notify-keyspace-events", "EA"), ("BF.ADD", "old", "a"))
+    Migrate(env, cluster, url, "--scan").wait_for("caught up")
+    ask(source, ("BF.ADD", "old", "b"), ("BF.ADD", "new", "c"), ("JSON.SET", "document", "$", 1))
+    Migrate(env, cluster, url, "--verify").expect_exit(0, "Compared 3 keys: 0 differ")
+    expect_equal(ask(cluster, ("BF.EXISTS", "old", "b"), ("BF.EXISTS", "new", "c")), [1, 1])
+
+
+@case(timeout=60)
+def verify_compares_the_content_of_module_values(env: Environment) -> None:
+    source, cluster = env.cluster(size=1), env.cluster(size=1)
+    ask(source, ("JSON.SET", "same", "$", '{"a":1,"b":2}'), ("JSON.SET", "other", "$", "[1,2]"),
+        ("BF.ADD", "filter", "a"))
+    ask(cluster, ("JSON.SET", "same", "$", '{"b":2,"a":1}'), ("JSON.SET", "other", "$", "[2,1]"),
+        ("BF.ADD", "filter", "b"))
+    Migrate(env, cluster, "redis://" + source.client_addresses[0], "--verify").expect_exit(
+        1, '"other" in database 0', '"filter" in database 0', "3 keys: 2 differ")
+
+
+@case(timeout=90)
+def a_rollback_to_a_redis_without_the_module_needs_force(env: Environment) -> None:
+    cluster, redis = env.cluster(size=1), Redis(env)
+    note = "lacks these modules: ReJSON,bf"
+    Migrate(env, cluster, redis.url, "--check").expect_exit(0, note)
+    Migrate(env, cluster, redis.url).wait_for("caught up")
+    Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, note)
+    ask(cluster, ("JSON.SET", "document", "$", 1))
+    expect(b"MODULE LIST has ReJSON," in env.client(cluster, "status").stdout, "status warns")
+    finding = f"1 key of the type ReJSON-RL, but {redis.address} lacks the module ReJSON"
+    Migrate(env, cluster, redis.url, "--roll-back").expect_exit(1, finding, "was not started")
+    ask(cluster, ("SET", "writable", 1))
+    output = Migrate(env, cluster, redis.url, "--roll-back", "--force").expect_exit(0, finding)
+    expect("No write was lost" not in output, "no promise", output)
+
+
+@case(timeout=60)
+def a_replica_is_unconfirmed_until_it_loads_or_announces_a_type(env: Environment) -> None:
+    cluster, standby = env.cluster(size=1), env.cluster(size=1)
+    server = cluster.wait_settled()
+    ask(cluster, ("JSON.SET", "a", "$", 1), ("SELECT", 3), ("JSON.SET", "b", "$", 2))
+    Migrate(env, standby, "redis://" + server.client_address).wait_for("caught up")
+    expect_equal((info(server.client_address, "repl_module_keys"), unconfirmed(server)),
+                 ("ReJSON-RL=2", []), "with a standby site")
+    with resp.Connection(server.client_address) as replica:
+        replica.ask("REPLCONF", "listening-port", 7)
+        replica.send(resp.encode("PSYNC", "?", -1))
+        wait_until(lambda: b"port=7,state=online" in ask(cluster, ("INFO", "replication"))[0], 20,
+                   "the full sync")
+        expect_equal(unconfirmed(server), [f"name=ReJSON,ip={HOST},port=7"], "before the ACK")
+        replica.send(resp.encode("REPLCONF", "ACK", 0))
+        wait_until(lambda: not unconfirmed(server), 20, "the ACK confirms the module")
+        ask(cluster, ("BF.ADD", "filter", "item"))
+        expect_equal(env.json(cluster, "status")["replicas"]["unconfirmed_modules"], "bf", "status")
+        wait_until(lambda: ":7 needs the module bf" in server.log(), 20, "a warning")
+        expect_equal(server.log().count("needs the module"), 2, "warnings")
+        ask(cluster, ("FLUSHALL",))
+        expect_equal(unconfirmed(server), [], "without such keys")
+
+
+if __name__ == "__main__":
+    run()
