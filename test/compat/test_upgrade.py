@@ -491,6 +491,24 @@ def additions_of_redis_8_8_wait_for_feature_level_8(env: Environment, release: s
         expect(not isinstance(ask(server, "EVAL", script, 0, *line.split()), resp.Error), line)
 
 
+@case_with_binary("6c11fd36", timeout=90)
+def json_documents_wait_for_feature_level_10(env: Environment, release: str) -> None:
+    cluster = env.cluster(size=1, binary=old_binary(env, release))
+    server = cluster.wait_settled()
+    exchange(cluster, server, env.binary, [])
+    lines = ("JSON.SET a $ 1", "JSON.MSET b $ 1", "JSON.MERGE c $ 1")
+    script = ("EVAL", "return redis.call(unpack(ARGV))", 0)
+    for line in lines:
+        expect("upgrade finish" in str(ask(server, *line.split())), line)
+        expect(isinstance(ask(server, *script, *line.split()), resp.Error), "in a script", line)
+        with resp.Connection(server.client_address) as connection:
+            replies = connection.pipeline([("MULTI",), line.split(), ("EXEC",)])
+        expect("upgrade finish" in str(replies), "in a transaction", line, replies)
+    expect_equal(ask(server, "DBSIZE"), 0, "keys")
+    expect_equal(finish(env, cluster).returncode, 0, "exit status of upgrade finish")
+    expect_equal([ask(server, *line.split()) for line in lines], [b"OK"] * 3, "after the upgrade")
+
+
 @case_with_each_binary(timeout=90, since="732657f8")
 def an_upload_and_a_lease_outlast_the_upgrade(env, release):
     """Both begin in the released version, and end in this one after the feature level has risen."""

@@ -1,5 +1,6 @@
 """Commands whose cost depends on the stored data, for test_work.py."""
 
+import json
 from typing import Any, Iterator, NamedTuple
 
 Request = list[Any]
@@ -45,6 +46,11 @@ def dataset() -> Iterator[Request]:
     yield ["XGROUP", "CREATE", "stream", "idle", 0]
     yield ["XGROUP", "CREATE", "stream", "busy", 0]
     yield ["XREADGROUP", "GROUP", "busy", "one", "STREAMS", "stream", ">"]
+    yield ["JSON.SET", "records", "$", json.dumps(
+        [{"id": number, "name": f"name {number}", "tags": [1.5, None]} for number in numbers])]
+    yield ["JSON.SET", "members", "$", json.dumps({number: number for number in numbers})]
+    yield ["JSON.SET", "numbers", "$", json.dumps(numbers)]
+    yield ["JSON.SET", "packed", "$", json.dumps(numbers[:5000])]
 
 
 WORKLOADS = [Workload(*row) for row in [
@@ -123,4 +129,24 @@ WORKLOADS = [Workload(*row) for row in [
     (2, "COPY stream copy REPLACE; XGROUP DELCONSUMER copy busy one"),
     (10, "COPY stream copy REPLACE; XGROUP DESTROY copy busy"),
     (5, "COPY stream copy REPLACE; XDEL copy " + names("1", 2000)),
+    # JSON documents
+    (30, "JSON.SET parsed $ [" + ",".join(['{"id":#,"price":1.25,"name":"text"}'] * 500) + "]"),
+    (3, "JSON.SET parsed $ [" + ",".join(["1#"] * COUNT) + "]"),
+    (3, "JSON.GET records"),
+    (3, "JSON.RESP records $[:5000]"),
+    (5, "JSON.OBJKEYS members"),
+    (3, "DUMP records"),
+    (5, "JSON.GET records $..nothing"),
+    (10, "JSON.GET records $[?(@.id==#)]"),
+    (3, "JSON.GET records $[?(@.name=~'[0-9]x')]"),
+    (20, "JSON.TYPE packed $[::-50]"),
+    (30, "JSON.ARRINDEX numbers $ -1"),
+    (2000, "JSON.NUMINCRBY records $[#].id 1; JSON.GET members $.#"),
+    (500, "JSON.ARRAPPEND packed $ #; JSON.ARRPOP packed"),
+    (2000, "JSON.ARRINSERT numbers $ 7 #; JSON.ARRPOP numbers"),
+    (2, "JSON.NUMINCRBY records $[*].id 1"),
+    (2, "JSON.NUMPOWBY records $[:5000].tags[0] 0.5"),
+    (5, "JSON.MERGE members $ {" + ",".join(f'"{number}":-#' for number in range(2000)) + "}"),
+    (2, "COPY records copy REPLACE; JSON.DEL copy $[::2]"),
+    (10, "COPY records copy REPLACE; JSON.ARRTRIM copy $ 0 10"),
 ]]
