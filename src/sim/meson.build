@@ -51,6 +51,7 @@ sim_lib = static_library(
     'faults/network_faults.c',
     'faults/operator.c',
     'generated/arguments.c',
+    'generated/documents.c',
     'generated/generated_client.c',
     'generated/requests.c',
     'memory/ceiling.c',

@@ -14,7 +14,7 @@ decoders = {
     'fuzz_resp_reply': files('../../src/tools/connection/redis_result.c'),
 }
 foreach name : [
-    'fuzz_archive',
+    'fuzz_archive', 'fuzz_cbor', 'fuzz_json', 'fuzz_json_path',
     'fuzz_config', 'fuzz_gateway', 'fuzz_grpc', 'fuzz_http', 'fuzz_native', 'fuzz_rdb', 'fuzz_resp',
     'fuzz_migrate', 'fuzz_resp_reply', 'fuzz_s3', 'fuzz_shell_words', 'fuzz_streams', 'fuzz_time',
 ]
@@ -38,7 +38,8 @@ tiny_state = static_library(
     base_sources, access_sources, tree_sources, values_sources, rdb_sources, etcd_sources,
     command_sources, commands_sources, types_sources, kv_sources,
     '../../src/protocol/resp/resp_write.c', '../../src/state/redis/syntax.c', '../../src/state/redis/translate.c',
-    '../../src/sim/generated/arguments.c', '../../src/sim/generated/requests.c',
+    '../../src/sim/generated/arguments.c', '../../src/sim/generated/documents.c',
+    '../../src/sim/generated/requests.c',
     'state/batches.c', 'state/etcd.c', 'state/replicas.c', 'state/replies.c', 'state/scripts.c',
     'state/mirror.c', 'state/squeeze.c', 'state/steps.c', 'state/streamed.c',
     include_directories: inc,

@@ -166,6 +166,37 @@ def migrate() -> Iterator[bytes]:
     yield b"etcd://old"
 
 
+def json() -> Iterator[bytes]:
+    """Every kind of value, escape and number, repeated names, the deepest nesting, packed bytes."""
+    yield b' {"a" : [null, true, false, {}, []],\r\n\t"": {"b": 1, "\\u0062": [2]}} '
+    yield r'["\"\\\/\b\f\n\r\t", "\u0000\ud83d\ude00", "'.encode() + "\u00e9\u20ac'\"]".encode()
+    yield b"[0,-0,32767,-32769,9223372036854775808,-9223372036854775808,18446744073709551616]"
+    yield b"[0.1,1E+2,1.0e-7,5e-324,1.7976931348623157e308,2.22507385850720113605740979670913e-308]"
+    yield b"{" + b",".join(b'"%d":0' % (number % 35) for number in range(37)) + b"}"
+    yield b'"' + b"x" * 127 + b'"'
+    yield b"[" * 127 + b"]" * 127
+    yield b"\x0a\x16\0\0\0\x81a\x09\x0f\0\0\0\x06" + bytes(8) + b"\x0b\1\0\0\0\n"
+
+
+def json_path() -> Iterator[bytes]:
+    """Paths with each kind of selector and condition, and regular expressions with a text."""
+    yield from (b"$", b"a[-1].s", b".o.o['n']", b'$[""]', b"$..*", b"$..a[0,-2,'n']", b"$.a[::-3]",
+                b"$.a[1:-1:9]", b"$..[?(@.n >= 3 && !(@.o || @ == null))]", b"$..[?@==$.a[6]]",
+                b"$.a[?(@ in [1.5, 'ab', true, $..n])]", b"$.*[?(@[?(@ != 2)] < 1e1)]",
+                rb'$..[?(@ =~ "(?i)^[\\w\u00e9]+\\s" || @ =~ $.s)]', b"$..[?(@ == $.a)]..*")
+    yield b"^(?P<x>a|b{2,3}?)*[^[:digit:]x-z]\\b.\\x{E9}$\nabbc \xc3\xa9"
+    yield b"(?ms-i:\\A\\d+\\S?$)|\\u0041\\z\n12\nA"
+
+
+def cbor() -> Iterator[bytes]:
+    """Each major type and width, and typed arrays."""
+    yield bytes.fromhex("a2 6161 85 f4f5f6 00 20 62c3a9 a1 620a22 80")
+    yield bytes.fromhex("85 18ff 19ffff 3a00010000 1bffffffffffffffff 3bffffffffffffffff")
+    yield bytes.fromhex("83 f93e00 fa3dcccccd fb3fb999999999999a")
+    yield bytes.fromhex("84 d84042ff01 d84d44ffff0100 d855440000c03f da0001000042c03f")
+    yield b"\x81" * 126 + b"\x80"
+
+
 def state() -> Iterator[bytes]:
     """Runs of 128 random steps: every 8 bytes seed one step."""
     for seed in range(64):
@@ -179,7 +210,8 @@ def write(target, folder):
              "fuzz_rdb": rdb, "fuzz_grpc": grpc, "fuzz_gateway": gateway, "fuzz_state": state,
              "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply,
              "fuzz_migrate": migrate, "fuzz_time": times, "fuzz_archive": archive,
-             "fuzz_shell_words": shell_words}
+             "fuzz_shell_words": shell_words, "fuzz_json": json, "fuzz_json_path": json_path,
+             "fuzz_cbor": cbor}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

@@ -1,6 +1,5 @@
 #include "sim/clients/redis_replies.h"
 
-#include "base/limits.h"
 #include "kvapp/err.h"
 
 enum { LINE_MAX_SIZE = 4096 };
@@ -42,7 +41,7 @@ static int decode_bulk(struct slice bytes, size_t from, struct redis_reply *valu
         *ret_size = from;
         return 0;
     }
-    if (value->number < 0 || size > STRING_SIZE_MAX + LINE_MAX_SIZE) {
+    if (value->number < 0 || size > INT32_MAX) { /* JSON text may be longer than any string. */
         return KV_ERR_MALFORMED;
     }
     if (bytes.size < from + size + 2) {

@@ -39,7 +39,8 @@ static void put_letters(struct generator *generator, size_t size, struct buf *ou
 
 void generate_key(struct generator *generator, const char *group, struct buf *out)
 {
-    static const char typed[] = "string bitmap hyperloglog hash list set sorted-set geo stream";
+    static const char typed[] =
+        "string bitmap hyperloglog hash list set sorted-set geo stream bloom json";
     const size_t begin = out->size;
     if (group == NULL || strstr(typed, group) == NULL) {
         group = generate_one_in(generator, 2) ? NULL : generator->focus;
@@ -266,7 +267,7 @@ static const struct rule {
     {"unix-time-milliseconds", .put = put_unix_ms},
     {"db destination-db index1 index2", .words = "0 0 0 1 1 15 16"},
     {"cursor", .words = "0 0 0 0 1 4503599627370497"},
-    {"type", .words = "string list set zset hash expiring-hash stream"},
+    {"type", .words = "string list set zset hash expiring-hash stream rejson-rl"},
     {"expiry ttl", .words = "0 0 0 1 50 +500 9223372036854775807"},
     {"timeout", .words = "0 0.5"},
 
@@ -276,6 +277,12 @@ static const struct rule {
     {"encoding", .words = "u1 u8 i5 i16 u63 i64"},
     {"operation", .words = "and or xor not diff diff1 andor one"},
     {"ifdeq-digest ifdne-digest", .words = "0123456789abcdef"},
+
+    {"path", "json", .put = generate_path},
+    {"json", "json", .put = generate_json},
+    {"document", "json", .put = generate_document},
+    {"indent newline space", "json", .words = "_ ____"},
+    {"index start stop", "json", .words = "0 0 1 1 2 5 40 -1 -1 -3 -9223372036854775808"},
 
     {"min max", .put = put_bound},
     {"start stop", "zrange", .put = put_bound},

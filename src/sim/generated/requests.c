@@ -130,6 +130,7 @@ void generate_request(struct generator *generator, const struct command_row *row
     generator->row = row;
     generator->repeats = choose_repeats(generator);
     generator->has_long_ids = false;
+    generator->path = PATH_TO_ROOT;
     generator->uses_ranks = !generate_one_in(generator, 3);
     const size_t name_size = strcspn(row->name, "|");
     buf_put_sized(out, slice_of(row->name, name_size));

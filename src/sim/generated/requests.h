@@ -25,6 +25,7 @@ struct generator {
     size_t repeats;    /* how often repeated arguments occur, and the value of `numkeys` */
     bool has_long_ids; /* The key is a stream whose IDs have the maximum length. */
     bool uses_ranks;   /* `start` and `stop` are ranks rather than scores or members. */
+    enum { PATH_TO_ROOT, PATH_TO_ONE, PATH_TO_MANY } path; /* the last path in a JSON document */
 };
 
 /* Returns a random number below `count`. */
@@ -63,5 +64,16 @@ void generate_value(struct generator *generator, struct buf *out);
 
 /* Returns an integer: usually small, and sometimes close to one of the limits. */
 int64_t generate_integer(struct generator *generator);
+
+/* ---- documents.c: the same for JSON commands ---- */
+
+/* A path in either syntax. */
+void generate_path(struct generator *generator, struct buf *out);
+
+/* JSON text that suits the command and its last path. */
+void generate_json(struct generator *generator, struct buf *out);
+
+/* An object in which most paths have a match. */
+void generate_document(struct generator *generator, struct buf *out);
 
 #endif

@@ -59,6 +59,7 @@ static void translate(struct run *run, struct batch *batch, const struct kv *kv,
         trace_request(translation->arguments, translation->count, context.database);
     }
     translation->context = &context;
+    translation->protocol = (uint8_t)(2 + run->time_ms % 2); /* as in batch_render */
     translation->commands = &batch->commands;
     translation->notes = &batch->notes;
     const size_t before = batch->commands.size;

@@ -16,6 +16,7 @@
 #include "state/commands/effects/effects.h"
 #include "state/commands/effects/emitter.h"
 #include "state/commands/operations.h"
+#include "state/types/json/printer.h"
 #include "state/types/stream/stream_groups.h"
 #include "state/values/element_value.h"
 
@@ -211,6 +212,13 @@ static void describe_fields(const struct item *item, struct buf *out)
     buf_done(&large);
 }
 
+/* A document that was sent whole has another layout than one that has grown. */
+static void describe_document(const struct item *item, struct buf *out)
+{
+    struct document document = {.collection = collection_of_item(item, 0)};
+    CHECK(print_json(&document, document_root(&document), SIZE_MAX, out));
+}
+
 static void describe_database(const struct map *map, unsigned number, struct buf *out)
 {
     if (number >= map->database_count) {
@@ -231,6 +239,8 @@ static void describe_database(const struct map *map, unsigned number, struct buf
             buf_put_sized(out, item.value);
         } else if ((item.type & ITEM_TYPE) == TYPE_STREAM) {
             describe_stream(&item, out);
+        } else if ((item.type & ITEM_TYPE) == TYPE_JSON) {
+            describe_document(&item, out);
         } else if (item.fields_ms != 0) {
             describe_fields(&item, out);
         } else {

@@ -14,6 +14,8 @@ static void check_value(const struct reply *reply)
     for (uint64_t left = 1; left > 0; left--) {
         struct reply_value value;
         CHECK(reply_value_next(&reader, &value));
+        CHECK(value.kind != VALUE_LONG_BYTES && value.kind != VALUE_CHUNK); /* not streamed */
+        CHECK(value.kind != VALUE_BOOLEAN || value.integer <= 1);
         struct loan loan;
         CHECK(value.kind != VALUE_LOAN || (reply->has_loans && loan_decode(value.bytes, &loan)));
         const uint64_t count = (uint64_t)value.integer;

@@ -179,6 +179,7 @@ void batch_add_overflow(struct run *run, struct batch *batch, size_t count);
 
 void step_squeezed(struct run *run);
 void step_streamed(struct run *run);
+void step_document(struct run *run);
 void step_script(struct run *run);
 void step_etcd(struct run *run);
 

@@ -225,6 +225,7 @@ static const struct step {
     {"time", 3, step_time},          {"snapshot", 2, step_snapshot},
     {"restart", 2, step_restart},    {"pack", 1, step_pack},
     {"focus", 1, step_focus},        {"level", 2, step_level},
+    {"document", 5, step_document},
 };
 
 static const struct step *choose_step(struct run *run)

@@ -3,6 +3,7 @@
 #include "state.h"
 
 #include "command/command_iterator.h"
+#include "state/commands/call.h"
 #include "state/commands/check.h"
 #include "state/commands/executor/continuation.h"
 #include "state/commands/executor/drain.h"
@@ -163,6 +164,21 @@ static void compare(struct run *run, const struct batch *batch, const struct com
     kv_free(before.leader);
 }
 
+/* Frees the batch. */
+static void compare_if_valid(struct run *run, struct batch *batch)
+{
+    struct command command = batch_command(batch, batch->writes ? OPTION_LARGE : 0);
+    struct command_iterator commands = command_iterator_of_batch(command.commands);
+    struct command first;
+    if (batch->count == 1 && command_next(&commands, &first) && command_is_call(first.operation)) {
+        command = first;
+    }
+    if (batch->commands.size < COMMAND_SIZE_MAX && command_check(&command) == 0) {
+        compare(run, batch, &command);
+    }
+    batch_done(batch);
+}
+
 void step_streamed(struct run *run)
 {
     struct batch batch = {0};
@@ -174,14 +190,35 @@ void step_streamed(struct run *run)
         }
         batch_add_request(run, &batch, run->leader, FROM_CLIENT);
     }
-    struct command command = batch_command(&batch, batch.writes ? OPTION_LARGE : 0);
-    struct command_iterator commands = command_iterator_of_batch(command.commands);
-    struct command first;
-    if (batch.count == 1 && command_next(&commands, &first) && command_is_call(first.operation)) {
-        command = first;
+    compare_if_valid(run, &batch);
+}
+
+/* Random requests rarely stream a text in chunks (VALUE_LONG_BYTES), and never use FORMAT. */
+void step_document(struct run *run)
+{
+    static const char *const lines[][2] = {
+        {"json.get", "key [INDENT indent] [NEWLINE newline]"},
+        {"json.get", "key path path"},
+        {"json.get", "key FORMAT {EXPAND | EXPAND1} path"},
+        {"json.mget", "key key path"},
+        {"json.resp", "key"},
+        {"json.arrpop", "key [FORMAT EXPAND] path"},
+        {"json.numincrby", "key path number:double"},
+        {"json.mset", "key path json"},
+    };
+    const size_t count = sizeof lines / sizeof lines[0];
+    struct batch batch = {0};
+    if (run->level < LEVEL_WORK) {
+        return;
     }
-    if (batch.commands.size < COMMAND_SIZE_MAX && command_check(&command) == 0) {
-        compare(run, &batch, &command);
+    run->generator.key_number = 1 + generate_below(&run->generator, 2);
+    batch_add_row(run, &batch, command_row_named(slice_of_string("json.set")), "key $ document");
+    submit_and_render(run, &batch, batch_command(&batch, 0));
+    batch_add_overflow(run, &batch, REQUESTS_MAX);
+    for (size_t left = 1 + generate_below(&run->generator, REQUESTS_MAX); left > 0; left--) {
+        const char *const *line = lines[generate_below(&run->generator, count)];
+        batch_add_row(run, &batch, command_row_named(slice_of_string(line[0])), line[1]);
     }
-    batch_done(&batch);
+    run->generator.key_number = 0;
+    compare_if_valid(run, &batch);
 }
