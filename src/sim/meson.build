@@ -63,6 +63,7 @@ sim_lib = static_library(
     'model/model_sessions.c',
     'model/unmodelled.c',
     'scenarios/crash_faults.c',
+    'scenarios/document_client.c',
     'scenarios/large_messages.c',
     'scenarios/login_clients.c',
     'scenarios/migration_client.c',

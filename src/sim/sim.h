@@ -130,6 +130,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(PARTS_EXPIRED, "parts that were removed after a minute")                                     \
     X(PARTS_IN_SNAPSHOT, "a snapshot with parts of an unfinished write")                           \
     X(LARGE_ELEMENT, "a large element that passed through a list, a hash and a stream")            \
+    X(DOCUMENT, "a transaction on a JSON document and a Bloom filter")                             \
     X(SCRIPT, "a Redis script that was run")                                                       \
     X(FUNCTION, "a Redis function that was run")                                                   \
     X(MESSAGE, "a message published and received")                                                 \
@@ -165,6 +166,7 @@ const char *simulation_fault_word(enum simulation_fault fault);
     X(REWOUND_VOID, "such a range with a voided entry")                                            \
     X(REWOUND_UPLOAD, "such a range with a large request, logged in parts")                        \
     X(REWOUND_SERIES, "such a range with a series")                                                \
+    X(REWOUND_DOCUMENT, "such a range with a JSON document and a Bloom filter")                    \
     X(REWOUND_ROUNDED, "a rewind into a series that was rounded down")                             \
     X(WAITED, "a client that waited for an element and got it")                                    \
     X(WAITED_AGAIN, "such a client whose wait spanned a failover")                                 \

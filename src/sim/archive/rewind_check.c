@@ -2,6 +2,7 @@
 
 #include "history/moment.h"
 #include "sim/checks/reference_log.h"
+#include "sim/scenarios/document_client.h"
 #include "state/machine/kv.h"
 
 #include <inttypes.h>
@@ -72,6 +73,9 @@ static void check_every_index(struct range_check *check)
     const bool is_right = moment_load(&check->moment, check->history, first) &&
                           is_moment_of(check, first.value) &&
                           moment_advance(&check->moment, last) && is_moment_of(check, last.value);
+    if (is_right && document_client_has_written(check->moment.state.kv)) {
+        simulation_reached(check->simulation, REACHED_REWOUND_DOCUMENT);
+    }
     end_moment(check, is_right, last);
 }
 

@@ -42,6 +42,7 @@ static const struct kind_row {
     {&replica_kind, .network = 25, .stage = STAGE_CRASH_FAULTS, .period = 11, .remainder = 10,
      .skips_calm = true},
     {&pressure_kind, .network = 27, .stage = STAGE_CRASH_FAULTS},
+    {&document_kind, .network = 28, .stage = STAGE_CRASH_FAULTS, .period = 3, .skips_calm = true},
 };
 
 enum { KINDS = sizeof rows / sizeof rows[0] };

@@ -146,7 +146,7 @@ static void put_unions(struct load *load, size_t size)
 
 static void delete_results(struct load *load)
 {
-    load_line(load, "DEL large schedule job result");
+    load_line(load, "DEL large schedule job result document filter");
     for (unsigned i = 0; i < COPIES_MAX; i++) {
         load_line(load, "DEL union:%u", i);
     }
@@ -206,6 +206,63 @@ static void put_report(struct load *load, size_t size)
 {
     load_line(load, "LRANGE events 0 -1");
     put_unions(load, size);
+}
+
+/* ---- JSON documents and Bloom filters ---- */
+
+/* Replaces a document by an array of strings. */
+static void put_document(struct load *load, size_t size)
+{
+    const size_t count = size / load->element_size + 1;
+    begin_request(load, 4, "JSON.SET");
+    put_word(load, "document");
+    put_word(load, "$");
+    buf_print(&load->out, "$%zu\r\n", count * (load->element_size + strlen(",\"\"")) + 1);
+    for (size_t i = 0; i < count; i++) {
+        buf_print(&load->out, i == 0 ? "[\"" : ",\"");
+        memset(buf_extend(&load->out, load->element_size), 'v', load->element_size);
+        buf_put_u8(&load->out, '"');
+    }
+    buf_print(&load->out, "]\r\n");
+}
+
+/* A short request that makes a document grow by `size` bytes, or reads all of it. */
+static void put_document_use(struct load *load, size_t size)
+{
+    const size_t count = least(size / load->element_size + 1, WORDS_MAX);
+    if (simulation_chance(load->simulation, 50)) {
+        const bool is_text = simulation_chance(load->simulation, 50);
+        load_line(load, is_text ? "JSON.GET document" : "DUMP document");
+        return;
+    }
+    load_line(load, "JSON.SET document $ []");
+    begin_request(load, 3 + count, "JSON.ARRAPPEND");
+    put_word(load, "document");
+    put_word(load, "$");
+    for (size_t i = 0; i < count; i++) {
+        put_word(load, "0");
+    }
+    begin_request(load, 4, "JSON.SET");
+    put_word(load, "document");
+    put_word(load, "$[*]");
+    buf_print(&load->out, "$%zu\r\n\"", load->element_size + strlen("\"\""));
+    memset(buf_extend(&load->out, load->element_size), 'v', load->element_size);
+    buf_print(&load->out, "\"\r\n");
+}
+
+/* An empty filter takes no memory, but each item then allocates a few blocks of its bitmap. */
+static void put_filter(struct load *load, size_t size)
+{
+    enum { ITEM_SIZE = LIMIT(8192, 1024), CAPACITY = LIMIT(200 * 1000 * 1000, 10 * 1000) };
+    const size_t count = least(size / ITEM_SIZE + 1, WORDS_MAX);
+    begin_request(load, 5 + count, "BF.INSERT");
+    put_word(load, "filter");
+    put_word(load, "CAPACITY");
+    put_number(load, "", CAPACITY);
+    put_word(load, "ITEMS");
+    for (size_t i = 0; i < count; i++) {
+        put_value(load, 0);
+    }
 }
 
 /* ---- scripts ---- */
@@ -280,6 +337,9 @@ const struct load_kind load_kinds[] = {
     {"a script that writes", put_writing_script, false},
     {"a script that inverts a string", put_inverting_script, false},
     {"a script that pops", put_popping_script, false},
+    {"a JSON document", put_document, true},
+    {"a JSON update or read", put_document_use, false},
+    {"Bloom filter items", put_filter, false},
 };
 
 const size_t load_kind_count = sizeof load_kinds / sizeof load_kinds[0];
