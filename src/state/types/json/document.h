@@ -10,8 +10,8 @@
  *
  * Numbers in keys are big-endian. Positions have gaps, so an insertion rarely moves other children,
  * and an array index is a rank in the tree. A packed container contains no large one. A large one
- * stays large until it is empty. The layout depends only on the commands that built the document,
- * so it is equal on all servers.
+ * stays large until it is empty, and a packed one may become large a few writes late. The layout
+ * depends only on the commands that built the document, so it is equal on all servers.
  *
  * The functions on containers take both forms, and also packed values outside a document.
  */
@@ -23,8 +23,9 @@
 
 struct document {
     struct collection collection;
-    uint64_t next_id; /* only during a write */
-    uint64_t work;    /* that these functions have done (work_budget.h); the caller resets it */
+    uint64_t next_id;     /* only during a write */
+    uint64_t split_until; /* the same: see document_begin_write */
+    uint64_t work;        /* that these functions have done (work_budget.h); the caller resets it */
 };
 
 /* Returns NULL if the key does not exist. Like all values, the root is valid until a write. */

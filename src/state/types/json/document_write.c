@@ -26,8 +26,9 @@ static uint64_t position_at(struct document *document, uint64_t rank)
     return __builtin_bswap64(get_u64(key.data + KEY_PREFIX_SIZE));
 }
 
-void document_begin_write(struct document *document)
+void document_begin_write(struct document *document, uint64_t growth)
 {
+    document->split_until = document_size(document) + growth + VALUE_SIZE_MAX / 2;
     const uint64_t count = elements_count(tree_of(document));
     document->next_id =
         count <= 1 ? 0 : key_prefix(elements_nth(tree_of(document), count - 1).key) / 2 + 1;
@@ -77,7 +78,8 @@ static void put_element(struct document *document, struct slice key, const uint8
     const uint8_t *begin = name != NULL ? name : value;
     struct slice bytes = slice_of(begin, (size_t)(value - begin) + packed_size(value));
     struct buf large = {0};
-    if (packed_is_container(value) && packed_size(value) > PACKED_CONTAINER_SIZE_MAX) {
+    if (packed_is_container(value) && packed_size(value) > PACKED_CONTAINER_SIZE_MAX &&
+        (document_size(document) < document->split_until || packed_size(value) > VALUE_SIZE_MAX)) {
         buf_append(&large, begin, (size_t)(value - begin));
         make_large(document, value, &large);
         bytes = buf_slice(&large);
@@ -109,6 +111,7 @@ void document_replace(struct document *document, const uint8_t *root)
 {
     remove_range(document, 1, minus(elements_count(tree_of(document)), 1));
     document->next_id = 0;
+    document->split_until = UINT64_MAX;
     document_put_root(document, root);
 }
 
@@ -157,23 +160,27 @@ void large_edit_child(struct document *document, const uint8_t *large, uint64_t 
 {
     const struct child child = container_child(document, large, position);
     const size_t name_size = child.name == NULL ? 0 : packed_size(child.name);
-    struct buf before = {0};
+    struct slice before = slice_of(child.value - name_size, name_size + packed_size(child.value));
+    struct buf copy = {0};
     struct buf after = {0};
     uint8_t room[CHILD_KEY_SIZE];
     const struct slice key = child_key(container_id(large), position, room);
-    packed_append(&before, slice_of(child.value - name_size, name_size + packed_size(child.value)));
+    if (packed_is_large(child.value)) {
+        buf_append_slice(&copy, before);
+        before = buf_slice(&copy);
+    }
     buf_append(&after, before.data, name_size);
     edit(context, before.data + name_size, &after);
     if (after.size == name_size) {
         CHECK(elements_delete(tree_of(document), key));
         count_change(document, before.size);
         if (name_size > 0) {
-            remove_name(document, container_id(large), before.data);
+            remove_name(document, container_id(large), after.data);
         }
-    } else if (!slice_equal(buf_slice(&before), buf_slice(&after))) {
+    } else if (!slice_equal(before, buf_slice(&after))) {
         put_element(document, key, name_size > 0 ? after.data : NULL, after.data + name_size);
     }
-    buf_done(&before);
+    buf_done(&copy);
     buf_done(&after);
 }
 

@@ -1,6 +1,7 @@
 /*
- * Changes the containers of a document (document.h). The values that these functions take must not
- * point into the document's tree, because they modify that tree. A new value may have any size.
+ * Changes the containers of a document (document.h). The functions modify the tree when they are
+ * given a large container, which must therefore be a copy. A new value may have any size, and must
+ * not point into the tree.
  *
  * A function with `out` appends the value that replaces the container, which the caller then stores
  * in the container's parent.
@@ -10,8 +11,10 @@
 
 #include "state/types/json/document.h"
 
-/* Call this before the first change. */
-void document_begin_write(struct document *document);
+/* Call this before the first change, which adds up to `growth` bytes. A container takes many times
+ * more memory once it is large, so one write splits only a few that it has pushed over the limit.
+ * The next writes to the others split those. */
+void document_begin_write(struct document *document, uint64_t growth);
 
 /* Stores the root. The caller has dropped the old one, or has reused its large container. */
 void document_put_root(struct document *document, const uint8_t *root);

@@ -33,6 +33,7 @@ const struct value_kind json_kind = {
     .module_name = "ReJSON",
     .read_module = ON_SERVER(document_read_module),
     .dump = ON_SERVER(document_dump),
+    .dump_size = ON_SERVER(document_dump_size),
     .fingerprint = ON_SERVER(document_fingerprint),
     .encoding = ON_SERVER(encoding),
     .forms = {{.word = "rejson-rl",

@@ -9,18 +9,29 @@
 #include "state/types/json/json_kind.h"
 #include "state/types/json/query.h"
 
+/* The text may be six times larger than the packed form, so a large document is measured. */
+uint64_t document_dump_size(const struct item *item)
+{
+    enum { MEASURED_SIZE = VALUE_SIZE_MAX / 8 };
+    struct document document = {.collection = collection_of_item(item, 0)};
+    return document_size(&document) < MEASURED_SIZE
+               ? document_size(&document)
+               : printed_size(&document, document_root(&document));
+}
+
 void document_dump(const struct item *item, uint64_t time_ms, uint8_t rdb_type, struct buf *out)
 {
     struct document document = {.collection = collection_of_item(item, time_ms)};
+    const uint8_t *root = document_root(&document);
     struct buf text = {0};
     (void)rdb_type;
-    (void)print_json(&document, document_root(&document), SIZE_MAX, &text);
     rdb_put_length(out, RDB_MODULE_STRING);
-    if (text.size <= VALUE_SIZE_MAX) {
+    if (print_json(&document, root, VALUE_SIZE_MAX, &text)) {
         rdb_put_string(out, buf_slice(&text));
     } else {
-        rdb_put_length(out, text.size); /* Compression could not pause. */
-        packed_append(out, buf_slice(&text));
+        /* Compression would need a second copy, and could not pause. */
+        rdb_put_length(out, printed_size(&document, root));
+        (void)print_json(&document, root, SIZE_MAX, out);
     }
     buf_done(&text);
 }
@@ -44,6 +55,21 @@ static void skip_index(struct rdb_input *input)
     }
 }
 
+/* Leaves the text empty if it would exceed the input's limit, as for a string that does. */
+static void convert(struct rdb_input *input, struct slice cbor, struct buf *text)
+{
+    enum { TEXT_PER_BYTE_MAX = 16 }; /* as for an array of 16-bit floats */
+    const uint64_t size_max = least(input->string_max, STRING_SIZE_MAX);
+    if (cbor_to_json(cbor, size_max, text)) {
+        return;
+    }
+    if (cbor.size > size_max / TEXT_PER_BYTE_MAX) {
+        input->skipped = larger(input->skipped, size_max + 1);
+    } else {
+        rdb_fail(input, "a JSON document is damaged");
+    }
+}
+
 bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_sink *sink)
 {
     if (version < JSON_RDB_OLD_TEXT || version > JSON_RDB_CBOR) {
@@ -57,9 +83,7 @@ bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_
     struct slice text = rdb_read_string(input, &room);
     /* A string that exceeds the input's limit is returned empty, and the sink reports it. */
     if (version == JSON_RDB_CBOR && (text.size > 0 || input->skipped == 0)) {
-        if (!cbor_to_json(text, least(input->string_max, STRING_SIZE_MAX), &converted)) {
-            rdb_fail(input, "a JSON document is damaged, or its text is too large");
-        }
+        convert(input, text, &converted);
         text = buf_slice(&converted);
     } else if (version == JSON_RDB_OLD_TEXT) {
         skip_index(input);
@@ -70,10 +94,15 @@ bool document_read_module(struct rdb_input *input, unsigned version, struct rdb_
     return wants_more;
 }
 
-/* Ignores the order of members, which Redis changes when it deletes one. The recursion ends at
- * PACKED_DEPTH_MAX. */
+/* Ignores what Redis changes: the order of members when it deletes one, and the last bits of a
+ * double when it parses one. The recursion ends at PACKED_DEPTH_MAX. */
 static uint64_t hash_value(const uint8_t *value, uint64_t seed)
 {
+    enum { IGNORED_BITS = 29 }; /* This leaves the precision of a float. */
+    if (*value == PACKED_DOUBLE) {
+        const uint64_t rounded = (get_u64(value + 1) + (1 << (IGNORED_BITS - 1))) >> IGNORED_BITS;
+        return hash_bytes_seeded(&rounded, sizeof rounded, seed);
+    }
     if (!packed_is_container(value)) {
         return hash_bytes_seeded(value, packed_size(value), seed);
     }

@@ -46,7 +46,7 @@ static bool on_result(struct match_sink *sink, const uint8_t *value)
     if (!reading->put(reading, value)) {
         reply_put_null(&reading->query.store->page);
     }
-    return !reply_is_finished(reading->query.store);
+    return matcher_spend(&reading->query) && !reply_is_finished(reading->query.store);
 }
 
 /* Counts the matches first, so that a path beyond the limits fails before any result is sent. */
@@ -176,7 +176,8 @@ static void put_paths(struct reading *reading, struct getting *getting)
     if (reading->format != FORMAT_TEXT) {
         (void)reply_put_many(&query->store->page, VALUE_ARRAY, count);
         paths = all;
-        for (size_t i = 0; i < count && !reply_is_finished(query->store); i++) {
+        for (size_t i = 0; i < count && matcher_spend(query) && !reply_is_finished(query->store);
+             i++) {
             CHECK(query_path(query, &paths));
             put_results(reading);
         }

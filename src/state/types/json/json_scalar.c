@@ -1,4 +1,5 @@
 /* The commands that change the numbers, strings and booleans of JSON documents. */
+#include "base/amounts.h"
 #include "base/portable_math.h"
 #include "state/commands/call.h"
 #include "state/commands/effects/verbatim.h"
@@ -138,6 +139,7 @@ static enum verdict check_string(struct update *update, const uint8_t *value)
         return EDIT_WRONG_TYPE;
     }
     update->query.document.work += packed_size(value);
+    update->copied_size = larger(update->copied_size, packed_size(value));
     if (appended_size(update, value) > PACKED_STRING_SIZE_MAX) {
         update->query.error = "ERR the string would have more than 32 MiB";
         return EDIT_FAILS;

@@ -156,11 +156,6 @@ static void run_mset(struct update *update, struct reader *arguments)
         (void)fail_arity(store);
         return;
     }
-    reply_put_ok(&store->page);
-    if (!result_fits(store, update->query.reply)) {
-        return;
-    }
-    buf_clear(&store->page);
     struct savepoint savepoint;
     savepoint_begin(&savepoint, &store->map);
     const uint64_t weight = map_weight(&store->map);
@@ -178,6 +173,12 @@ static void run_mset(struct update *update, struct reader *arguments)
     } else {
         savepoint_rollback(&savepoint, &store->map);
     }
+}
+
+/* Redis would round the numbers with FPHA, and its older modules lack that option. */
+static bool is_portable_set(struct reader arguments)
+{
+    return reader_count_sized(arguments) <= 4 && has_portable_path(arguments);
 }
 
 /* Redis checks all triples against the state before the command, so no key may be repeated. */
@@ -366,7 +367,7 @@ static const struct command_row rows[] = {
      .complexity = "O(n)",
      .summary = "Sets values, or creates a document",
      .syntax = "key path json [NX | XX] [FPHA {FP16 | BF16 | FP32 | FP64}]",
-     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(has_portable_path)},
+     .verbatim = {.emit = ON_SERVER(verbatim_call), .accepts = ON_SERVER(is_portable_set)},
      .execute = ON_SERVER(execute_set)},
 };
 

@@ -37,7 +37,7 @@ enum packed_tag {
 
 enum {
     PACKED_HEADER_SIZE = 5, /* a tag and a size */
-    PACKED_NUMBER_SIZE_MAX = 9,
+    PACKED_LARGE_SIZE = 9,
     PACKED_DEPTH_MAX = 127, /* containers that enclose each other */
     PACKED_NAME_SIZE_MAX = VALUE_SIZE_MAX,
     PACKED_STRING_SIZE_MAX = MEMBER_SIZE_MAX,

@@ -282,6 +282,7 @@ static uint32_t read_selector(struct path_parser *parser)
     }
     if (take(parser, "?")) {
         parser->filter_count++;
+        parser->path->is_single = false;
         return add_parent(parser, PATH_FILTER, read_alternatives(parser));
     }
     if (peek(parser) == '"' || peek(parser) == '\'') {

@@ -97,7 +97,9 @@ static inline void print_scalar(struct printer *printer, const uint8_t *value)
 static void print_line_break(struct printer *printer)
 {
     const struct text_layout *layout = &printer->layout;
-    buf_append_slice(printer->out, layout->newline);
+    if (may_continue(printer)) {
+        buf_append_slice(printer->out, layout->newline);
+    }
     for (size_t i = 0; i < printer->depth && layout->indent.size > 0 && may_continue(printer);
          i++) {
         buf_append_slice(printer->out, layout->indent);
@@ -207,29 +209,46 @@ void print_value(struct printer *printer, const uint8_t *value)
     (void)may_continue(printer);
 }
 
-/* ---- into a buffer ---- */
+/* ---- a whole value ---- */
 
-struct bounded_printer {
+struct whole_printer {
     struct printer printer;
-    size_t size_max; /* of the buffer */
+    size_t size_max; /* of the buffer; 0: it is emptied after each chunk */
+    uint64_t dropped;
 };
 
-static bool on_bounded_chunk(struct printer *printer)
+static bool on_chunk(struct printer *printer)
 {
+    struct whole_printer *whole = CONTAINER_OF(printer, struct whole_printer, printer);
     pause_point(2 * CHUNK_SIZE);
+    if (whole->size_max == 0) {
+        whole->dropped += printer->out->size;
+        buf_clear(printer->out);
+    }
     printer->chunk_end = printer->out->size + CHUNK_SIZE;
-    return printer->out->size <= CONTAINER_OF(printer, struct bounded_printer, printer)->size_max;
+    return printer->out->size <= whole->size_max;
 }
 
 bool print_json(struct document *document, const uint8_t *value, size_t size_max, struct buf *out)
 {
-    struct bounded_printer bounded = {
+    struct whole_printer whole = {
         .printer = {.document = document,
                     .out = out,
-                    .on_chunk = on_bounded_chunk,
+                    .on_chunk = on_chunk,
                     .chunk_end = out->size + least(size_max, CHUNK_SIZE)},
         .size_max = out->size + least(size_max, SIZE_MAX - out->size),
     };
-    print_value(&bounded.printer, value);
-    return out->size <= bounded.size_max;
+    print_value(&whole.printer, value);
+    return whole.dropped == 0 && out->size <= whole.size_max;
+}
+
+uint64_t printed_size(struct document *document, const uint8_t *value)
+{
+    struct buf rest = {0};
+    struct whole_printer whole = {
+        .printer = {.document = document, .out = &rest, .on_chunk = on_chunk}};
+    print_value(&whole.printer, value);
+    whole.dropped += rest.size;
+    buf_done(&rest);
+    return whole.dropped;
 }

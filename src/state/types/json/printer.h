@@ -37,4 +37,7 @@ void print_close(struct printer *printer, enum packed_type type, uint64_t count)
  * and returns false if the text is longer. */
 bool print_json(struct document *document, const uint8_t *value, size_t size_max, struct buf *out);
 
+/* Returns the size of that text. */
+uint64_t printed_size(struct document *document, const uint8_t *value);
+
 #endif

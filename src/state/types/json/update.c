@@ -7,7 +7,7 @@
 enum {
     /* The matches may take this much memory even if the store is full, so that deleting works. */
     FREE_MEMORY = 4 * VALUE_SIZE_MAX,
-    MEMORY_PER_BYTE = 32, /* Beyond that, at most this much for each byte of the document. */
+    MEMORY_PER_BYTE = 128, /* Beyond that, at most this much for each byte of the document. */
     MATCH_WORK = 300,
     STORED_BYTE_WORK = 4,
 };
@@ -252,39 +252,47 @@ static void rewrite(void *context, const uint8_t *value, struct buf *out)
     }
 }
 
+/* Returns the most bytes that the operand adds to the document. */
+static uint64_t growth_of(const struct update *update)
+{
+    enum { CHILD_SIZE = 32 }; /* the most that a value needs as a child of a large container */
+    return update->count * (update->operand.size + update->name_size + update->parsing.overhead +
+                            update->operand_count * CHILD_SIZE);
+}
+
 static void rewrite_root(struct update *update)
 {
     struct document *document = &update->query.document;
     const uint64_t *const *order = (const uint64_t *const *)(void *)update->order.data;
     struct subtree all = {.update = update, .first = order, .end = order + update->count};
-    struct buf before = {0};
+    struct slice before = packed_bytes(update->query.root);
+    uint8_t copy[PACKED_LARGE_SIZE];
     struct buf after = {0};
-    packed_append(&before, packed_bytes(update->query.root));
-    (void)buf_reserve(&after, before.size + least(update->operand.size, VALUE_SIZE_MAX));
-    document_begin_write(document);
+    if (packed_is_large(before.data)) {
+        before.data = memcpy(copy, before.data, before.size);
+    }
+    (void)buf_reserve(&after, least(before.size + update->operand.size, VALUE_SIZE_MAX));
+    document_begin_write(document, growth_of(update));
     rewrite(&all, before.data, &after);
-    if (!slice_equal(buf_slice(&before), buf_slice(&after))) {
+    if (!slice_equal(before, buf_slice(&after))) {
         document_put_root(document, after.data);
     }
-    buf_done(&before);
     buf_done(&after);
 }
 
+/* The executor undoes a small change that exceeds the budget. A large one also needs memory for the
+ * operand, and for the copies that an edit makes. */
 static bool limits_allow(struct update *update)
 {
-    enum { CHILD_SIZE = 32 }; /* the most that an operand needs as a child of a large container */
     struct matcher *query = &update->query;
-    const uint64_t size = update->operand.size + update->name_size + update->parsing.overhead +
-                          update->operand_count * CHILD_SIZE;
-    const uint64_t growth = update->count * size;
-    /* The executor undoes a small change that exceeds the budget. A large one also needs memory for
-     * the operand, and for the copy of it that an edit makes. */
-    const uint64_t copies = (update->edit != NULL ? update->count + 1 : 1) * update->operand.size;
+    const uint64_t growth = growth_of(update);
+    const uint64_t copies = (update->edit != NULL ? update->count + 1 : 1) * update->operand.size +
+                            2 * update->copied_size;
     if (update->count > 1 && growth > UINT32_MAX / 2) {
         query->error = "ERR one command cannot add more than 2 GiB to a document";
         return false;
     }
-    return (growth <= VALUE_SIZE_MAX ||
+    return (growth + update->copied_size <= VALUE_SIZE_MAX ||
             growth_fits(query->store, growth + growth / 4 + copies, query->reply)) &&
            spend_work(query->store, growth * STORED_BYTE_WORK, query->reply);
 }

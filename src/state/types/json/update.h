@@ -49,10 +49,11 @@ struct update {
     enum value_format format;
 
     /* ---- from update_find ---- */
-    struct buf matches; /* the address of each one, or NULL if it has the wrong type */
-    struct buf places;  /* of those that change: their depth, then that many positions; all u64 */
-    struct buf order;   /* the addresses of the places, in the order of the document */
-    uint64_t count;     /* of places, without repeats and those that `ignores_content` covers */
+    struct buf matches;   /* the address of each one, or NULL if it has the wrong type */
+    struct buf places;    /* of those that change: their depth, then that many positions; all u64 */
+    struct buf order;     /* the addresses of the places, in the order of the document */
+    uint64_t count;       /* of places, without repeats and those that `ignores_content` covers */
+    uint64_t copied_size; /* of the largest string that the edit extends */
 };
 
 static inline size_t update_match_count(const struct update *update)
