@@ -105,6 +105,7 @@ client_library = library(
     soversion: meson.project_version(),
     install: true,
 )
+alias_target('client_library', client_library)
 install_headers(
     'include/kvapp/client.h', 'include/kvapp/err.h', 'include/kvapp/node.h', 'include/kvapp/raft.h',
     'include/kvapp/reads.h',

@@ -10,7 +10,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "lib"))
 
 import cluster as library
-from tap import case, expect, expect_equal, run
+from tap import case, expect, expect_equal, release_of, run
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..", "examples", "embed.c")
 HEADERS = pathlib.Path(__file__).resolve().parents[2] / "include" / "kvapp"
@@ -59,7 +59,8 @@ def programs_in_c_and_cpp_link_what_is_installed(env):
 @case(only="portable")
 def the_client_library_has_the_whole_client_and_no_server(env: library.Environment) -> None:
     def symbols(name: str, *options: str) -> set[str]:
-        path = os.path.join(os.path.dirname(env.binary), name)
+        # A sanitizer keeps code that nothing calls, so this looks at the release build.
+        path = os.path.join(os.path.dirname(release_of(env)), name)
         return {line.split()[-1] for line in done(["nm", *options, path]).splitlines()}
 
     headers = "".join((HEADERS / name).read_text(encoding="utf-8")
