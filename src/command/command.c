@@ -116,7 +116,11 @@ static void read_budget(struct reader *reader, struct entry_budget *budget)
     PART(COMMAND_BUDGET, command->budget.weight_max != 0, put_budget(&command->budget, out),       \
          read_budget(reader, &command->budget))
 
-#define PART_FLAG(flag, is_set, put, read) parts |= (is_set) ? (unsigned)(flag) : 0;
+/* A command has few of the parts, so branches take fewer instructions than arithmetic. */
+#define PART_FLAG(flag, is_set, put, read)                                                         \
+    if (__builtin_expect_with_probability((is_set), 0, 0.999)) {                                   \
+        parts |= (unsigned)(flag);                                                                 \
+    }
 #define PART_PUT(flag, is_set, put, read)                                                          \
     if ((parts & (flag)) != 0) {                                                                   \
         put;                                                                                       \

@@ -179,8 +179,10 @@ static bool open_item(const struct map *map, const struct item *item, struct sli
 bool collection_read(struct map *map, struct slice key, enum value_type type,
                      struct collection *ret_collection)
 {
-    struct item room;
-    return open_item(map, map_read(map, key, &room), key, type, ret_collection);
+    struct item_place *place;
+    const struct item *item = map_locate_known(map, key, &place);
+    map_count_read(map, item);
+    return open_item(map, item, key, type, ret_collection);
 }
 
 bool collection_open(struct map *map, struct slice key, enum value_type type,

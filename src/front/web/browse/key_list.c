@@ -165,8 +165,7 @@ static void put_folder(struct walk *walk, struct slice folder, const struct item
 static bool has_wanted_type(const struct query *query, const struct item *item)
 {
     const struct slice type = query_text(query, PARAMETER_TYPE);
-    return type.size == 0 ||
-           slice_is_word(type, value_type_name((enum value_type)(item->type & ITEM_TYPE)));
+    return type.size == 0 || value_type_named(type) == (item->type & ITEM_TYPE);
 }
 
 /* Appends an entry for the key if it matches. Returns whether it did. */

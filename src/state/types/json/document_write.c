@@ -109,7 +109,14 @@ static void remove_range(struct document *document, uint64_t first, uint64_t cou
 
 void document_replace(struct document *document, const uint8_t *root)
 {
-    remove_range(document, 1, minus(elements_count(tree_of(document)), 1));
+    struct elements *tree = tree_of(document);
+    if (elements_count(tree) > 1) {
+        elements_drop(tree->root, tree->garbage);
+        *tree = (struct elements){.is_sorted = true,
+                                  .has_values = true,
+                                  .has_digest = tree->has_digest,
+                                  .garbage = tree->garbage};
+    }
     document->next_id = 0;
     document->split_until = UINT64_MAX;
     document_put_root(document, root);

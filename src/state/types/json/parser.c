@@ -11,10 +11,13 @@
 
 enum {
     CHUNK_SIZE = LIMIT(16 * 1024, 64), /* bytes of text between two pause points */
+    SHORT_SIZE = 32,                   /* Strings below this size are copied without a call. */
     BYTE_WORK = 4,                     /* for pause_point */
     COMPARED_NAMES_MAX = 32,           /* More names than this are checked with an index. */
     ELEMENT_OVERHEAD = 16,             /* the key and the sizes of a child in a document's tree */
 };
+
+static const uint64_t EACH_BYTE = UINT64_C(0x0101010101010101);
 
 /* A container whose end the parser has not reached yet. */
 struct open_container {
@@ -26,38 +29,45 @@ struct open_container {
     bool is_object;
 };
 
+/* The parser's fields stay in registers only if no real call gets its address. So the frequent
+ * functions are inlined, and the rare ones work on a copy. */
+#define HOT static inline __attribute__((always_inline))
+
 struct parser {
     const uint8_t *at;
     const uint8_t *end;
     const uint8_t *paused_at;
+    uint8_t next; /* what `peek` returns; valid directly after skip_spaces */
     struct buf *out;
     struct parsing *parsing;
-    struct buf scratch;
+    struct buf *scratch;
     bool is_in_path;
     size_t depth;
     struct open_container *open; /* PACKED_DEPTH_MAX of them */
 };
 
-static bool fail(struct parser *parser, const char *error)
+HOT bool fail(struct parser *parser, const char *error)
 {
     parser->parsing->error = parser->at == parser->end ? "the text ends too early" : error;
     return false;
 }
 
 /* Returns the next byte, or 0 at the end. */
-static inline uint8_t peek(const struct parser *parser)
+HOT uint8_t peek(const struct parser *parser)
 {
     return parser->at < parser->end ? *parser->at : 0;
 }
 
-static inline bool take(struct parser *parser, uint8_t byte)
+HOT bool take(struct parser *parser, uint8_t byte)
 {
-    const bool is_next = peek(parser) == byte;
-    parser->at += is_next;
-    return is_next;
+    if (parser->at == parser->end || *parser->at != byte) {
+        return false;
+    }
+    parser->at++;
+    return true;
 }
 
-static inline void pause_if_due(struct parser *parser)
+HOT void pause_if_due(struct parser *parser)
 {
     if (parser->at - parser->paused_at >= CHUNK_SIZE) {
         pause_point((uint64_t)(parser->at - parser->paused_at) * BYTE_WORK);
@@ -65,18 +75,21 @@ static inline void pause_if_due(struct parser *parser)
     }
 }
 
-static inline void skip_spaces(struct parser *parser)
+HOT void skip_spaces(struct parser *parser)
 {
-    for (uint8_t byte = peek(parser);
-         byte <= ' ' && (byte == ' ' || byte == '\n' || byte == '\t' || byte == '\r');
-         byte = peek(parser)) {
+    for (parser->next = peek(parser); __builtin_expect(parser->next <= ' ', 0);
+         parser->next = peek(parser)) {
+        if (parser->next != ' ' && parser->next != '\n' && parser->next != '\t' &&
+            parser->next != '\r') {
+            return;
+        }
         parser->at++;
         pause_if_due(parser);
     }
 }
 
 /* Whether the parser may use `more` bytes besides its output. */
-static inline bool has_memory(struct parser *parser, uint64_t more)
+HOT bool has_memory(struct parser *parser, uint64_t more)
 {
     struct parsing *parsing = parser->parsing;
     if (parsing->memory_max != 0 && parser->out->size + more > parsing->memory_max) {
@@ -88,16 +101,22 @@ static inline bool has_memory(struct parser *parser, uint64_t more)
 
 /* ---- strings ---- */
 
-/* Skips up to a chunk of ASCII characters that need no escape in either kind of quotes. */
-static inline void skip_plain(struct parser *parser)
+/* Skips up to a chunk of ASCII characters that need no escape, eight at a time. It stops early near
+ * the end of the text. */
+HOT void skip_plain(struct parser *parser, uint8_t quote)
 {
-    static const uint64_t SPECIAL = UINT64_C(0xffffffff) | UINT64_C(1) << '"' | UINT64_C(1) << '\'';
-    const uint8_t *at = parser->at;
-    const uint8_t *end = parser->end - at > CHUNK_SIZE ? at + CHUNK_SIZE : parser->end;
-    while (at < end && (*at < 64 ? (SPECIAL >> *at & 1) == 0 : *at < 0x80 && *at != '\\')) {
-        at++;
+    for (size_t i = 0; i < CHUNK_SIZE / 8 && parser->end - parser->at >= 8; i++) {
+        const uint64_t word = get_u64(parser->at);
+        const uint64_t special =
+            (word | (word - EACH_BYTE * ' ') | ((word ^ EACH_BYTE * quote) - EACH_BYTE) |
+             ((word ^ EACH_BYTE * '\\') - EACH_BYTE)) &
+            EACH_BYTE * 0x80;
+        if (special != 0) {
+            parser->at += __builtin_ctzll(special) / 8;
+            return;
+        }
+        parser->at += 8;
     }
-    parser->at = at;
 }
 
 static bool read_code_unit(struct parser *parser, uint32_t *ret_unit)
@@ -122,7 +141,7 @@ static bool read_escape(struct parser *parser)
     const char *letter = memchr(letters, peek(parser), strlen(letters) - !parser->is_in_path);
     if (letter != NULL) {
         parser->at++;
-        buf_put_u8(&parser->scratch, (uint8_t)meanings[letter - letters]);
+        buf_put_u8(parser->scratch, (uint8_t)meanings[letter - letters]);
         return true;
     }
     uint32_t character;
@@ -141,7 +160,7 @@ static bool read_escape(struct parser *parser)
         character = 0x10000 + ((character - 0xd800) << 10 | (low - 0xdc00));
     }
     uint8_t bytes[UTF8_SIZE_MAX];
-    buf_append(&parser->scratch, bytes, utf8_from_character(character, bytes));
+    buf_append(parser->scratch, bytes, utf8_from_character(character, bytes));
     return true;
 }
 
@@ -150,21 +169,21 @@ static __attribute__((noinline)) bool read_rest_of_string(struct parser *parser,
                                                           size_t size_max)
 {
     const uint8_t quote = run[-1];
-    buf_clear(&parser->scratch);
-    for (;; skip_plain(parser)) {
+    buf_clear(parser->scratch);
+    for (;; skip_plain(parser, quote)) {
         const struct slice text = slice_of(run, (size_t)(parser->at - run));
         const uint8_t byte = peek(parser);
         uint32_t character;
-        if (parser->scratch.size + text.size > size_max) {
+        if (parser->scratch->size + text.size > size_max) {
             return fail(parser, size_max == PACKED_NAME_SIZE_MAX ? "a name has more than 1 MiB"
                                                                  : "a string has more than 32 MiB");
         }
         if (take(parser, quote)) {
-            packed_put_string(parser->out, buf_slice(&parser->scratch), text);
+            packed_put_string(parser->out, buf_slice(parser->scratch), text);
             return true;
         }
         if (take(parser, '\\')) {
-            packed_append(&parser->scratch, text);
+            packed_append(parser->scratch, text);
             if (!read_escape(parser)) {
                 return false;
             }
@@ -184,17 +203,29 @@ static __attribute__((noinline)) bool read_rest_of_string(struct parser *parser,
 }
 
 /* The next byte is the opening quote. */
-static inline bool read_string(struct parser *parser, size_t size_max)
+HOT bool read_string(struct parser *parser, uint8_t quote, size_t size_max)
 {
     const uint8_t *begin = ++parser->at;
-    skip_plain(parser);
+    skip_plain(parser, quote);
     const size_t size = (size_t)(parser->at - begin);
-    if (size >= PACKED_SHORT || !take(parser, begin[-1])) {
-        return read_rest_of_string(parser, begin, size_max);
+    if (size >= PACKED_SHORT || !take(parser, quote)) {
+        struct parser copy = *parser;
+        const bool is_valid = read_rest_of_string(&copy, begin, size_max);
+        parser->at = copy.at;
+        parser->paused_at = copy.paused_at;
+        return is_valid;
     }
-    uint8_t *to = buf_extend(parser->out, 1 + size);
-    *to = (uint8_t)(PACKED_SHORT + size);
-    memcpy(to + 1, begin, size);
+    struct buf *out = parser->out;
+    if (size < SHORT_SIZE && parser->end - begin >= SHORT_SIZE &&
+        out->capacity - out->size > SHORT_SIZE) {
+        uint8_t *to = out->data + out->size;
+        out->size += 1 + size;
+        *to = (uint8_t)(PACKED_SHORT + size);
+        memcpy(to + 1, begin, SHORT_SIZE);
+    } else {
+        buf_put_u8(out, (uint8_t)(PACKED_SHORT + size));
+        buf_append(out, begin, size);
+    }
     return true;
 }
 
@@ -206,14 +237,14 @@ struct digits {
 };
 
 /* Whether `element_max` applies to the next number. */
-static inline bool is_in_vector(const struct parser *parser)
+HOT bool is_in_vector(const struct parser *parser)
 {
     return parser->parsing->element_max != 0 && parser->depth > 0 &&
            !parser->open[parser->depth - 1].is_object;
 }
 
 /* Adds the next digits to a number, and returns how many there were. */
-static inline size_t read_digits(struct parser *parser, struct digits *digits)
+HOT size_t read_digits(struct parser *parser, struct digits *digits)
 {
     const uint8_t *begin = parser->at;
     for (unsigned digit; (digit = peek(parser) - (unsigned)'0') <= 9; parser->at++) {
@@ -227,7 +258,8 @@ static inline size_t read_digits(struct parser *parser, struct digits *digits)
 }
 
 /* Continues after the integer part of a number that began at `begin`. */
-static bool read_double(struct parser *parser, const uint8_t *begin, struct digits digits)
+static __attribute__((noinline)) bool read_double(struct parser *parser, const uint8_t *begin,
+                                                  struct digits digits)
 {
     enum { SHORT_MAX = 1000 }; /* for the size and exponent of a number that needs no text */
     struct digits exponent = {0};
@@ -259,18 +291,24 @@ static bool read_double(struct parser *parser, const uint8_t *begin, struct digi
     return true;
 }
 
-static inline bool read_number(struct parser *parser)
+HOT bool read_number(struct parser *parser)
 {
     const uint8_t *begin = parser->at;
-    const bool is_negative = take(parser, '-');
+    const bool is_negative = parser->next == '-';
+    parser->at += is_negative;
     struct digits digits = {0};
     if (!take(parser, '0') && read_digits(parser, &digits) == 0) {
         return fail(parser, is_negative ? "expected a digit" : "expected a value");
     }
     /* -0 is a double, since integers have no such value. */
     const bool fits = !digits.has_overflowed && (!is_negative || digits.value - 1 <= INT64_MAX);
-    if (!fits || peek(parser) == '.' || (peek(parser) | 0x20) == 'e' || is_in_vector(parser)) {
-        return read_double(parser, begin, digits);
+    const uint8_t after = peek(parser);
+    if (!fits || after == '.' || (after | 0x20) == 'e' || is_in_vector(parser)) {
+        struct parser copy = *parser;
+        const bool is_valid = read_double(&copy, begin, digits);
+        parser->at = copy.at;
+        parser->paused_at = copy.paused_at;
+        return is_valid;
     }
     packed_put_integer(parser->out, is_negative ? -(packed_integer)digits.value : digits.value);
     return true;
@@ -278,7 +316,7 @@ static inline bool read_number(struct parser *parser)
 
 /* ---- scalars ---- */
 
-static inline bool read_word(struct parser *parser, const char *word, enum packed_tag tag)
+HOT bool read_word(struct parser *parser, const char *word, enum packed_tag tag)
 {
     if ((size_t)(parser->end - parser->at) < strlen(word) ||
         memcmp(parser->at, word, strlen(word)) != 0) {
@@ -289,11 +327,11 @@ static inline bool read_word(struct parser *parser, const char *word, enum packe
     return true;
 }
 
-static inline bool read_scalar(struct parser *parser)
+HOT bool read_scalar(struct parser *parser)
 {
-    switch (peek(parser)) {
+    switch (parser->next) {
     case '"':
-        return read_string(parser, PACKED_STRING_SIZE_MAX);
+        return read_string(parser, '"', PACKED_STRING_SIZE_MAX);
     case 't':
         return read_word(parser, "true", PACKED_TRUE);
     case 'f':
@@ -344,16 +382,16 @@ static __attribute__((noinline)) bool remove_repeated_names(struct parser *parse
     const bool has_repeats = elements_count(&index.names) < object->count;
     const bool fits = !has_repeats || has_memory(parser, members.size);
     if (has_repeats && fits) {
-        buf_clear(&parser->scratch);
+        buf_clear(parser->scratch);
         for (const uint8_t *at = members.data; at != slice_end(members); at = next_member(at)) {
             const uint8_t *value = name_index_take(&index, packed_content(at));
             if (value != NULL) {
-                packed_append(&parser->scratch, packed_bytes(at));
-                packed_append(&parser->scratch, packed_bytes(value));
+                packed_append(parser->scratch, packed_bytes(at));
+                packed_append(parser->scratch, packed_bytes(value));
             }
         }
         parser->out->size = offset;
-        packed_append(parser->out, buf_slice(&parser->scratch));
+        packed_append(parser->out, buf_slice(parser->scratch));
     }
     name_index_done(&index);
     return fits;
@@ -362,7 +400,7 @@ static __attribute__((noinline)) bool remove_repeated_names(struct parser *parse
 /* ---- containers ---- */
 
 /* Reads what precedes a child's value: for an object, a name and a colon. */
-static inline bool begin_child(struct parser *parser, struct open_container *container)
+HOT bool begin_child(struct parser *parser, struct open_container *container)
 {
     container->count++;
     skip_spaces(parser);
@@ -370,10 +408,10 @@ static inline bool begin_child(struct parser *parser, struct open_container *con
         return true;
     }
     const size_t offset = parser->out->size;
-    if (peek(parser) != '"') {
+    if (parser->next != '"') {
         return fail(parser, "expected a name in double quotes");
     }
-    if (!read_string(parser, PACKED_NAME_SIZE_MAX)) {
+    if (!read_string(parser, '"', PACKED_NAME_SIZE_MAX)) {
         return false;
     }
     const uint8_t *name = parser->out->data + offset;
@@ -383,14 +421,15 @@ static inline bool begin_child(struct parser *parser, struct open_container *con
     container->name_bits |= bit;
     container->names_size += size;
     skip_spaces(parser);
-    if (!take(parser, ':')) {
+    if (parser->next != ':') {
         return fail(parser, "expected a colon");
     }
+    parser->at++;
     skip_spaces(parser);
     return true;
 }
 
-static inline bool open_container(struct parser *parser)
+HOT bool open_container(struct parser *parser)
 {
     if (parser->depth == PACKED_DEPTH_MAX) {
         return fail(parser, "more than 127 levels of nesting");
@@ -404,10 +443,17 @@ static inline bool open_container(struct parser *parser)
     return true;
 }
 
-static inline bool close_container(struct parser *parser, const struct open_container *container)
+HOT bool close_container(struct parser *parser, const struct open_container *container)
 {
-    if (container->may_repeat && !remove_repeated_names(parser, container)) {
-        return false;
+    if (container->may_repeat) {
+        struct parser copy = {.at = parser->at,
+                              .end = parser->end,
+                              .out = parser->out,
+                              .parsing = parser->parsing,
+                              .scratch = parser->scratch};
+        if (!remove_repeated_names(&copy, container)) {
+            return false;
+        }
     }
     packed_end(parser->out, container->offset);
     if (parser->out->size - container->offset > PACKED_CONTAINER_SIZE_MAX) {
@@ -419,60 +465,75 @@ static inline bool close_container(struct parser *parser, const struct open_cont
 }
 
 /* Closes the containers that end here, and moves on to the next value if there is one. */
-static inline bool find_next_value(struct parser *parser)
+HOT bool find_next_value(struct parser *parser)
 {
     for (skip_spaces(parser); parser->depth > 0; skip_spaces(parser)) {
         struct open_container *container = &parser->open[parser->depth - 1];
-        if (take(parser, container->is_object ? '}' : ']')) {
+        if (parser->next == ',' && container->count > 0) {
+            parser->at++;
+        } else if (parser->next == (container->is_object ? '}' : ']')) {
+            parser->at++;
             if (!close_container(parser, container)) {
                 return false;
             }
-        } else if (container->count == 0 || take(parser, ',')) {
-            return begin_child(parser, container);
-        } else {
+            continue;
+        } else if (container->count > 0) {
             return fail(parser,
                         container->is_object ? "expected a comma or }" : "expected a comma or ]");
         }
+        return begin_child(parser, container);
     }
     return parser->at == parser->end || fail(parser, "unexpected text after the value");
 }
 
-static struct parser parser_of(struct slice text, struct parsing *parsing, struct buf *out)
+HOT struct parser parser_of(struct slice text, struct parsing *parsing, struct buf *scratch,
+                            struct buf *out)
 {
     return (struct parser){.at = text.data,
                            .end = slice_end(text),
                            .paused_at = text.data,
                            .out = out,
-                           .parsing = parsing};
+                           .parsing = parsing,
+                           .scratch = scratch};
 }
 
 bool parse_json(struct slice text, struct parsing *parsing, struct buf *out)
 {
     struct open_container open[PACKED_DEPTH_MAX];
-    struct parser parser = parser_of(text.size == 0 ? slice_of("", 0) : text, parsing, out);
+    struct buf scratch = {0};
+    struct parser parser =
+        parser_of(text.size == 0 ? slice_of("", 0) : text, parsing, &scratch, out);
+    const uint8_t *checked_until = parser.at;
     bool is_valid;
     parser.open = open;
+    (void)buf_reserve(out, least(text.size, VALUE_SIZE_MAX) + SHORT_SIZE);
     skip_spaces(&parser);
     do {
-        const bool is_container = peek(&parser) == '[' || peek(&parser) == '{';
+        const bool is_container = (parser.next | 0x20) == '{'; /* or [ */
         is_valid = (is_container ? open_container(&parser) : read_scalar(&parser)) &&
-                   find_next_value(&parser) && has_memory(&parser, 0);
-        pause_if_due(&parser);
+                   find_next_value(&parser);
+        if (parser.at >= checked_until) {
+            checked_until = parser.at + least((size_t)(parser.end - parser.at), CHUNK_SIZE);
+            is_valid = is_valid && has_memory(&parser, 0);
+            pause_if_due(&parser);
+        }
     } while (is_valid && parser.depth > 0);
     parsing->error_at = text.size - (size_t)(parser.end - parser.at);
-    buf_done(&parser.scratch);
+    buf_done(&scratch);
     return is_valid;
 }
 
 size_t parse_json_scalar(struct slice text, struct parsing *parsing, struct buf *out)
 {
-    struct parser parser = parser_of(text, parsing, out);
+    struct buf scratch = {0};
+    struct parser parser = parser_of(text, parsing, &scratch, out);
     parser.is_in_path = true;
-    const bool is_string = peek(&parser) == '\'' || peek(&parser) == '"';
+    parser.next = peek(&parser);
+    const bool is_string = parser.next == '\'' || parser.next == '"';
     const bool is_valid =
-        is_string ? read_string(&parser, PACKED_NAME_SIZE_MAX) : read_scalar(&parser);
+        is_string ? read_string(&parser, parser.next, PACKED_NAME_SIZE_MAX) : read_scalar(&parser);
     parsing->error_at = text.size - (size_t)(parser.end - parser.at);
-    buf_done(&parser.scratch);
+    buf_done(&scratch);
     return is_valid ? parsing->error_at : 0;
 }
 
