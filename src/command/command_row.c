@@ -1,6 +1,6 @@
 #include "command/command_row.h"
 
-#include "base/amounts.h"
+#include "base/assert.h"
 #include "base/number.h"
 
 bool command_row_fits_arity(const struct command_row *row, size_t count)
@@ -31,7 +31,8 @@ static struct key_range fixed_range(const struct command_row *row, size_t count)
     const size_t first = (size_t)keys.first;
     const size_t step = (size_t)keys.step;
     const int last = keys.last;
-    const size_t end = last < 0 ? count - (size_t)-last + 1 : least((size_t)last + 1, count);
+    const size_t end = last < 0 ? count - (size_t)-last + 1 : (size_t)last + 1;
+    CHECK(end <= count);
     return (struct key_range){
         .first = first,
         .step = step,

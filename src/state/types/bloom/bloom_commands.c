@@ -187,7 +187,9 @@ additions_fit(struct store *store, const struct bloom *bloom, uint64_t count, st
     }
     const uint64_t growth = bloom_growth(bloom, &totals, blocks);
     work += count * probes_to_test * WORK_PROBE + growth * WORK_NEW_BYTE;
-    return spend_work(store, work, reply) && growth_fits(store, growth, reply);
+    /* The executor undoes a small write that exceeds the memory budget. */
+    return spend_work(store, work, reply) &&
+           (growth <= VALUE_SIZE_MAX / 8 || growth_fits(store, growth, reply));
 }
 
 /* Adds an item that the filter does not contain, and puts the result. Returns false if that is an

@@ -50,6 +50,18 @@ static void put_name(struct document *document, uint64_t id, const uint8_t *name
 static void put_element(struct document *document, struct slice key, const uint8_t *name,
                         const uint8_t *value);
 
+/* Adds a packed child of the newest container, whose keys are the last in the tree. */
+static void append_child(struct document *document, struct slice key, const struct child *child)
+{
+    const uint8_t *begin = child->name != NULL ? child->name : child->value;
+    const size_t size = (size_t)(child->value - begin) + packed_size(child->value);
+    struct elements_place end;
+    elements_seek(tree_of(document), elements_count(tree_of(document)), &end);
+    elements_insert(tree_of(document), &end,
+                    &(struct element){.key = key, .value = slice_of(begin, size)});
+    count_change(document, size);
+}
+
 /* Stores the children of a packed container, and appends the large container that they form. */
 static void make_large(struct document *document, const uint8_t *container, struct buf *out)
 {
@@ -59,7 +71,11 @@ static void make_large(struct document *document, const uint8_t *container, stru
     struct child child;
     children_begin(&children, document, container, 0);
     for (uint64_t at = FIRST_POSITION; children_next(&children, &child); at += POSITION_STEP) {
-        put_element(document, child_key(id, at, key), child.name, child.value);
+        if (document->next_id == id + 1 && packed_size(child.value) <= PACKED_CONTAINER_SIZE_MAX) {
+            append_child(document, child_key(id, at, key), &child);
+        } else {
+            put_element(document, child_key(id, at, key), child.name, child.value);
+        }
     }
     /* The names come last, so that the children are appended to the tree and fill its leaves. */
     children_begin(&children, document, container, 0);
