@@ -141,7 +141,7 @@ def a_rollback_to_a_redis_without_the_module_needs_force(env: Environment) -> No
     Migrate(env, cluster, redis.url).wait_for("caught up")
     Migrate(env, cluster, redis.url, "--cut-over").expect_exit(0, note)
     ask(cluster, ("JSON.SET", "document", "$", 1))
-    wait_until(lambda: b"MODULE LIST has ReJSON," in env.client(cluster, "status").stdout, 10,
+    wait_until(lambda: b"MODULE LIST has ReJSON," in env.client(cluster, "status").stderr, 10,
                "status warns")
     finding = f"1 key of the type ReJSON-RL, but {redis.address} lacks the module ReJSON"
     Migrate(env, cluster, redis.url, "--roll-back").expect_exit(1, finding, "was not started")
