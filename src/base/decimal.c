@@ -55,12 +55,13 @@ static uint64_t scale_long(uint64_t number, int twos, int fives)
     uint64_t limbs[LIMB_COUNT] = {0};
     /* Shift left first, so far that only whole limbs remain to be dropped at the end. */
     const size_t dropped = twos < 0 ? (size_t)(63 - twos) / 64 : 0;
-    const size_t shift = (size_t)(twos + 64 * (int)dropped);
-    size_t count = shift / 64 + 2;
-    CHECK(count <= LIMB_COUNT && dropped < LIMB_COUNT);
+    const int shift = twos + 64 * (int)dropped;
+    const size_t lowest = (size_t)shift / 64;
+    size_t count = lowest + 2;
+    CHECK(lowest < LIMB_COUNT - 1 && dropped < LIMB_COUNT);
     const wide shifted = (wide)number << shift % 64;
-    limbs[count - 2] = (uint64_t)shifted;
-    limbs[count - 1] = (uint64_t)(shifted >> 64);
+    limbs[lowest] = (uint64_t)shifted;
+    limbs[lowest + 1] = (uint64_t)(shifted >> 64);
 
     for (; fives > 0; fives -= (int)least((uint64_t)fives, FIVES_MAX)) {
         const uint64_t factor = POWERS_OF_FIVE[least((uint64_t)fives, FIVES_MAX)];
@@ -162,7 +163,8 @@ double decimal_to_double(uint64_t digits, int exponent)
         return INFINITY;
     }
     const int zeros = __builtin_clzll(digits);
-    const int growth = (exponent * 1217359 >> 19) + 1; /* floor(log2(5^exponent)) + 1 */
+    /* floor(log2(5^exponent)) + 1. The 1024 keeps the shifted number positive. */
+    const int growth = ((exponent * 1217359 + (1024 << 19)) >> 19) - 1024 + 1;
     return round_to_double(scale(digits << zeros, -growth, exponent), exponent + growth - zeros);
 }
 
@@ -389,7 +391,7 @@ size_t decimal_format(double number, uint8_t text[DECIMAL_TEXT_SIZE_MAX])
     uint8_t *at = text + (bits >> 63);
     bits &= INT64_MAX;
     if (bits == 0) {
-        memcpy(at, "0.0", 3);
+        memcpy(at, "0.0", sizeof "0.0");
         return (size_t)(at + 3 - text);
     }
     int exponent;
@@ -403,7 +405,7 @@ size_t decimal_format(double number, uint8_t text[DECIMAL_TEXT_SIZE_MAX])
         write_with_point(digits, (size_t)point, at);
         at += larger(digits.count, (size_t)point + 1) + 1;
     } else if (point <= 0 && point >= -4) {
-        memcpy(at, "0.000000", 8);
+        memcpy(at, "0.00000", sizeof "0.00000");
         at += 2 - point;
         write_digits(digits, at);
         at += digits.count;

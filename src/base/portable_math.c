@@ -196,7 +196,7 @@ double portable_pow(double x, double y)
     if (!signbit(x)) {
         return power_of_magnitude(x, y);
     }
-    const bool is_huge = y >= 0x1p53 || y <= -0x1p53; /* an even integer, or infinite */
+    const bool is_huge = __builtin_fabs(y) >= 0x1p53; /* an even integer, or infinite */
     const bool is_integer = is_huge || (double)(int64_t)y == y;
     if (!is_integer && x < 0 && x >= -DBL_MAX) {
         return (double)NAN;

@@ -114,6 +114,7 @@ int redis_reply_decode_whole(struct slice bytes, struct redis_reply *ret_value, 
         }
         first = is_first ? value : first;
         left += value.kind == '*' && !value.null ? value.number : 0;
+        left += value.kind == '%' ? 2 * value.number : 0;
     }
     *ret_value = first;
     *ret_size = used;

@@ -25,9 +25,8 @@
 
 enum {
     PATIENCE_US = 8 * 1000 * 1000,
-    REQUESTS_MAX = 8,  /* in a pipeline */
-    HELLO_VALUES = 15, /* in the reply to HELLO, with the map that holds them */
-    REPLIES_MAX = HELLO_VALUES + 2 + 4 * REQUESTS_MAX,
+    REQUESTS_MAX = 8, /* in a pipeline */
+    REPLIES_MAX = 3 + 4 * REQUESTS_MAX,
     HALF_DONE = 1000000, /* A counter is above that only within a transaction. */
 };
 
@@ -124,7 +123,7 @@ static void worker_next(struct redis_link *link)
     const char *name = (const char *)key.data;
     if (!clients->has_greeted) {
         buf_print(&out, "HELLO 3\r\nCLIENT TRACKING ON\r\n");
-        expect(clients, EXPECT_ANY, HELLO_VALUES + 1);
+        expect(clients, EXPECT_ANY, 2);
         clients->has_greeted = true;
     }
     buf_print(&out, "PING\r\n");
@@ -233,6 +232,9 @@ static size_t worker_take(struct script_clients *clients, struct slice bytes)
     const enum expected_kind kind = clients->expected[clients->answered];
     const bool is_array = kind == EXPECT_EXEC && values[0].kind == '*';
     size = is_array ? redis_replies_decode(bytes, values, 3) : size;
+    if (values[0].kind == '%' && redis_reply_decode_whole(bytes, values, &size) != 0) {
+        return 0; /* The rest of the reply to HELLO is still to come. */
+    }
     if (values[0].kind == '-' && redis_reply_starts_with(&values[0], "UNKNOWN")) {
         redis_link_close(&clients->worker);
         return 0;

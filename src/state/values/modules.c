@@ -29,7 +29,7 @@ size_t module_names(uint32_t types, const char *ret_names[VALUE_TYPES])
 
 const char *module_names_text(uint32_t types, char text[MODULE_NAMES_SIZE])
 {
-    const char *names[VALUE_TYPES];
+    const char *names[VALUE_TYPES] = {0};
     const size_t count = module_names(types, names);
     text[0] = '\0';
     for (size_t i = 0; i < count; i++) {

@@ -189,11 +189,11 @@ void large_edit_child(struct document *document, const uint8_t *large, uint64_t 
     uint8_t room[CHILD_KEY_SIZE];
     const struct slice key = child_key(container_id(large), position, room);
     if (packed_is_large(child.value)) {
-        buf_append_slice(&copy, before);
-        before = buf_slice(&copy);
+        before.data = memcpy(buf_extend(&copy, before.size), before.data, before.size);
     }
     buf_append(&after, before.data, name_size);
     edit(context, before.data + name_size, &after);
+    CHECK(after.size == 0 || after.data != NULL);
     if (after.size == name_size) {
         CHECK(elements_delete(tree_of(document), key));
         count_change(document, before.size);

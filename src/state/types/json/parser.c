@@ -136,15 +136,15 @@ static bool read_code_unit(struct parser *parser, uint32_t *ret_unit)
 /* Reads what follows a backslash, and appends the character to `scratch`. */
 static bool read_escape(struct parser *parser)
 {
-    static const char letters[] = "\"\\/bfnrt'";
+    static const char letters[] = {'"', '\\', '/', 'b', 'f', 'n', 'r', 't', '\''};
     static const char meanings[] = "\"\\/\b\f\n\r\t'";
-    const char *letter = memchr(letters, peek(parser), strlen(letters) - !parser->is_in_path);
+    const char *letter = memchr(letters, peek(parser), sizeof letters - !parser->is_in_path);
     if (letter != NULL) {
         parser->at++;
         buf_put_u8(parser->scratch, (uint8_t)meanings[letter - letters]);
         return true;
     }
-    uint32_t character;
+    uint32_t character = 0;
     if (!take(parser, 'u')) {
         return fail(parser, "unknown escape sequence");
     }
@@ -160,7 +160,8 @@ static bool read_escape(struct parser *parser)
         character = 0x10000 + ((character - 0xd800) << 10 | (low - 0xdc00));
     }
     uint8_t bytes[UTF8_SIZE_MAX];
-    buf_append(parser->scratch, bytes, utf8_from_character(character, bytes));
+    const size_t size = utf8_from_character(character, bytes);
+    buf_append(parser->scratch, bytes, size);
     return true;
 }
 
