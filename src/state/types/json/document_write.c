@@ -193,7 +193,6 @@ void large_edit_child(struct document *document, const uint8_t *large, uint64_t 
     }
     buf_append(&after, before.data, name_size);
     edit(context, before.data + name_size, &after);
-    CHECK(after.size == 0 || after.data != NULL);
     if (after.size == name_size) {
         CHECK(elements_delete(tree_of(document), key));
         count_change(document, before.size);
@@ -201,6 +200,7 @@ void large_edit_child(struct document *document, const uint8_t *large, uint64_t 
             remove_name(document, container_id(large), after.data);
         }
     } else if (!slice_equal(before, buf_slice(&after))) {
+        CHECK(after.data != NULL);
         put_element(document, key, name_size > 0 ? after.data : NULL, after.data + name_size);
     }
     buf_done(&copy);
