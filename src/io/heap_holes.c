@@ -12,6 +12,7 @@
 #include "base/amounts.h"
 
 #include <fcntl.h>
+#include <malloc.h>
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +34,11 @@ struct unmapped_hole {
     uint8_t *pages;
     size_t size;
 };
+
+uint64_t heap_holes_size(void)
+{
+    return mallinfo2().fordblks;
+}
 
 /* ---- allocating holes ---- */
 

@@ -29,4 +29,7 @@ uint64_t heap_holes_unmap(struct unmapped_holes *holes, uint64_t wanted,
 /* Gives the holes back to malloc. */
 void heap_holes_done(struct unmapped_holes *holes);
 
+/* Returns the bytes in all holes. Takes time in proportion to their number. */
+uint64_t heap_holes_size(void);
+
 #endif

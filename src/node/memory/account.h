@@ -120,6 +120,7 @@ struct memory_account {
     bool is_outgrown; /* A running write needs the memory that clients hold, without delay. */
     uint64_t unmapped_trees; /* `trees` when unmapping last found too little; or UINT64_MAX */
     uint64_t lasting_holes;  /* the small holes that the last compaction has left */
+    uint64_t measure_us;     /* when the holes may be measured again */
     bool needs_compaction;   /* Heap compaction is due or running: server/defragment.h. */
     uint64_t large_reply_us; /* see memory_note_large_reply; 0: that was long ago */
     bool waits_for_snapshot; /* Memory is nearly short, and a snapshot holds some. */

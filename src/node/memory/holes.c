@@ -168,8 +168,38 @@ uint64_t memory_soon_free(const struct memory_account *memory)
     return memory->held + (memory->needs_compaction ? compactable(memory) : 0);
 }
 
+/*
+ * The estimate forgets holes for good when the process shrinks for another reason, even for a
+ * moment. A server would then refuse writes or evict keys with much of its heap unused. So near the
+ * limit it asks malloc now and then, which takes too long to do at every reading.
+ */
+static void correct_estimate(struct memory_account *memory)
+{
+    enum {
+        USUAL_SHARES = 3,
+        PAUSE_FACTOR = 100
+    }; /* Every heap has some holes that nothing fits. */
+    const struct io_memory_limit *limit = nearest_ulimit(&memory->system);
+    if (limit == NULL || limit->size - limit->available > LARGE_HEAP ||
+        limit->available > memory_reserve_of(limit->size) + 2 * memory->share) {
+        return;
+    }
+    const uint64_t now_us = io_clock_us(memory->node->io);
+    if (now_us < memory->measure_us) {
+        return;
+    }
+    const uint64_t holes = minus(heap_holes_size(), USUAL_SHARES * memory->share);
+    const uint64_t took_us = io_clock_us(memory->node->io) - now_us;
+    memory->measure_us = now_us + larger(MEMORY_INTERVAL_US, PAUSE_FACTOR * took_us);
+    if (holes > memory_small_holes(memory) + memory->share) {
+        memory->ulimit_peaks[limit - memory->system.limits] = (struct state_peak){
+            .state = memory->trees + holes, .used = limit->size - limit->available};
+    }
+}
+
 void memory_judge_holes(struct memory_account *memory)
 {
+    correct_estimate(memory);
     memory->lasting_holes = least(memory->lasting_holes, memory_small_holes(memory));
     memory->needs_compaction =
         memory->needs_compaction ||
