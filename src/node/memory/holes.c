@@ -170,8 +170,9 @@ uint64_t memory_soon_free(const struct memory_account *memory)
 
 /*
  * The estimate forgets holes for good when the process shrinks for another reason, even for a
- * moment. A server would then refuse writes or evict keys with much of its heap unused. So near the
- * limit it asks malloc now and then, which takes too long to do at every reading.
+ * moment. A server would then refuse writes with much of its heap unused. So near the limit it asks
+ * malloc now and then, which takes too long to do at every reading. A cache does not need this,
+ * since it evicts keys until their holes merge.
  */
 static void correct_estimate(struct memory_account *memory)
 {
@@ -180,7 +181,7 @@ static void correct_estimate(struct memory_account *memory)
         PAUSE_FACTOR = 100
     }; /* Every heap has some holes that nothing fits. */
     const struct io_memory_limit *limit = nearest_ulimit(&memory->system);
-    if (limit == NULL || limit->size - limit->available > LARGE_HEAP ||
+    if (limit == NULL || memory->is_cache || limit->size - limit->available > LARGE_HEAP ||
         limit->available > memory_reserve_of(limit->size) + 2 * memory->share) {
         return;
     }
