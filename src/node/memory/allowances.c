@@ -12,6 +12,7 @@ enum {
     PRESSED_ROOM_PARTS = 256,
     PRESSED_ROOM_MIN = 1024,
     CACHED_DATA_PARTS = 3, /* of a cache, for the data of one request */
+    OVERHEAD_PARTS = 16,   /* of an empty cache's memory, which keys never get: buffers, holes */
     CONNECTION_PARTS = 3,  /* of the limit, for the fixed cost of connections */
     HOLD_US = 100 * 1000,  /* less than an election timeout */
 };
@@ -74,8 +75,8 @@ void memory_set_allowances(struct memory_account *memory)
     uint64_t limit;
     if (memory->is_cache) {
         const uint64_t beside = minus(memory->headroom, critical) / REQUEST_COPIES;
-        limit =
-            larger(capacity / CACHED_REQUEST_PARTS, least(beside, capacity / CACHED_DATA_PARTS));
+        const uint64_t data = capacity - capacity / OVERHEAD_PARTS;
+        limit = larger(capacity / CACHED_REQUEST_PARTS, least(beside, data / CACHED_DATA_PARTS));
     } else {
         const uint64_t freeable = memory->clients.buffers + memory_small_holes(memory) / 2;
         limit = minus(memory->free + freeable, critical) / REQUEST_COPIES;
