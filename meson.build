@@ -97,8 +97,12 @@ client_rows_lib = static_library(
 # Only client.h and err.h. The linker takes from the archives what the client uses, and no more.
 client_library = library(
     'kvapp-client',
-    objects: [client_lib.extract_all_objects(recursive: false), base_lib.extract_objects('err.c')],
-    link_with: client_rows_lib,
+    # The rows are objects, or the linker could take those with implementations from `store`.
+    objects: [
+        client_lib.extract_all_objects(recursive: false),
+        client_rows_lib.extract_all_objects(recursive: false),
+        base_lib.extract_objects('err.c'),
+    ],
     dependencies: [base, store, protocol, io],
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete', '-Wl,--gc-sections'),
     version: meson.project_version(),
