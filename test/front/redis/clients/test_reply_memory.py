@@ -43,7 +43,8 @@ def strings_in(reply: Any) -> list[Any]:
 
 @case(timeout=90)
 def the_writes_after_a_large_read_need_their_memory_only_once(env: Environment) -> None:
-    with resp.Connection(limited(env, 256).client_address, 60) as client:
+    """The results take 80 MiB, and about 95 MiB are free. A second execution would not fit."""
+    with resp.Connection(limited(env, 272).client_address, 60) as client:
         expect_success(client, [("RPUSH", "list", *ELEMENTS[i:i + 100])
                                 for i in range(0, 6000, 100)])
         expect_success(client, [("SADD", i % 2, *(os.urandom(1000) for _ in range(100)))
