@@ -12,7 +12,7 @@ enum {
     PRESSED_ROOM_PARTS = 256,
     PRESSED_ROOM_MIN = 1024,
     CACHED_DATA_PARTS = 3, /* of a cache, for the data of one request */
-    OVERHEAD_PARTS = 16,   /* of an empty cache's memory, which keys never get: buffers, holes */
+    OVERHEAD_PARTS = 16,   /* of a cache, set aside for buffers and holes */
     CONNECTION_PARTS = 3,  /* of the limit, for the fixed cost of connections */
     HOLD_US = 100 * 1000,  /* less than an election timeout */
 };

@@ -169,17 +169,17 @@ uint64_t memory_soon_free(const struct memory_account *memory)
 }
 
 /*
- * The estimate forgets holes for good when the process shrinks for another reason, even for a
- * moment. A server would then refuse writes with much of its heap unused. So near the limit it asks
- * malloc now and then, which takes too long to do at every reading. A cache does not need this,
- * since it evicts keys until their holes merge.
+ * Corrects the estimate of the heap's holes with malloc's own count. Whenever the process shrinks,
+ * even briefly, the estimate drops and does not recover, so the server would refuse writes with
+ * much of its heap unused. Asking malloc is slow, so this happens only near the limit, and at
+ * intervals. A cache needs no correction, because it evicts keys until their holes merge.
  */
 static void correct_estimate(struct memory_account *memory)
 {
     enum {
-        USUAL_SHARES = 3,
-        PAUSE_FACTOR = 100
-    }; /* Every heap has some holes that nothing fits. */
+        USUAL_SHARES = 3,   /* not counted: every heap has some holes that nothing fits */
+        PAUSE_FACTOR = 100, /* Asking malloc takes at most 1% of the server's time. */
+    };
     const struct io_memory_limit *limit = nearest_ulimit(&memory->system);
     if (limit == NULL || memory->is_cache || limit->size - limit->available > LARGE_HEAP ||
         limit->available > memory_reserve_of(limit->size) + 2 * memory->share) {

@@ -13,7 +13,7 @@ static uint64_t length_of(struct update *update, const uint8_t *array)
     return container_length(&update->query.document, array);
 }
 
-/* Resolves an index that may count from the end. One before the start becomes 0. */
+/* Resolves an index, which counts from the end if negative. The result is never below 0. */
 static uint64_t resolve(int64_t index, uint64_t length)
 {
     return index >= 0 ? (uint64_t)index : minus(length, 0 - (uint64_t)index);

@@ -55,7 +55,7 @@ static void skip_index(struct rdb_input *input)
     }
 }
 
-/* Leaves the text empty if it would exceed the input's limit, as for a string that does. */
+/* Converts CBOR to JSON text. Leaves the text empty if it would exceed the input's size limit. */
 static void convert(struct rdb_input *input, struct slice cbor, struct buf *text)
 {
     enum { TEXT_PER_BYTE_MAX = 16 }; /* as for an array of 16-bit floats */

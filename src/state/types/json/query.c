@@ -7,7 +7,7 @@
 enum {
     PARSED_BYTE_WORK = 12,
     PATH_BYTE_WORK = 40,
-    /* The parser needs no permission for this much memory, even if the store is full. */
+    /* The parser may always use this much memory, even if the store is full. */
     FREE_MEMORY = 4 * VALUE_SIZE_MAX,
 };
 
@@ -75,7 +75,7 @@ bool query_parse(struct matcher *query, struct slice text, struct parsing *parsi
     if (!spend_work(store, PARSED_BYTE_WORK * (uint64_t)text.size, query->reply)) {
         return false;
     }
-    /* A large text is in memory twice: as an upload or an entry, and contiguously. */
+    /* A large text is in memory twice: in its upload or log entry, and as one flat copy. */
     const uint64_t text_memory = text.size > VALUE_SIZE_MAX ? 2 * (uint64_t)text.size : 0;
     parsing->memory_max = larger(minus(growth_left(store), text_memory), FREE_MEMORY);
     if (parse_json(text, parsing, out)) {
