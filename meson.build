@@ -43,6 +43,8 @@ endforeach
 md = dependency('libmd')
 nghttp2 = dependency('libnghttp2')
 zlib = dependency('zlib')
+stemmer = cc.find_library('stemmer', static: is_static)
+utf8proc = cc.find_library('utf8proc', static: is_static)
 math = cc.find_library('m')
 threads = dependency('threads')
 
@@ -79,7 +81,7 @@ endforeach
 kvapp_library = library(
     'kvapp',
     objects: library_objects,
-    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, nghttp2, zlib, math, threads],
+    dependencies: [xxhash, zstd, liburing, libuv, openssl, lua_shared, md, nghttp2, zlib, stemmer, utf8proc, math, threads],
     # A thread of the resolver may outlive dlclose.
     link_args: cc.get_supported_link_arguments('-Wl,-z,nodelete'),
     version: meson.project_version(),
@@ -89,7 +91,7 @@ kvapp_library = library(
 # The rows without their implementations, for the client library: see base/server_function.h.
 client_rows_lib = static_library(
     'client_rows',
-    types_sources, commands_row_sources, etcd_row_sources,
+    types_sources, commands_row_sources, etcd_row_sources, search_row_sources,
     include_directories: inc,
     c_args: sections + ['-DKVAPP_CLIENT_LIBRARY', '-Wno-unused-function'],
     dependencies: base,

@@ -5,6 +5,7 @@ configure_file(
 )
 base_sources = files(
     'address_list.c',
+    'arena.c',
     'assert.c',
     'base64.c',
     'bytes.c',

@@ -73,6 +73,7 @@ enum mutation {
     MUTATION_renew_despite_expiry = 59,      /* renew a lease whose expiry is already logged */
     MUTATION_discard_needed_log = 60,   /* a full follower discards entries that a quorum needs */
     MUTATION_log_without_snapshot = 61, /* it accepts entries before its next snapshot */
+    MUTATION_skip_dirty_key = 62,       /* the indexer sometimes ignores a changed key */
 };
 
 /* Whether this bug is active. For the .c files of libraries. An unknown name is a compile error. */

@@ -91,6 +91,10 @@ enum command_trait {
     LIMITS_OWN_WORK = 1 << 14, /* Its work is limited even in a JOIN without a budget. */
     /* Its reply has another form in RESP3, so the call has the version: see is_resp3. */
     USES_PROTOCOL = 1 << 15,
+    /* It reads a search index, which each server derives, so it never runs in a log entry. */
+    READS_INDEX = 1 << 16,
+    USES_USER =
+        1 << 17, /* It does not name its keys, so it checks the user's permissions itself. */
 };
 
 typedef void operation_function(struct store *store, const struct command *command,

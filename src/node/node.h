@@ -54,6 +54,8 @@
 #include "state/machine/kv.h"
 
 struct front;
+struct indexer;
+struct linker;
 struct peers;
 struct script_runner;
 struct server_state;
@@ -114,6 +116,8 @@ struct kvapp_node {
     struct eviction eviction;
     struct key_uses uses;
     struct latency_monitor latency;
+    struct indexer *indexer;
+    struct linker *linker;
 
     struct list callers; /* struct caller */
     struct proposer proposer;

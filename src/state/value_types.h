@@ -4,7 +4,7 @@
  *
  * Snapshots contain the type's number, which is below 32. Log entries contain the numbers of
  * commands, and the hundreds of those are the block in CALLS. Neither may ever change. The blocks
- * of commands that belong to no type are in state/commands/call.h; those from 46 to 654 are free.
+ * of commands that belong to no type are in state/commands/call.h; those from 50 to 654 are free.
  */
 #ifndef STATE_VALUE_TYPES_H
 #define STATE_VALUE_TYPES_H

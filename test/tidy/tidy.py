@@ -47,6 +47,9 @@ ARROWS = {
     "state/commands": [
         "command", "state", "state/access", "state/rdb", "state/tree", "state/values"],
     "state/types": ["command", "state/commands", "state/rdb", "state/tree", "state/values"],
+    "state/search": [
+        "command", "state", "state/access", "state/commands", "state/tree", "state/types",
+        "state/values"],
     "state/machine": ["command", "state/commands", "state/etcd", "state/tree", "state/values"],
     "state/redis": [
         "command", "protocol", "state/access", "state/commands", "state/tree",
@@ -55,7 +58,7 @@ ARROWS = {
     "protocol": ["command", "kvapp/raft.h", "storage/entry.h"],
     "node": [
         "command", "io", "protocol", "raft", "state/commands", "state/machine", "state/tree",
-        "storage", "state/scripts/script.h", "state/types/string/growth.h",
+        "storage", "state/scripts/script.h", "state/search", "state/types/string/growth.h",
         "state/values/changes.h", "state/values/links.h", "state/values/usage.h",
         "state/values/victims.h", "state/redis/command_table.h"],
     "peers": [

@@ -21,17 +21,20 @@
 
 struct crash_record;
 struct fiber;
+struct search_engine;
 struct shared;
 
 enum state_call {
     STATE_CALL_NONE,
     STATE_CALL_APPLY,
     STATE_CALL_QUERY,
+    STATE_CALL_INDEX, /* node/search/indexer.h */
 };
 
 struct state_machine {
     struct shared *shared;
     struct kv *kv; /* NULL until recovered */
+    struct search_engine *search;
     struct pauser pauser;
     struct crash_record *record; /* says which entry is executing, and which one has finished */
     /* Runs on the fiber before each entry, so that the simulator can inject a crash; or NULL. */
@@ -86,6 +89,7 @@ bool state_machine_apply(struct state_machine *machine, uint64_t index, uint64_t
                          struct slice command, struct reply *ret_reply);
 bool state_machine_query(struct state_machine *machine, const struct command *command,
                          size_t reply_size_max, bool may_lend, struct reply *ret_reply);
+bool state_machine_index(struct state_machine *machine); /* runs engine_step */
 bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply);
 
 /* Ends the loans of the last call, whose reply no client will get. */

@@ -17,6 +17,7 @@ struct drain;
 struct effects;
 struct held_value;
 struct loans;
+struct search_engine;
 
 /* How KV.FOLLOW AT has classified the rest of an entry: admin/follow.h. */
 struct following {
@@ -58,6 +59,9 @@ struct store {
     struct fork_notes *notes;     /* of a fork; else NULL */
     struct effects *effects;      /* for replicas; NULL: there are none */
     struct following following;
+    struct search_engine *search; /* of this server; NULL in a log entry, and in tools */
+    bool awaits_index;            /* A search has failed only because its index is not ready. */
+    struct slice user;            /* of a call with USES_USER: catalog_may_read */
 };
 
 /* Whether a command may use `size` bytes of scratch memory, for example to sort. If not, it must
@@ -80,6 +84,7 @@ static inline void store_free_buffers(struct store *store)
     for (size_t i = 0; i < MAP_WAITS; i++) {
         buf_done(&store->map.written[i].keys);
     }
+    buf_done(&store->map.dirty.keys);
     buf_done(&store->map.events);
     buf_done(&store->map.unsettled_keys);
     changes_done(&store->map.changes);

@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "state/tree/items.h"
 #include "state/values/changes.h"
+#include "state/values/dirty_keys.h"
 #include "state/values/events.h"
 #include "state/values/settings.h"
 
@@ -33,6 +34,7 @@ enum {
     UPLOADS_DATABASE,   /* state/commands/large/uploads.h */
     ETCD_AUTH_DATABASE, /* state/etcd/auth.h */
     MIGRATION_DATABASE, /* state/values/links.h */
+    INDEXES_DATABASE,   /* state/search/definitions/catalog.h */
     STORED_DATABASES,
 };
 
@@ -99,6 +101,7 @@ struct map {
     struct change_notes changes;
     struct map_counts counts;
     struct written_keys written[MAP_WAITS]; /* accumulated until the consumer takes them */
+    struct dirty_keys dirty;
 };
 
 /* Creates the first `count` databases, unless they exist already. */

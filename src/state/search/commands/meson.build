@@ -1,0 +1,6 @@
+search_row_sources += files(
+    'aggregate_command.c',
+    'definition_commands.c',
+    'info_command.c',
+    'search_command.c',
+)

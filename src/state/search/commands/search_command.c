@@ -1,0 +1,4 @@
+/* Reserves a block of call numbers. */
+#include "state/commands/call.h"
+
+const struct command_rows search_rows = {0};

@@ -1,0 +1,71 @@
+/*
+ * One command's use of an index. From search_begin to search_end, the index describes exactly the
+ * command's store, and neither of them changes, even if the command pauses.
+ *
+ *     search_begin ─► query_parse ─► search_match ─► [search_sort] ─► read hits ─► search_end
+ *
+ * A function that returns false has set `error`, or the status of the reply.
+ */
+#ifndef STATE_SEARCH_EXECUTION_SEARCH_H
+#define STATE_SEARCH_EXECUTION_SEARCH_H
+
+#include "state/search/query/query.h"
+
+struct analyzer;
+struct search_index;
+
+struct search {
+    struct store *store;
+    struct reply *reply;
+    struct search_error error;
+    struct search_index *index;
+    struct slice name; /* of the index, even if the command has used an alias */
+    const struct schema *schema;
+    struct analyzer *analyzer;
+    struct source source; /* see search_open_hit */
+    uint64_t total;       /* matching documents */
+    size_t hit_count;     /* the same, or fewer after search_sort */
+};
+
+/* Finds the index, checks the user's permissions, and brings the index up to date. */
+bool search_begin(struct search *search, struct store *store, struct slice name,
+                  struct reply *reply);
+
+/* Call it even if search_begin has failed. If `error` is set, it replaces the reply. */
+void search_end(struct search *search);
+
+/* Counts work against the time limit, and may pause. */
+bool search_spend(struct search *search, uint64_t work);
+
+/* Counts scratch memory, before it is allocated and after it is freed. */
+bool search_reserve(struct search *search, uint64_t size);
+void search_release(struct search *search, uint64_t size);
+
+/* Finds all hits, in an order that differs between servers. The query must outlive their use. */
+bool search_match(struct search *search, const struct query *query, bool needs_scores);
+
+/* Ties are broken by key, and missing values come last. */
+struct hit_order {
+    enum { BY_KEY, BY_SCORE, BY_FIELD, BY_DISTANCE } by; /* BY_SCORE has the highest first. */
+    const struct schema_field *field;
+    const struct vector_clause *vector;
+    bool is_descending; /* for BY_FIELD and BY_DISTANCE */
+};
+
+/* Sorts the hits, and keeps the first `count`. */
+bool search_sort(struct search *search, const struct hit_order *order, uint64_t count);
+
+struct slice search_hit_key(const struct search *search, size_t hit);
+double search_hit_score(const struct search *search, size_t hit);
+
+/* Returns false if the hit has not matched that clause. */
+bool search_hit_distance(const struct search *search, size_t hit,
+                         const struct vector_clause *vector, double *ret_distance);
+
+/* Returns the first value of a NUMERIC field without opening the key, or NaN if there is none. */
+double search_hit_number(const struct search *search, size_t hit, const struct schema_field *field);
+
+/* Opens the hit's key in `source`. */
+bool search_open_hit(struct search *search, size_t hit);
+
+#endif

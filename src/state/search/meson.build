@@ -1,0 +1,13 @@
+# The files that define rows.
+search_row_sources = []
+search_sources = files(
+    'error.c',
+)
+subdir('aggregate')
+subdir('commands')
+subdir('definitions')
+subdir('execution')
+subdir('index')
+subdir('query')
+subdir('vector')
+search_sources += search_row_sources

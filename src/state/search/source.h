@@ -1,0 +1,51 @@
+/* A source is a key that is opened to read the values of a document: a hash or a JSON document. */
+#ifndef STATE_SEARCH_SOURCE_H
+#define STATE_SEARCH_SOURCE_H
+
+#include "state/search/definitions/schema.h"
+#include "state/types/json/matcher.h"
+
+/* Valid until the next write to the map. */
+struct source {
+    struct slice key;
+    struct item item;
+    struct matcher matcher; /* A hash uses only its `document.collection`. */
+    struct buf text;        /* a value that is not stored in one piece */
+};
+
+/* The source spends the store's work budget, and sets the reply's status at a limit. */
+void source_init(struct source *source, struct store *store, struct reply *reply);
+void source_done(struct source *source);
+
+/* Moves to a key of database 0. Returns false if it does not exist, or has another type. */
+bool source_open(struct source *source, enum value_type type, struct slice key);
+
+static inline struct collection *source_collection(struct source *source)
+{
+    return &source->matcher.document.collection;
+}
+
+/* Passes the matches of a path in a JSON document to the sink. Returns false at a limit. */
+bool source_match(struct source *source, const struct locator *locator, struct match_sink *sink);
+
+enum source_form {
+    SOURCE_FIRST, /* a path's first match: a string unquoted, a boolean as 1 or 0, otherwise JSON */
+    SOURCE_ALL,   /* all matches as a JSON array, as in dialect 3 */
+};
+
+/* Returns a value as RETURN and LOAD show it, valid until the next call. Returns false if it is
+ * absent, or with the reply's status set at a limit. */
+bool source_text(struct source *source, const struct locator *locator, enum source_form form,
+                 struct slice *ret_text);
+
+/* Prepares a locator for a name in RETURN or LOAD: a field of the schema, any hash field, or a JSON
+ * path. Returns false if no document can have such a value. Free its path in either case. */
+bool locator_init(struct locator *locator, const struct schema *schema, struct slice name);
+
+/* Calls `on_field` for each field of a hash until it returns false: first for those of the schema,
+ * in its order. A JSON document has the one field "$". */
+typedef bool source_field_function(void *context, struct slice name, struct slice value);
+void source_each_field(struct source *source, const struct schema *schema, enum source_form form,
+                       source_field_function *on_field, void *context);
+
+#endif

@@ -1,0 +1,36 @@
+/* Splits text into words, lowercases them and finds their stems, for documents and queries alike.
+ * The results depend on the versions of two libraries, so a log entry must never use them. */
+#ifndef STATE_SEARCH_WORDS_H
+#define STATE_SEARCH_WORDS_H
+
+#include "base/bytes.h"
+
+struct analyzer;
+struct schema;
+
+enum {
+    LANGUAGE_DEFAULT = 0, /* English */
+    STEMMED_SIZE_MIN = 4, /* Shorter words of a document are not stemmed. */
+};
+
+/* Looks a language up in a fixed table, ignoring case. A log entry may use these two. */
+bool language_parse(struct slice name, unsigned *ret_language);
+const char *language_name(unsigned language);
+
+/* Appends the text in lower case. Bytes that are not UTF-8 stay as they are. May pause. */
+void words_lowercase(struct slice text, struct buf *out);
+
+/* Takes the next word from `text`, and replaces the content of `word` with it, in lower case and
+ * without escapes. `ret_original` is its place in the text. Returns false at the end. May pause. */
+bool words_next(struct slice *text, struct buf *word, struct slice *ret_original);
+
+/* An analyzer has the stop words of an index, and its stemmers. */
+struct analyzer *analyzer_new(const struct schema *schema);
+void analyzer_free(struct analyzer *analyzer);
+
+bool analyzer_is_stop_word(const struct analyzer *analyzer, struct slice word);
+
+/* Returns the stem of a lowercase word, which may equal the word. Valid until the next call. */
+struct slice analyzer_stem(struct analyzer *analyzer, unsigned language, struct slice word);
+
+#endif
