@@ -1,1 +1,7 @@
-search_sources += files()
+search_sources += files(
+    'kernels.c',
+    'kernels_neon.c',
+    'kernels_x86.c',
+    'vector.c',
+    'vector_index.c',
+)

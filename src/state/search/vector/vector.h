@@ -46,8 +46,13 @@ bool vector_is_valid(const struct vector_options *options, struct slice blob);
 /* Stores one number of a blob. Returns false if the type cannot hold it. */
 bool vector_set(enum vector_type type, uint8_t *blob, size_t index, double number);
 
+/* Converts `count` numbers of a valid blob, from number `first` on. */
+void vector_get(enum vector_type type, const uint8_t *blob, size_t first, size_t count,
+                double ret_numbers[]);
+
 /* Returns the distance between two valid blobs, which need no alignment. The result is the same on
- * every CPU, and is never NaN. */
+ * every CPU, and is never NaN. As in Redis, it has single precision unless the type is FLOAT64. The
+ * cosine distance to a zero vector is 1. */
 double vector_distance(const struct vector_options *options, const uint8_t *a, const uint8_t *b);
 
 #endif
