@@ -287,10 +287,10 @@ enum access_result user_check(const struct user *user, const struct access_comma
 }
 
 /* Whether a pattern for keys matches every key with the prefix. */
-static bool covers(const struct selector *selector, struct slice prefix, unsigned use)
+static bool covers(struct slice patterns, struct slice prefix, unsigned use)
 {
-    struct reader keys = reader_of(buf_slice(&selector->keys));
-    while (keys.left > 0) {
+    struct reader keys = reader_of(patterns);
+    while (keys.left > 0 && !keys.failed) {
         const unsigned permissions = reader_u8(&keys);
         const struct slice pattern = reader_sized(&keys);
         const struct slice literal = glob_prefix(pattern);
@@ -301,7 +301,7 @@ static bool covers(const struct selector *selector, struct slice prefix, unsigne
             return true;
         }
     }
-    return selector->has_all_keys;
+    return false;
 }
 
 bool user_check_prefix(const struct user *user, const struct access_commands *commands,
@@ -309,13 +309,45 @@ bool user_check_prefix(const struct user *user, const struct access_commands *co
 {
     const int command = access_command_of(commands, request->row);
     for (size_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
         size_t place;
-        if (covers(&user->selectors[i], prefix, use) &&
-            check(&user->selectors[i], command, request, &place) == USER_MAY) {
+        if ((selector->has_all_keys || covers(buf_slice(&selector->keys), prefix, use)) &&
+            check(selector, command, request, &place) == USER_MAY) {
             return true;
         }
     }
     return false;
+}
+
+void user_put_key_rules(const struct user *user, const struct access_commands *commands,
+                        const struct access_request *request, struct buf *out)
+{
+    const int command = access_command_of(commands, request->row);
+    const size_t size = out->size;
+    for (size_t i = 0; i < user->selector_count; i++) {
+        const struct selector *selector = &user->selectors[i];
+        const bool allows = may_run(selector, command, request);
+        if (allows && selector->has_all_keys) {
+            out->size = size;
+            return;
+        }
+        buf_put_sized(out, allows ? buf_slice(&selector->keys) : slice_of(NULL, 0));
+    }
+}
+
+bool key_rules_cover(struct slice rules, const struct slice *prefixes, size_t count, unsigned use)
+{
+    for (struct reader selectors = reader_of(rules); selectors.left > 0 && !selectors.failed;) {
+        const struct slice patterns = reader_sized(&selectors);
+        size_t covered = 0;
+        while (covered < count && covers(patterns, prefixes[covered], use)) {
+            covered++;
+        }
+        if (covered == count) {
+            return true;
+        }
+    }
+    return rules.size == 0;
 }
 
 bool user_may_do_everything(const struct user *user, const struct access_commands *commands)

@@ -36,6 +36,16 @@ enum access_result user_check(const struct user *user, const struct access_comma
 bool user_check_prefix(const struct user *user, const struct access_commands *commands,
                        const struct access_request *request, struct slice prefix, unsigned use);
 
+/* Appends the *key rules* for a request that the user may make: the key patterns of each selector
+ * that allows it. Appends nothing if one of them allows all keys. A command whose keys depend on
+ * the state carries these rules, so that all servers decide alike. */
+void user_put_key_rules(const struct user *user, const struct access_commands *commands,
+                        const struct access_request *request, struct buf *out);
+
+/* Whether the rules are empty, or one selector in them allows every key with any of the prefixes.
+ */
+bool key_rules_cover(struct slice rules, const struct slice *prefixes, size_t count, unsigned use);
+
 /* Whether a key pattern of the user allows reading the key, whatever its selector's commands. */
 bool user_may_read_key(const struct user *user, struct slice key);
 

@@ -10,7 +10,7 @@
 #include "command/command_row.h"
 
 enum {
-    ACCESS_COMMANDS_MAX = 512,
+    ACCESS_COMMANDS_MAX = 640,
     ACCESS_NONE = -1, /* no such command, or no such category */
 };
 

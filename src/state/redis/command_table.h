@@ -111,7 +111,7 @@ extern const struct command_rows redis_refused_rows;
 
 /* ---- finding a command ---- */
 
-enum { REDIS_ROWS_MAX = 512, REDIS_PLACES = 2 * REDIS_ROWS_MAX };
+enum { REDIS_ROWS_MAX = 640, REDIS_PLACES = 2048 };
 
 /* All rows, and a hash table of their names. */
 struct redis_index {

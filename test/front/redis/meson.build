@@ -28,3 +28,4 @@ foreach file : [
         suite: 'cases',
     )
 endforeach
+subdir('search')

@@ -6,12 +6,20 @@
 #include "state/commands/store.h"
 #include "state/search/definitions/schema.h"
 
-enum { LEVEL_SEARCH = 10 };
+enum { LEVEL_SEARCH = 10, INDEX_NAME_SIZE_MAX = 500 };
+
+/* An item's key is one of these bytes, and then the name, which is not empty. */
+enum catalog_kind { CATALOG_INDEX = 1, CATALOG_ALIAS = 2 };
+
+static inline struct slice catalog_name_of(struct slice key)
+{
+    return slice_of(key.data + 1, key.size - 1);
+}
 
 /* The slices are valid until the next write to the map. */
 struct catalog_entry {
     struct slice name;
-    struct slice definition; /* for schema_new */
+    struct slice definition; /* for schema_new; of an alias: the name of its index */
 };
 
 /* Finds an index by its name or an alias. Returns false if there is none. */
@@ -28,5 +36,24 @@ bool catalog_require(const struct map *map, struct slice name, struct search_err
 /* Whether the user of the running command may read every key that the index can cover. */
 bool catalog_may_read(const struct store *store, const struct schema *schema,
                       struct search_error *error);
+
+/* The same for any bits of enum key_permission. */
+bool catalog_may_use(const struct store *store, const struct schema *schema, unsigned use,
+                     struct search_error *error);
+
+/* As catalog_find and catalog_next, but only for indexes or only for aliases. */
+bool catalog_get(const struct map *map, enum catalog_kind kind, struct slice name,
+                 struct catalog_entry *ret_entry);
+bool catalog_next_of(const struct map *map, enum catalog_kind kind, struct catalog_entry *entry);
+
+/* Both select INDEXES_DATABASE. Removing an index also removes its aliases. */
+void catalog_put(struct map *map, enum catalog_kind kind, struct slice name, struct slice value);
+void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name);
+
+/* Appends the FT.CREATE or FT.ALIASADD that recreates the entry: all its words, each with its size.
+ * Omits SKIPINITIALSCAN unless `may_skip_scan`, since it would exclude keys that were copied first.
+ */
+void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
+                         bool may_skip_scan, struct buf *words);
 
 #endif

@@ -1,1 +1,6 @@
-search_sources += files()
+search_sources += files(
+    'catalog.c',
+    'field.c',
+    'parser.c',
+    'schema.c',
+)

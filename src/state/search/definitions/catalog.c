@@ -1,0 +1,131 @@
+/* Every alias refers to an existing index. An index hides an alias with the same name. */
+#include "state/search/definitions/catalog.h"
+
+#include "base/amounts.h"
+#include "state/access/check.h"
+
+enum { KEY_ROOM = 1 + INDEX_NAME_SIZE_MAX, QUOTED_SIZE_MAX = 64 };
+
+STATIC_CHECK((size_t)KEY_ROOM <= SHORT_KEY_SIZE_MAX, "a snapshot can hold every name");
+
+static struct slice key_of(enum catalog_kind kind, struct slice name, uint8_t room[KEY_ROOM])
+{
+    CHECK(name.size <= INDEX_NAME_SIZE_MAX);
+    room[0] = (uint8_t)kind;
+    if (name.size > 0) {
+        memcpy(room + 1, name.data, name.size);
+    }
+    return slice_of(room, 1 + name.size);
+}
+
+static bool entry_of(const struct item *item, enum catalog_kind kind,
+                     struct catalog_entry *ret_entry)
+{
+    if (item == NULL || item->key.data[0] != kind) {
+        return false;
+    }
+    *ret_entry = (struct catalog_entry){catalog_name_of(item->key), item->value};
+    return true;
+}
+
+bool catalog_get(const struct map *map, enum catalog_kind kind, struct slice name,
+                 struct catalog_entry *ret_entry)
+{
+    uint8_t key[KEY_ROOM];
+    struct item room;
+    return name.size <= INDEX_NAME_SIZE_MAX &&
+           entry_of(map_find_stored(map, INDEXES_DATABASE, key_of(kind, name, key), &room), kind,
+                    ret_entry);
+}
+
+bool catalog_next_of(const struct map *map, enum catalog_kind kind, struct catalog_entry *entry)
+{
+    uint8_t key[KEY_ROOM];
+    struct item room;
+    return entry_of(map_next_stored(map, INDEXES_DATABASE, key_of(kind, entry->name, key), &room),
+                    kind, entry);
+}
+
+bool catalog_find(const struct map *map, struct slice name, struct catalog_entry *ret_entry)
+{
+    struct catalog_entry alias;
+    return catalog_get(map, CATALOG_INDEX, name, ret_entry) ||
+           (catalog_get(map, CATALOG_ALIAS, name, &alias) &&
+            catalog_get(map, CATALOG_INDEX, alias.definition, ret_entry));
+}
+
+bool catalog_next(const struct map *map, struct catalog_entry *entry)
+{
+    return catalog_next_of(map, CATALOG_INDEX, entry);
+}
+
+/* Libraries look for the words of different Redis versions, so the error has those of each. */
+bool catalog_require(const struct map *map, struct slice name, struct search_error *error,
+                     struct catalog_entry *ret_entry)
+{
+    return catalog_find(map, name, ret_entry) ||
+           search_fail(error, "Unknown index name %.*s: no such index",
+                       (int)least(name.size, QUOTED_SIZE_MAX), (const char *)name.data);
+}
+
+bool catalog_may_use(const struct store *store, const struct schema *schema, unsigned use,
+                     struct search_error *error)
+{
+    return key_rules_cover(store->user, schema->prefixes, schema->prefix_count, use) ||
+           search_fail(error,
+                       "NOPERM User does not have the required permissions to query the index: it "
+                       "must be allowed to %s all keys with the index's prefixes",
+                       use == KEY_READ ? "read" : "read and write");
+}
+
+bool catalog_may_read(const struct store *store, const struct schema *schema,
+                      struct search_error *error)
+{
+    return catalog_may_use(store, schema, KEY_READ, error);
+}
+
+void catalog_put(struct map *map, enum catalog_kind kind, struct slice name, struct slice value)
+{
+    uint8_t key[KEY_ROOM];
+    map_put_in(map, INDEXES_DATABASE, key_of(kind, name, key), value);
+}
+
+static void remove_key(struct map *map, struct slice key)
+{
+    struct item_place place;
+    map_select(map, INDEXES_DATABASE);
+    CHECK(map_locate(map, key, &place) != NULL);
+    map_delete_at(map, &place);
+}
+
+void catalog_remove(struct map *map, enum catalog_kind kind, struct slice name)
+{
+    uint8_t room[KEY_ROOM];
+    uint8_t alias_room[KEY_ROOM];
+    const struct slice key = key_of(kind, name, room);
+    remove_key(map, key);
+    for (struct catalog_entry alias = {0};
+         kind == CATALOG_INDEX && catalog_next_of(map, CATALOG_ALIAS, &alias);) {
+        if (slice_equal(alias.definition, catalog_name_of(key))) {
+            const struct slice alias_key = key_of(CATALOG_ALIAS, alias.name, alias_room);
+            remove_key(map, alias_key);
+            alias.name = catalog_name_of(alias_key);
+        }
+    }
+}
+
+void catalog_put_command(enum catalog_kind kind, const struct catalog_entry *entry,
+                         bool may_skip_scan, struct buf *words)
+{
+    buf_put_sized(words, slice_of_string(kind == CATALOG_INDEX ? "FT.CREATE" : "FT.ALIASADD"));
+    buf_put_sized(words, entry->name);
+    if (kind == CATALOG_ALIAS) {
+        buf_put_sized(words, entry->definition);
+        return;
+    }
+    struct reader definition = reader_of(entry->definition);
+    if (reader_u64(&definition) != 0 && may_skip_scan) {
+        buf_put_sized(words, slice_of_string("SKIPINITIALSCAN"));
+    }
+    buf_append(words, definition.at, definition.left);
+}
