@@ -2,6 +2,7 @@
 search_row_sources = []
 search_sources = files(
     'error.c',
+    'words.c',
 )
 subdir('aggregate')
 subdir('commands')

@@ -17,6 +17,13 @@ enum {
 bool language_parse(struct slice name, unsigned *ret_language);
 const char *language_name(unsigned language);
 
+/* Whether a byte is part of a word without being escaped. */
+static inline bool is_word_byte(uint8_t byte)
+{
+    return (uint8_t)((byte | 0x20) - 'a') < 26 || (uint8_t)(byte - '0') < 10 || byte == '_' ||
+           byte >= 0x80;
+}
+
 /* Appends the text in lower case. Bytes that are not UTF-8 stay as they are. May pause. */
 void words_lowercase(struct slice text, struct buf *out);
 

@@ -1,1 +1,11 @@
-search_sources += files()
+search_sources += files(
+    'attributes.c',
+    'filters.c',
+    'grammar.c',
+    'lexer.c',
+    'parser.c',
+    'request.c',
+    'term_pattern.c',
+    'terms.c',
+    'vectors.c',
+)

@@ -8,7 +8,17 @@
 
 #include "state/search/extract.h"
 
-enum { QUERY_DEPTH_MAX = 128, QUERY_VECTORS_MAX = 64 };
+enum {
+    QUERY_SIZE_MAX = 8 * 1024 * 1024, /* with the values of parameters, except for vectors */
+    QUERY_CLAUSES_MAX = 128 * 1024,
+    QUERY_DEPTH_MAX = 128,
+    QUERY_VECTORS_MAX = 64,
+    QUERY_PARAMETERS_MAX = 32 * 1024,
+    QUERY_FILTERS_MAX = 16,      /* FILTER and GEOFILTER options */
+    TERM_PATTERN_SIZE_MAX = 256, /* of a TERM_WILDCARD or TERM_FUZZY */
+    FUZZY_EDITS_MAX = 3,
+    SLOP_UNLIMITED = INT32_MAX,
+};
 
 enum clause_kind {
     CLAUSE_NOTHING,
@@ -55,6 +65,7 @@ struct vector_clause {
     const struct schema_field *field;
     struct vector_query query;
     struct slice distance_name; /* under which results have the distance; empty: they do not */
+    bool has_batch_size;
 };
 
 struct clause {
@@ -68,6 +79,7 @@ struct clause {
         struct {
             bool is_set;   /* The words of the children must be near each other. */
             bool in_order; /* A phrase is in order, with a slop of 0. */
+            bool is_phrase;
             uint32_t slop; /* how many other words may be between them, in total */
         } proximity;       /* of an AND */
         struct term_pattern term;
@@ -79,7 +91,7 @@ struct clause {
             struct geo_position center;
             double radius_m;
         } circle;
-        const struct vector_clause *vector;
+        struct vector_clause *vector;
     };
 };
 
@@ -101,7 +113,8 @@ struct query {
     const struct vector_clause *vectors[QUERY_VECTORS_MAX]; /* that, and those of VECTOR_RANGE */
     size_t vector_count;
     enum scorer scorer;
-    uint32_t timeout_ms; /* 0: only the server's limit applies */
+    uint32_t tanh_factor; /* divides the score for SCORER_BM25STD_TANH */
+    uint32_t timeout_ms;  /* 0: only the server's limit applies */
 };
 
 #endif

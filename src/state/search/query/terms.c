@@ -1,0 +1,173 @@
+/* Parses words, phrases and tags, and normalizes them as the index does. */
+#include "base/pause.h"
+#include "state/search/query/parser.h"
+
+static struct slice to_lowercase(struct query_parser *parser, struct slice text)
+{
+    buf_clear(&parser->lowercase);
+    words_lowercase(text, &parser->lowercase);
+    return buf_slice(&parser->lowercase);
+}
+
+static void set_term(struct query_parser *parser, struct clause *clause, enum term_form form,
+                     struct slice text)
+{
+    if ((form == TERM_WILDCARD || form == TERM_FUZZY) && text.size > TERM_PATTERN_SIZE_MAX) {
+        parser_fail(parser,
+                    "A wildcard or fuzzy term exceeds %d bytes; shorten it, or search for a prefix",
+                    TERM_PATTERN_SIZE_MAX);
+    }
+    clause->term.form = form;
+    clause->term.text = arena_copy(&parser->query->arena, text);
+}
+
+static struct clause *new_word(struct query_parser *parser, enum term_form form, struct slice text)
+{
+    struct clause *clause = clause_new(parser, CLAUSE_WORD);
+    clause->fields = parser->fields;
+    set_term(parser, clause, form, text);
+    return clause;
+}
+
+/* Whether words are searched in a field that has the flag, or that lacks it. */
+static bool searches_field(const struct query_parser *parser, enum field_flag flag, bool has_flag)
+{
+    pause_point(parser->schema->field_count);
+    for (uint32_t i = 0; i < parser->schema->field_count; i++) {
+        const struct schema_field *field = &parser->schema->fields[i];
+        if (field->type == FIELD_TEXT && field_set_has(parser->fields, i) &&
+            ((field->flags & flag) != 0) == has_flag) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void fail_empty(struct query_parser *parser)
+{
+    parser_fail(parser,
+                "Use `INDEXEMPTY` in field creation in order to index and query for empty strings");
+}
+
+static bool is_dropped(const struct query_parser *parser, struct slice word)
+{
+    return !parser->options->keeps_stop_words && analyzer_is_stop_word(parser->analyzer, word);
+}
+
+static struct clause *new_phrase(struct query_parser *parser, struct slice text)
+{
+    struct clause_list words = {.kind = CLAUSE_AND};
+    struct slice original;
+    while (!search_has_failed(parser->error) && words_next(&text, &parser->lowercase, &original)) {
+        const struct slice word = buf_slice(&parser->lowercase);
+        if (!is_dropped(parser, word)) {
+            clause_list_add(&words, new_word(parser, TERM_EXACT, word));
+        }
+    }
+    struct clause *phrase = clause_list_finish(parser, &words);
+    if (phrase == NULL) {
+        /* Applications filter by quoted values, so dropping this one would match too much. */
+        return clause_new(parser, CLAUSE_NOTHING);
+    }
+    if (phrase->kind == CLAUSE_AND) {
+        phrase->proximity.is_set = true;
+        phrase->proximity.in_order = true;
+        phrase->proximity.is_phrase = true;
+        phrase->proximity.slop = 0;
+    }
+    return phrase;
+}
+
+struct clause *query_parse_text(struct query_parser *parser)
+{
+    const struct lexeme token = parser->lexer.token;
+    struct slice text = parser_take_term(parser);
+    if (token.kind == LEXEME_QUOTED && token.form == TERM_EXACT && text.size > 0) {
+        return new_phrase(parser, text);
+    }
+    text = to_lowercase(parser, token.form == TERM_WILDCARD ? text : parser_unescape(parser, text));
+    if (token.form != TERM_EXACT) {
+        return new_word(parser, token.form, text);
+    }
+    if (token.kind == LEXEME_WORD && is_dropped(parser, text)) {
+        return NULL;
+    }
+    if (text.size == 0 && parser->fields != NULL &&
+        !searches_field(parser, FIELD_INDEXEMPTY, true)) {
+        fail_empty(parser);
+    }
+    struct clause *word = new_word(parser, TERM_EXACT, text);
+    const struct query_options *options = parser->options;
+    if (!options->is_verbatim && searches_field(parser, FIELD_NOSTEM, false)) {
+        const unsigned language =
+            options->has_language ? options->language : parser->schema->language;
+        word->term.stem =
+            arena_copy(&parser->query->arena, analyzer_stem(parser->analyzer, language, text));
+    }
+    return word;
+}
+
+struct clause *query_parse_fuzzy(struct query_parser *parser)
+{
+    unsigned edits = 0;
+    while (edits < FUZZY_EDITS_MAX && parser_accept(parser, '%')) {
+        edits++;
+    }
+    const struct slice text = parser_unescape(parser, parser_take_value(parser));
+    struct clause *word = new_word(parser, TERM_FUZZY, to_lowercase(parser, text));
+    word->term.edits = edits;
+    for (unsigned i = 0; i < edits; i++) {
+        parser_expect(parser, '%');
+    }
+    return word;
+}
+
+/* Takes a pattern, or several words. Any unescaped whitespace between them becomes one space. */
+static struct slice take_tag(struct query_parser *parser)
+{
+    const enum term_form form = parser->lexer.token.form;
+    size_t end = parser->lexer.at;
+    const struct slice first = parser_take_term(parser);
+    if (form != TERM_EXACT || !parser_sees_value(parser)) {
+        return form == TERM_WILDCARD ? first : parser_unescape(parser, first);
+    }
+    buf_clear(&parser->unescaped);
+    query_unescape(first, &parser->unescaped);
+    while (parser_sees_value(parser)) {
+        if (parser->lexer.token.offset > end) {
+            buf_put_u8(&parser->unescaped, ' ');
+        }
+        end = parser->lexer.at;
+        query_unescape(parser_take_term(parser), &parser->unescaped);
+    }
+    return buf_slice(&parser->unescaped);
+}
+
+struct clause *query_parse_tags(struct query_parser *parser, const struct lexeme *name)
+{
+    const struct schema_field *field = parser_find_indexed(parser, name, FIELD_TAG);
+    const unsigned flags = field == NULL ? FIELD_INDEXEMPTY : field->flags;
+    struct clause_list tags = {.kind = CLAUSE_OR};
+    do {
+        if (!parser_sees_term(parser)) {
+            parser_fail_syntax(parser);
+        }
+        const enum term_form form = parser->lexer.token.form;
+        const struct slice text = take_tag(parser);
+        if (text.size == 0 && (flags & FIELD_INDEXEMPTY) == 0) {
+            fail_empty(parser);
+        }
+        struct clause *tag = clause_on_field(parser, CLAUSE_TAG, field);
+        set_term(parser, tag, form,
+                 (flags & FIELD_CASESENSITIVE) != 0 ? text : to_lowercase(parser, text));
+        clause_list_add(&tags, tag);
+    } while (parser_accept(parser, '|'));
+    if (!parser_accept(parser, '}')) {
+        const struct lexeme *token = &parser->lexer.token;
+        parser_fail(parser,
+                    "Syntax error at offset %zu near %.*s: expected | or }; quote a tag that has "
+                    "punctuation",
+                    token->offset, SLICE_ARGS(token->text));
+    }
+    return clause_list_finish(parser, &tags);
+}
