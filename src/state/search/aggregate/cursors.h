@@ -2,7 +2,8 @@
 #ifndef STATE_SEARCH_AGGREGATE_CURSORS_H
 #define STATE_SEARCH_AGGREGATE_CURSORS_H
 
-#include "base/bytes.h"
+#include "state/search/aggregate/row_queue.h"
+#include "state/search/error.h"
 
 struct cursors;
 
@@ -18,5 +19,27 @@ uint64_t cursors_memory(const struct cursors *cursors);
 
 /* Counts the cursors of one index, or of all if the name is empty. */
 size_t cursors_count(const struct cursors *cursors, struct slice index_name);
+
+enum { CURSORS_MAX = 1024, CURSOR_IDLE_MS_MAX = 300 * 1000, CURSOR_COUNT_DEFAULT = 1000 };
+
+struct cursor {
+    uint64_t id;
+    struct buf index_name;
+    uint64_t coverage; /* a hash of the index's prefixes, on which permissions depend */
+    uint64_t count;    /* rows in each reply */
+    uint64_t idle_ms_max;
+    uint64_t used_ms; /* 0 until the next step, since a long command is not idle time */
+    struct row_queue rows;
+};
+
+/* Takes the rows, and sets the id and the name. Returns NULL with an error if they do not fit.
+ * Pointers to cursors are valid until a cursor is opened or closed. */
+struct cursor *cursors_open(struct cursors *cursors, struct slice index_name,
+                            struct row_queue *rows, struct search_error *error);
+
+/* Restarts the cursor's idle time. Returns NULL if the index has no such cursor. */
+struct cursor *cursors_use(struct cursors *cursors, struct slice index_name, uint64_t id);
+
+void cursors_close(struct cursors *cursors, struct cursor *cursor);
 
 #endif

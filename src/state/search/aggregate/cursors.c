@@ -1,0 +1,124 @@
+/* A server has few cursors, so they are kept in an unordered array. */
+#include "state/search/aggregate/cursors.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "base/number.h"
+#include "base/prng.h"
+
+#include <stdlib.h>
+
+struct cursors {
+    struct cursor *open;
+    size_t count;
+    size_t capacity;
+    struct prng ids;
+    uint64_t memory_max;
+};
+
+struct cursors *cursors_new(uint64_t seed)
+{
+    struct cursors *cursors = memory_new(1, sizeof *cursors);
+    prng_init(&cursors->ids, seed);
+    return cursors;
+}
+
+void cursors_free(struct cursors *cursors)
+{
+    while (cursors->count > 0) {
+        cursors_close(cursors, &cursors->open[0]);
+    }
+    free(cursors->open);
+    free(cursors);
+}
+
+void cursors_step(struct cursors *cursors, uint64_t now_ms, uint64_t memory_max)
+{
+    cursors->memory_max = memory_max;
+    for (size_t i = cursors->count; i-- > 0;) {
+        struct cursor *cursor = &cursors->open[i];
+        if (cursor->used_ms == 0) {
+            cursor->used_ms = now_ms;
+        } else if (minus(now_ms, cursor->used_ms) > cursor->idle_ms_max) {
+            cursors_close(cursors, cursor);
+        }
+    }
+}
+
+uint64_t cursors_memory(const struct cursors *cursors)
+{
+    uint64_t memory = 0;
+    for (size_t i = 0; i < cursors->count; i++) {
+        const struct cursor *cursor = &cursors->open[i];
+        memory += sizeof *cursor + cursor->index_name.capacity + cursor->rows.memory;
+    }
+    return memory;
+}
+
+size_t cursors_count(const struct cursors *cursors, struct slice index_name)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < cursors->count; i++) {
+        count += index_name.size == 0 ||
+                 slice_equal(buf_slice(&cursors->open[i].index_name), index_name);
+    }
+    return count;
+}
+
+static struct cursor *find(const struct cursors *cursors, uint64_t id)
+{
+    for (size_t i = 0; i < cursors->count; i++) {
+        if (cursors->open[i].id == id) {
+            return &cursors->open[i];
+        }
+    }
+    return NULL;
+}
+
+struct cursor *cursors_open(struct cursors *cursors, struct slice index_name,
+                            struct row_queue *rows, struct search_error *error)
+{
+    if (cursors->count == CURSORS_MAX) {
+        search_error_set(error,
+                         "Too many cursors: this server has %d. Close them with FT.CURSOR DEL, or "
+                         "lower MAXIDLE",
+                         CURSORS_MAX);
+        return NULL;
+    }
+    if (cursors_memory(cursors) + rows->memory > cursors->memory_max) {
+        char size[SIZE_TEXT];
+        search_error_set(
+            error,
+            "OOM the cursors of this server would hold more than %s. Load fewer fields, "
+            "narrow the query, or close cursors with FT.CURSOR DEL",
+            number_describe_size(cursors->memory_max, size));
+        return NULL;
+    }
+    struct cursor cursor = {.rows = *rows};
+    do { /* Some clients store the id in 32 bits. */
+        cursor.id = prng_between(&cursors->ids, 1, INT32_MAX);
+    } while (find(cursors, cursor.id) != NULL);
+    buf_append_slice(&cursor.index_name, index_name);
+    cursors->open =
+        memory_make_room(cursors->open, cursors->count, &cursors->capacity, sizeof cursor);
+    cursors->open[cursors->count] = cursor;
+    *rows = (struct row_queue){0};
+    return &cursors->open[cursors->count++];
+}
+
+struct cursor *cursors_use(struct cursors *cursors, struct slice index_name, uint64_t id)
+{
+    struct cursor *cursor = find(cursors, id);
+    if (cursor == NULL || !slice_equal(buf_slice(&cursor->index_name), index_name)) {
+        return NULL;
+    }
+    cursor->used_ms = 0;
+    return cursor;
+}
+
+void cursors_close(struct cursors *cursors, struct cursor *cursor)
+{
+    buf_done(&cursor->index_name);
+    row_queue_done(&cursor->rows);
+    *cursor = cursors->open[--cursors->count];
+}

@@ -1,0 +1,128 @@
+/* Conversions follow Redis, which shows numbers with 12 significant digits. */
+#include "state/search/aggregate/datum.h"
+
+#include "base/amounts.h"
+#include "base/pause.h"
+
+#include <math.h>
+
+enum { HAS_SHOWN = 0x80, SHOWN_DIGITS = 12, COPIED_SIZE_MAX = 256 * 1024 };
+
+bool datum_is_true(const struct datum *datum)
+{
+    return datum->kind == DATUM_NUMBER ? datum->number != 0 : datum->bytes.size > 0;
+}
+
+bool datum_to_number(const struct datum *datum, double *ret_number)
+{
+    if (datum->kind == DATUM_NUMBER) {
+        *ret_number = datum->number;
+        return true;
+    }
+    return datum->kind == DATUM_STRING && number_parse_double(datum->bytes, ret_number);
+}
+
+struct slice datum_text(const struct datum *datum, char room[DOUBLE_TEXT_SIZE_MAX])
+{
+    if (datum->kind != DATUM_NUMBER) {
+        return datum->kind == DATUM_STRING ? datum->bytes : slice_of_string("");
+    }
+    const double number = datum->number;
+    if (isnan(number)) {
+        return slice_of_string("nan");
+    }
+    if (fabs(number) < 0x1p63 && number == floor(number)) {
+        char *end = room + DOUBLE_TEXT_SIZE_MAX;
+        const char *begin = number_write_before(end, (int64_t)number);
+        return slice_of(begin, (size_t)(end - begin));
+    }
+    return slice_of(room, number_format_rounded(number, SHOWN_DIGITS, room));
+}
+
+static struct datum first_element(const struct datum *list)
+{
+    struct reader elements = reader_of(list->bytes);
+    return elements.left == 0 ? datum_null() : datum_decode(&elements);
+}
+
+static int compare_scalars(const struct datum *a, const struct datum *b)
+{
+    if (a->kind != b->kind) {
+        return a->kind < b->kind ? -1 : 1;
+    }
+    if (a->kind != DATUM_NUMBER) {
+        return slice_compare(a->bytes, b->bytes);
+    }
+    if (isnan(a->number) || isnan(b->number)) {
+        return (isnan(a->number) != 0) - (isnan(b->number) != 0);
+    }
+    return (a->number > b->number) - (a->number < b->number);
+}
+
+int datum_compare(const struct datum *a, const struct datum *b)
+{
+    if (a->kind == DATUM_LIST && b->kind == DATUM_LIST) {
+        const struct datum first_of_a = first_element(a);
+        const struct datum first_of_b = first_element(b);
+        return compare_scalars(&first_of_a, &first_of_b);
+    }
+    return compare_scalars(a, b);
+}
+
+size_t datum_encoded_size(const struct datum *datum)
+{
+    const size_t value_size = datum->kind == DATUM_NUMBER ? sizeof(double)
+                              : datum_has_value(datum)    ? sizeof(uint32_t) + datum->bytes.size
+                                                          : 0;
+    return 1 + value_size + (datum->shown.size > 0 ? sizeof(uint32_t) + datum->shown.size : 0);
+}
+
+uint8_t *datum_copy_bytes(uint8_t *out, struct slice bytes)
+{
+    for (size_t at = 0; at < bytes.size; at += COPIED_SIZE_MAX) {
+        const size_t size = least(bytes.size - at, COPIED_SIZE_MAX);
+        memcpy(out + at, bytes.data + at, size);
+        pause_point(size / PAUSE_COPIED_BYTES);
+    }
+    return out + bytes.size;
+}
+
+static uint8_t *encode_bytes(struct slice bytes, uint8_t *out)
+{
+    CHECK(bytes.size <= UINT32_MAX);
+    put_u32(out, (uint32_t)bytes.size);
+    return datum_copy_bytes(out + sizeof(uint32_t), bytes);
+}
+
+uint8_t *datum_encode(const struct datum *datum, uint8_t *out)
+{
+    *out++ = (uint8_t)(datum->kind | (datum->shown.size > 0 ? HAS_SHOWN : 0));
+    if (datum->kind == DATUM_NUMBER) {
+        /* Adding 0 turns -0 into 0. */
+        const double number = isnan(datum->number) ? (double)NAN : datum->number + 0.0;
+        uint64_t bits;
+        memcpy(&bits, &number, sizeof bits);
+        put_u64(out, bits);
+        out += sizeof bits;
+    } else if (datum_has_value(datum)) {
+        out = encode_bytes(datum->bytes, out);
+    }
+    return datum->shown.size > 0 ? encode_bytes(datum->shown, out) : out;
+}
+
+struct datum datum_decode(struct reader *reader)
+{
+    const uint8_t tag = reader_u8(reader);
+    struct datum datum = {.kind = (enum datum_kind)(tag & ~HAS_SHOWN)};
+    if (datum.kind == DATUM_NUMBER) {
+        const uint64_t bits = reader_u64(reader);
+        memcpy(&datum.number, &bits, sizeof bits);
+    } else if (datum_has_value(&datum)) {
+        datum.bytes = reader_sized(reader);
+    }
+    if ((tag & HAS_SHOWN) != 0) {
+        datum.shown = reader_sized(reader);
+    }
+    CHECK(!reader->failed);
+    return datum;
+}
