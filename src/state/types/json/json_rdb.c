@@ -134,7 +134,7 @@ bool document_prepare_load(struct store *store, struct load *load, struct reply 
     struct matcher query = {.store = store, .reply = reply};
     struct parsing parsing = {0};
     struct reader elements = load->elements;
-    if (!query_parse(&query, reader_sized(&elements), &parsing, &load->prepared)) {
+    if (!query_parse_json(&query, reader_sized(&elements), &parsing, &load->prepared)) {
         return false;
     }
     const uint64_t size = load->prepared.size + parsing.overhead;

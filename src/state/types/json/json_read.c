@@ -10,7 +10,7 @@ static void finish_read(struct matcher *query)
     if (matcher_spend(query)) {
         (void)result_fits(query->store, query->reply);
     }
-    query_done(query);
+    query_release(query);
 }
 
 /* ---- an array with one result for each match ---- */
@@ -384,8 +384,8 @@ static void execute_arrindex(struct store *store, struct reader *arguments, stru
 {
     struct reading reading = {.query = {.store = store, .reply = reply}};
     if (read_key_and_path(&reading.query, arguments) &&
-        query_parse(&reading.query, reader_sized(arguments), &(struct parsing){0},
-                    &reading.wanted) &&
+        query_parse_json(&reading.query, reader_sized(arguments), &(struct parsing){0},
+                         &reading.wanted) &&
         (arguments->left == 0 || parse_integer(store, reader_sized(arguments), &reading.start)) &&
         (arguments->left == 0 || parse_integer(store, reader_sized(arguments), &reading.stop)) &&
         (arguments->left == 0 || fail_arity(store))) {

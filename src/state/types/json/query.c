@@ -11,7 +11,7 @@ enum {
     FREE_MEMORY = 4 * VALUE_SIZE_MAX,
 };
 
-void query_done(struct matcher *query)
+void query_release(struct matcher *query)
 {
     struct store *store = query->store;
     note_work(store, query->document.work);
@@ -69,7 +69,8 @@ bool query_text(struct matcher *query, struct slice argument, struct buf *room,
     return true;
 }
 
-bool query_parse(struct matcher *query, struct slice text, struct parsing *parsing, struct buf *out)
+bool query_parse_json(struct matcher *query, struct slice text, struct parsing *parsing,
+                      struct buf *out)
 {
     struct store *store = query->store;
     if (!spend_work(store, PARSED_BYTE_WORK * (uint64_t)text.size, query->reply)) {

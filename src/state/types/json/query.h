@@ -14,7 +14,7 @@
 #define NO_PATH_ERROR "ERR Path does not exist"
 
 /* Frees the matcher, counts the rest of its work, and puts its error if it has one. */
-void query_done(struct matcher *query);
+void query_release(struct matcher *query);
 
 /* These set query->root, which is NULL if the key does not exist. */
 bool query_read(struct matcher *query, struct slice key);
@@ -28,8 +28,8 @@ bool query_text(struct matcher *query, struct slice argument, struct buf *room,
                 struct slice *ret_text);
 
 /* Appends the value of JSON text, within the limits on work and memory. */
-bool query_parse(struct matcher *query, struct slice text, struct parsing *parsing,
-                 struct buf *out);
+bool query_parse_json(struct matcher *query, struct slice text, struct parsing *parsing,
+                      struct buf *out);
 
 /* Returns the first match, or NULL. */
 const uint8_t *query_first(struct matcher *query);

@@ -29,7 +29,7 @@ void update_run(struct store *store, struct reader *arguments, struct reply *rep
     struct update update = {.query = {.store = store, .reply = reply}};
     run(&update, arguments);
     update_clear(&update);
-    query_done(&update.query);
+    query_release(&update.query);
 }
 
 bool update_open(struct update *update, struct reader *arguments)
@@ -44,8 +44,9 @@ bool update_add_operand(struct update *update, struct slice argument)
 {
     struct buf room = {0};
     struct slice text;
-    const bool is_valid = query_text(&update->query, argument, &room, &text) &&
-                          query_parse(&update->query, text, &update->parsing, &update->operand);
+    const bool is_valid =
+        query_text(&update->query, argument, &room, &text) &&
+        query_parse_json(&update->query, text, &update->parsing, &update->operand);
     buf_done(&room);
     update->operand_count++;
     return is_valid;
