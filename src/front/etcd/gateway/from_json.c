@@ -352,9 +352,8 @@ static bool read_element(struct parser *parser)
         return false;
     }
     const struct schema_field *field =
-        level->field == NULL
-            ? NULL
-            : schema_field_named(level->field->message, buf_slice(&parser->string));
+        level->field == NULL ? NULL
+                             : schema_find_field(level->field->message, buf_slice(&parser->string));
     return skip(parser, ':') ? read_value(parser, field, false) : expected(parser, "a colon");
 }
 

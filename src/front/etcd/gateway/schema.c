@@ -466,7 +466,7 @@ static bool is_name(struct slice text, const char *name)
     return at == text.size;
 }
 
-const struct schema_field *schema_field_named(const struct schema_field *message, struct slice name)
+const struct schema_field *schema_find_field(const struct schema_field *message, struct slice name)
 {
     while (message->name != NULL && !is_name(name, message->name)) {
         message++;

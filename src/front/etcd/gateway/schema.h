@@ -40,7 +40,6 @@ const struct schema_route *schema_route_at(struct slice path);
 const struct schema_field *schema_field_numbered(const struct schema_field *message,
                                                  uint32_t number);
 /* Ignores case, and also finds "range_end" as "rangeEnd". */
-const struct schema_field *schema_field_named(const struct schema_field *message,
-                                              struct slice name);
+const struct schema_field *schema_find_field(const struct schema_field *message, struct slice name);
 
 #endif
