@@ -34,6 +34,7 @@ struct extraction {
     size_t count;
     size_t capacity;
     struct arena copies;
+    bool trusts_vectors; /* The caller sets it if the key has been validated before. */
     unsigned language;
     double score;
     uint64_t expires_ms; /* when the key or one of its fields expires next; or UINT64_MAX */

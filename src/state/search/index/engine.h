@@ -1,10 +1,113 @@
-/* The search engine of a server. */
+/*
+ * The search engine of a server: its indexes, and the keys that they have yet to read.
+ *
+ *     a write ─► map->dirty ─► backlog ─┬─► engine_step, in slices ──────┬─► record_update
+ *     existing keys ─► the index's scan ┴─► engine_acquire, for a search ┘
+ *
+ * An index describes a store exactly once the backlog is empty, its scan has ended, and it has read
+ * the keys whose expiry has passed. That store may be a fork: the indexes then read the keys that
+ * the fork has changed, and those keys become dirty again for the next user of the engine. So one
+ * mechanism serves plain reads, scripts and transactions.
+ */
 #ifndef STATE_SEARCH_INDEX_ENGINE_H
 #define STATE_SEARCH_INDEX_ENGINE_H
 
+#include "state/search/index/index.h"
+
+struct cursors;
+
 struct search_engine {
+    struct list indexes; /* struct search_index, in the order of their names */
+    struct list dropped; /* those that are being freed */
     struct vector_pool *vectors;
     struct cursors *cursors;
+    uint64_t seed;
+    uint64_t catalog_digest; /* of the definitions that `indexes` has */
+    bool is_busy;            /* A search or a step has begun, and may have paused. */
+    bool has_news;           /* A search that has had to wait may succeed now. */
+
+    struct buf backlog;  /* dirty keys, each with its size */
+    size_t backlog_read; /* bytes of them that are indexed */
+    struct map *origin;  /* of the current forks */
+    size_t fork_read;    /* bytes of the fork's dirty keys that the indexes reflect */
+    struct buf borrowed; /* the keys that were read from a fork */
+
+    /* The node sets these limits, which are off by default: */
+    int64_t room;       /* bytes by which the indexes may grow */
+    int64_t scan_room;  /* the same for scans, which must leave room for keys */
+    bool expects_room;  /* A scan waits for memory instead of failing. */
+    uint64_t step_work; /* of one slice */
+    /* A search outside a fork blocks other commands. Beyond this work, it fails and sets `is_slow`,
+     * so that the node can repeat it on a fork. */
+    uint64_t blocking_work;
+    bool is_slow;
 };
+
+#define ENGINE_FOR_EACH(index, list)                                                               \
+    for (struct search_index * (index) = engine_index_after(list, list); (index) != NULL;          \
+         (index) = engine_index_after(list, &(index)->link))
+
+static inline struct search_index *engine_index_after(const struct list *list,
+                                                      const struct list *link)
+{
+    return link->next == list ? NULL : CONTAINER_OF(link->next, struct search_index, link);
+}
+
+/* `seed` is a random number. Set store->search to let a store's commands use the engine. */
+struct search_engine *engine_new(uint64_t seed);
+void engine_free(struct search_engine *engine);
+
+/* Lets a new fork of `origin` search. Only one fork at a time may have writes. */
+void engine_serve_fork(struct search_engine *engine, struct store *fork, struct map *origin);
+
+/* Whether `indexes` differs from the map's catalog, or has missed changes. */
+bool engine_is_outdated(const struct search_engine *engine, const struct map *map);
+
+/* Opens and drops indexes so that it is not. */
+void engine_open_indexes(struct search_engine *engine, struct map *map);
+
+/* Drops an index, which is in a list. The second function is for a map that loses its content. */
+void engine_drop(struct search_engine *engine, struct search_index *index);
+void engine_drop_all(struct search_engine *engine);
+
+/* Replaces an index that does not fit with an empty one, which it returns. */
+struct search_index *engine_abandon(struct search_engine *engine, struct search_index *index,
+                                    const struct map *map);
+
+/* Scans such an index again if there is more memory, or less data. */
+void engine_retry(struct search_engine *engine, const struct map *map);
+
+/* Frees a part of the dropped indexes, even if the engine is busy. Returns true if none is left. */
+bool engine_free_step(struct search_engine *engine);
+
+struct engine_memory {
+    uint64_t total;
+    uint64_t provisional; /* of the indexes that are being scanned or freed */
+};
+
+struct engine_memory engine_memory(const struct search_engine *engine);
+
+/* ---- catch_up.c ---- */
+
+/* Returns the bytes of the keys that the indexes have yet to read. */
+static inline size_t engine_backlog(const struct search_engine *engine, const struct map *map)
+{
+    return engine->backlog.size - engine->backlog_read + map->dirty.keys.size;
+}
+
+bool engine_has_work(const struct search_engine *engine, const struct map *map);
+
+/* Does one slice of work. It pauses only within a large document. The engine must not be busy. */
+void engine_step(struct search_engine *engine, struct store *store);
+
+/*
+ * Makes the engine busy, and returns the index of a catalog entry. If `must_be_current`, the index
+ * describes exactly this store. Otherwise it is as current as a slice of work can make it.
+ * Returns NULL with an error, and sets store->awaits_index if waiting will help.
+ */
+struct search_index *engine_acquire(struct store *store, const struct catalog_entry *entry,
+                                    bool must_be_current, struct search_error *error);
+
+void engine_release(struct search_engine *engine, struct search_index *index);
 
 #endif

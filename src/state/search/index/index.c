@@ -1,0 +1,170 @@
+/* Creates, measures and frees an index. record.c fills it. */
+#include "state/search/index/index.h"
+
+#include "base/amounts.h"
+#include "base/hash.h"
+#include "base/memory.h"
+#include "state/search/index/record.h"
+#include "state/search/index/terms.h"
+#include "state/search/vector/vector_index.h"
+#include "state/search/words.h"
+
+#include <stdlib.h>
+
+static struct vector_index *new_vectors(const struct search_index *index,
+                                        const struct schema_field *field, struct vector_pool *pool)
+{
+    struct vector_options options = field->vector;
+    options.has_graph = options.has_graph && !index->is_private;
+    const uint32_t shape[] = {options.type, options.metric,          options.dimensions,
+                              options.m,    options.ef_construction, options.has_graph};
+    const struct slice parts[] = {index->name, field->name, slice_of(shape, sizeof shape)};
+    return vector_index_new(pool, &options, hash_parts(parts, 3, index->name.size));
+}
+
+struct search_index *index_new(const struct catalog_entry *entry, struct vector_pool *pool,
+                               uint64_t seed, bool is_private)
+{
+    struct search_error error = {0};
+    struct schema *schema = schema_new(entry->definition, &error);
+    CHECK(schema != NULL);
+    struct search_index *index = memory_new(1, sizeof *index);
+    *index = (struct search_index){
+        .schema = schema,
+        .seed = seed,
+        .is_private = is_private,
+        .prefix_size = schema->prefixes[0].size,
+    };
+    index->name = arena_copy(&schema->arena, entry->name);
+    index->fields = arena_new(&schema->arena, schema->field_count, sizeof *index->fields);
+    index->analyzer = analyzer_new(schema);
+    index->memory = sizeof *index + sizeof *schema + schema->arena.memory;
+    for (size_t i = 1; i < schema->prefix_count; i++) {
+        index->prefix_size =
+            least(index->prefix_size, common_prefix_size(schema->prefixes[0], schema->prefixes[i]));
+    }
+    for (size_t i = 0; i < schema->field_count; i++) {
+        if (schema->fields[i].type == FIELD_VECTOR) {
+            index->fields[i].vectors = new_vectors(index, &schema->fields[i], pool);
+        }
+    }
+    return index;
+}
+
+static bool has_column(const struct schema_field *field)
+{
+    return field->type == FIELD_NUMERIC || field->type == FIELD_GEO;
+}
+
+bool index_resize_columns(struct search_index *index, uint32_t capacity)
+{
+    const size_t before = index->column_capacity;
+    const size_t after = capacity;
+    if (after == before) {
+        return true;
+    }
+    size_t columns = 2;
+    for (size_t i = 0; i < index->schema->field_count; i++) {
+        columns += has_column(&index->schema->fields[i]);
+    }
+    if (after > before && !index_has_room(index, 8 * (columns * (after - before) + before))) {
+        return false;
+    }
+    uint64_t *memory = &index->memory;
+    index->documents = counted_resize(index->documents, before / 8, after / 8, memory);
+    index->lengths = counted_resize(index->lengths, 4 * before, 4 * after, memory);
+    index->key_heads = counted_resize(index->key_heads, 8 * before, 8 * after, memory);
+    for (size_t i = before / 64; i < after / 64; i++) {
+        index->documents[i] = 0;
+    }
+    for (size_t i = 0; i < index->schema->field_count; i++) {
+        struct field_index *field = &index->fields[i];
+        if (has_column(&index->schema->fields[i])) {
+            field->column = counted_resize(field->column, 8 * before, 8 * after, memory);
+            pause_point(after);
+        }
+    }
+    index->column_capacity = capacity;
+    return true;
+}
+
+static void free_tables(struct search_index *index)
+{
+    id_table_done(&index->records, &index->memory);
+    id_table_done(&index->terms, &index->memory);
+    (void)index_resize_columns(index, 0);
+}
+
+void index_shrink_if_empty(struct search_index *index)
+{
+    if (index->records.by_hash.count == 0) {
+        CHECK(index->terms.by_hash.count == 0 && index->posting_count == 0);
+        free_tables(index);
+    }
+}
+
+void index_drop(struct search_index *index)
+{
+    for (size_t i = 0; i < index->schema->field_count; i++) {
+        if (index->fields[i].vectors != NULL) {
+            vector_index_drop(index->fields[i].vectors);
+            index->fields[i].vectors = NULL;
+        }
+    }
+}
+
+bool index_free_step(struct search_index *index, size_t blocks)
+{
+    for (size_t i = 0; i < index->schema->field_count; i++) {
+        if (!sorted_list_free_step(&index->fields[i].sorted, &blocks, &index->memory)) {
+            return false;
+        }
+    }
+    return sorted_list_free_step(&index->words, &blocks, &index->memory) &&
+           sorted_list_free_step(&index->expiries, &blocks, &index->memory) &&
+           sorted_list_free_step(&index->invalid, &blocks, &index->memory) &&
+           terms_free_step(index, &blocks) && records_free_step(index, &blocks);
+}
+
+void index_free(struct search_index *index)
+{
+    free_tables(index);
+    buf_done(&index->scan.next_key);
+    analyzer_free(index->analyzer);
+    schema_free(index->schema);
+    free(index);
+}
+
+struct index_figures index_figures(const struct search_index *index)
+{
+    struct index_figures figures = {0};
+    uint64_t vectors = 0;
+    for (size_t i = 0; i < index->schema->field_count; i++) {
+        if (index->fields[i].vectors != NULL) {
+            const struct vector_figures one = vector_index_figures(index->fields[i].vectors);
+            figures.vector_memory += one.memory;
+            figures.unlinked_vectors += one.unlinked;
+            vectors += one.count;
+        }
+    }
+    figures.memory = index->memory + figures.vector_memory;
+    figures.progress = 1 - (double)figures.unlinked_vectors / (double)larger(vectors, 1);
+    if (index->state != INDEX_READY) {
+        const struct index_scan *scan = &index->scan;
+        figures.progress *= (double)scan->done / (double)larger(scan->total, scan->done + 1);
+    }
+    return figures;
+}
+
+bool index_invalid_key(const struct search_index *index, struct slice *ret_key,
+                       const char **ret_reason)
+{
+    const uint64_t *id = sorted_list_at(&index->invalid, (struct sorted_place){0});
+    if (id == NULL) {
+        return false;
+    }
+    const struct key_record *record = record_at(index, (uint32_t)*id);
+    *ret_key = record_key(record);
+    *ret_reason = (const char *)record->cells;
+    return true;
+}

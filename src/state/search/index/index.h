@@ -1,0 +1,136 @@
+/*
+ * The contents of one index on one server. Each covered key has a record (record.h) with a dense
+ * id, to which postings, sorted numbers and vectors refer. Ids differ between servers, so no result
+ * may depend on them.
+ */
+#ifndef STATE_SEARCH_INDEX_INDEX_H
+#define STATE_SEARCH_INDEX_INDEX_H
+
+#include "base/list.h"
+#include "base/pause.h"
+#include "state/search/definitions/catalog.h"
+#include "state/search/index/id_table.h"
+#include "state/search/index/sorted_list.h"
+
+struct analyzer;
+struct vector_index;
+struct vector_pool;
+
+enum index_state {
+    INDEX_SCANNING, /* It lacks some of the keys that existed when it was opened. */
+    INDEX_READY,
+    INDEX_OUT_OF_MEMORY, /* It is empty, and is scanned again when it may fit. */
+};
+
+/* How often a key could not be indexed, and the last such case. */
+struct index_failures {
+    uint64_t count;
+    struct search_error error;
+    uint8_t key[256]; /* its first bytes */
+    size_t key_size;
+};
+
+struct field_index {
+    /* NUMERIC and GEO: pairs of ordered_of_double and a document. TAG: see terms_in_order. */
+    struct sorted_list sorted;
+    double *column;          /* NUMERIC and GEO: each document's first value, or NaN */
+    uint64_t further_values; /* that are not in `column` */
+    struct vector_index *vectors;
+    struct index_failures failures;
+};
+
+struct index_scan {
+    size_t prefix;       /* the one that is being scanned */
+    struct buf next_key; /* empty: the first one with that prefix */
+    uint64_t done;       /* keys */
+    uint64_t total;      /* at the start */
+};
+
+struct search_index {
+    struct list link;
+    struct slice name;
+    struct schema *schema;
+    struct analyzer *analyzer;
+    uint64_t seed;   /* of its hashes */
+    bool is_private; /* It exists only for one search on a fork. */
+    enum index_state state;
+    struct index_scan scan;
+
+    struct id_table records;
+    struct id_table terms;
+    struct field_index *fields;
+    struct sorted_list words;    /* see terms_in_order */
+    struct sorted_list expiries; /* pairs of a record's expires_ms and id */
+    struct sorted_list invalid;  /* the ids of the keys that cannot be indexed */
+
+    /* Columns, with one element for each id, so that a query need not visit the records: */
+    uint32_t column_capacity;
+    uint64_t *documents; /* a bitmap of the ids that are documents */
+    uint32_t *lengths;   /* words, times the weights of their fields */
+    uint64_t *key_heads; /* ordered_of_text of the key after `prefix_size` bytes */
+    size_t prefix_size;  /* that all keys share */
+
+    uint64_t document_count;
+    uint64_t invalid_count;
+    uint64_t word_count; /* distinct words and stems */
+    uint64_t posting_count;
+    uint64_t total_length;
+    uint64_t uses;
+    uint64_t work; /* of all updates */
+    struct index_failures failures;
+
+    uint64_t memory;        /* without the vectors */
+    uint64_t memory_max;    /* during an update */
+    struct store *store;    /* the same */
+    uint64_t memory_wanted; /* After a lack of memory: a size that did not fit, */
+    uint64_t weight_then;   /* and the weight of database 0 at that time. */
+};
+
+/* Returns an empty index that has to be scanned. */
+struct search_index *index_new(const struct catalog_entry *entry, struct vector_pool *pool,
+                               uint64_t seed, bool is_private);
+
+/* Ends the use of an index. Call index_free_step afterwards. */
+void index_drop(struct search_index *index);
+
+/* Frees about `blocks` allocations. Returns true if only index_free is left to do. */
+bool index_free_step(struct search_index *index, size_t blocks);
+void index_free(struct search_index *index);
+
+struct index_figures {
+    uint64_t memory; /* including the vectors */
+    uint64_t vector_memory;
+    uint64_t unlinked_vectors;
+    double progress; /* of scanning and linking; 1 only if both are complete */
+};
+
+/* This and the next function may be called while an update is paused. */
+struct index_figures index_figures(const struct search_index *index);
+
+/* Returns one of the keys that cannot be indexed now, and why. Returns false if there is none. */
+bool index_invalid_key(const struct search_index *index, struct slice *ret_key,
+                       const char **ret_reason);
+
+/* ---- during an update ---- */
+
+/* Whether the index may allocate `size` more bytes. */
+static inline bool index_has_room(struct search_index *index, uint64_t size)
+{
+    index->memory_wanted = index->memory + size;
+    return index->memory_wanted <= index->memory_max;
+}
+
+/* Counts work, and may pause. An update cannot stop halfway, so no limit applies. */
+static inline void index_note_work(struct search_index *index, uint64_t work)
+{
+    index->store->work.spent += work;
+    pause_point(work / 2);
+}
+
+/* Returns false if the index may not grow. */
+bool index_resize_columns(struct search_index *index, uint32_t capacity);
+
+/* Frees the tables and columns if no record is left. */
+void index_shrink_if_empty(struct search_index *index);
+
+#endif

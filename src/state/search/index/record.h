@@ -1,0 +1,102 @@
+/*
+ * A record is what an index remembers of a key. It lists the key's terms and numbers, so that an
+ * update can remove exactly those, and the statistics for scores never include stale documents. It
+ * also has the order of the words, so postings need no positions.
+ *
+ * The `cells` of a document are one run for each value:
+ *
+ *     field u16, kind u16 │ count │ term ids, or the two halves of a double
+ */
+#ifndef STATE_SEARCH_INDEX_RECORD_H
+#define STATE_SEARCH_INDEX_RECORD_H
+
+#include "state/search/extract.h"
+#include "state/search/index/index.h"
+
+enum run_kind { RUN_WORDS, RUN_TAGS, RUN_NUMBER };
+
+/* In a run of words, marks the stem of the word before. */
+static const uint32_t CELL_IS_STEM = UINT32_C(1) << 31;
+
+struct key_record {
+    struct hash_node node;
+    uint64_t fingerprint; /* of the extracted values */
+    uint64_t expires_ms;  /* when to read the key again; or UINT64_MAX */
+    uint32_t id;
+    uint32_t key_size;
+    uint32_t cell_count;
+    float score;
+    uint32_t frequency_max : 24; /* of any word in one field */
+    /* enum extract_result. For an invalid key, `cells` holds the error's text. A key that is not
+     * covered has a record only if the expiry of a field could change that. */
+    uint32_t result : 8;
+    uint32_t cells[]; /* followed by the key */
+};
+
+struct value_run {
+    uint32_t field;
+    enum run_kind kind;
+    const uint32_t *cells;
+    uint32_t count;
+};
+
+/* Returns NULL if the id is free. */
+static inline struct key_record *record_at(const struct search_index *index, uint32_t id)
+{
+    return (struct key_record *)id_table_at(&index->records, id);
+}
+
+static inline struct slice record_key(const struct key_record *record)
+{
+    return slice_of(record->cells + record->cell_count, record->key_size);
+}
+
+/* Moves to the next run of a document, or from a zeroed run to the first one. */
+static inline bool record_next_run(const struct key_record *record, struct value_run *run)
+{
+    const uint32_t *at = run->cells == NULL ? record->cells : run->cells + run->count;
+    if (at == record->cells + record->cell_count) {
+        return false;
+    }
+    *run = (struct value_run){at[0] >> 16, (enum run_kind)(at[0] & UINT16_MAX), at + 2, at[1]};
+    return true;
+}
+
+/* A position is stored as its geohash: geo_score_of. */
+static inline double run_number(const struct value_run *run)
+{
+    double number;
+    memcpy(&number, run->cells, sizeof number);
+    return number;
+}
+
+/* Returns NULL if the key has no record. */
+struct key_record *record_find(const struct search_index *index, struct slice key);
+
+/* Buffers for record_update. A zeroed struct is ready. */
+struct record_scratch {
+    struct extraction extraction;
+    struct buf cells;
+    struct buf word;
+};
+
+void record_scratch_done(struct record_scratch *scratch);
+
+/* Makes the index describe the key as it is in the source's store. Returns false if that exceeds
+ * index->memory_max. The index is then incomplete, and can only be dropped. */
+bool record_update(struct search_index *index, struct source *source, struct slice key,
+                   struct record_scratch *scratch);
+
+/* As sorted_list_free_step, for all records of a dropped index. */
+bool records_free_step(struct search_index *index, size_t *blocks);
+
+/* ---- record_cells.c ---- */
+
+/* Turns scratch->extraction into scratch->cells. This and the next function fail as above. */
+bool record_make_cells(struct search_index *index, struct record_scratch *scratch);
+
+/* These add a document's cells to the postings and the lists of numbers, and remove them. */
+bool record_post(struct search_index *index, struct key_record *record);
+void record_unpost(struct search_index *index, const struct key_record *record);
+
+#endif
