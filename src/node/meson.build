@@ -55,6 +55,8 @@ node_lib = static_library(
     'reads/read_delay.c',
     'reads/reads.c',
     'reads/reads_reply.c',
+    'search/indexer.c',
+    'search/waiting_searches.c',
     'scripts/script_checks.c',
     'scripts/script_results.c',
     'scripts/script_runner.c',

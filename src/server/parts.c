@@ -16,6 +16,7 @@
 #include "front/redis/connection.h"
 #include "front/web/history.h"
 #include "node/node.h"
+#include "node/search/indexer.h"
 #include "peers/peers.h"
 #include "peers/replace_lost.h"
 #include "server/server.h"
@@ -126,6 +127,7 @@ static const struct part parts[] = {
     {.step = activity_step, .wake_us = activity_next_us},
     {.step = history_step},
     {.step = free_deleted},
+    {.step = indexer_step, .is_drained = waiting_searches_none, .stop = waiting_searches_stop},
     {.step = starved_reads_step},
     {.step = reads_reply_ready},
     {.step = replay_step},

@@ -16,6 +16,7 @@
 #include "io/process.h"
 #include "node/interface/script_host.h"
 #include "node/node.h"
+#include "node/search/indexer.h"
 #include "peers/peers.h"
 #include "server/options.h"
 #include "state/commands/check.h"
@@ -270,6 +271,7 @@ static void init_rooms(struct kvapp_node *node)
     port_add_protocol(node->front->clients, &native_protocol);
     redis_server_init(node->front);
     etcd_front_init(node->front);
+    indexer_init(node, node->server->owns_io ? io_random(node->io) : io_wall_ms(node->io));
     script_runner_start(node, script_host_of(node->front),
                         node->server->owns_io ? io_busy_us : NULL);
     node->user_changes.checked = &node->front->users->accounts.digest;
@@ -294,6 +296,7 @@ static void free_parts(struct kvapp_node *node)
     if (node->peers != NULL) {
         etcd_front_done(node->front);
         script_runner_stop(node);
+        indexer_done(node);
         redis_server_done(node->front);
         front_free(node->front);
         peers_free(node->peers);

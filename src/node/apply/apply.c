@@ -8,6 +8,7 @@
 
 #include "command/command_iterator.h"
 #include "node/scripts/script_results.h"
+#include "node/search/indexer.h"
 #include "state/commands/effects/effects.h"
 #include "state/commands/executor/executor.h"
 #include "state/commands/internal_call.h"
@@ -343,12 +344,15 @@ static bool adopt_entries(struct kvapp_node *node, struct script_results *result
 void apply_committed(struct kvapp_node *node)
 {
     if (node->apply.is_reading || node->load.kv != NULL ||
-        node->machine.present == STATE_CALL_QUERY || !go_on(node)) {
+        (node->machine.present != STATE_CALL_NONE && node->machine.is_query) || !go_on(node)) {
         return;
     }
     if (kv_applied_index(node->machine.kv) < raft_base_index(node->core.raft)) {
         drop_piece(&node->apply);
         snapshot_load_again(node, on_loaded);
+        return;
+    }
+    if (indexer_delays_apply(node)) {
         return;
     }
     const int count = entries_max(node);

@@ -3,6 +3,7 @@
 #include "io/fiber.h"
 #include "node/node.h"
 #include "state/commands/store.h"
+#include "state/search/index/engine.h"
 
 #include <inttypes.h>
 
@@ -119,13 +120,19 @@ static void query(void *context)
                      &machine->reply);
 }
 
+static void update_indexes(void *context)
+{
+    struct state_machine *machine = context;
+    engine_step(machine->search, kv_store(machine->kv));
+}
+
 /* ---- beside it ---- */
 
 /* Stops the server if a read needs too much memory: after a restart the read is gone. That would
  * not help with an entry, which would be applied again. */
 static void give_up_read(struct state_machine *machine)
 {
-    if (machine->present == STATE_CALL_QUERY && machine->missing != 0 &&
+    if (machine->is_query && machine->missing != 0 &&
         shared_now_ms(machine->shared) - machine->missing_since_ms >= READ_WAIT_MS &&
         machine->shared->stopped_err == 0) {
         struct kvapp_node *node = CONTAINER_OF(machine, struct kvapp_node, machine);
@@ -193,10 +200,12 @@ static bool start(struct state_machine *machine, enum state_call call,
                   void (*function)(void *context), struct reply *ret_reply)
 {
     CHECK(machine->present == STATE_CALL_NONE);
-    machine->is_query = call == STATE_CALL_QUERY;
+    machine->is_query = call != STATE_CALL_APPLY;
     machine->pauser.busy_ms = 0;
     machine->loans.first_number = machine->loans.next_number;
-    kv_store(machine->kv)->loans = &machine->loans;
+    struct store *store = kv_store(machine->kv);
+    store->loans = &machine->loans;
+    store->search = call == STATE_CALL_QUERY ? machine->search : NULL;
     if (machine->has_figures) {
         kv_keep_position(machine->kv); /* The applied index must not go back in a pause. */
     } else {
@@ -230,6 +239,18 @@ bool state_machine_query(struct state_machine *machine, const struct command *co
     machine->reply_size_max = reply_size_max;
     machine->may_lend = may_lend;
     return start(machine, STATE_CALL_QUERY, query, ret_reply);
+}
+
+/* A slice has its own budget, so that it neither pauses after many entries nor delays reads. */
+bool state_machine_index(struct state_machine *machine)
+{
+    struct reply unused;
+    const int64_t budget = machine->pauser.budget;
+    machine->pauser.budget = budget > 2 * machine->turn_budget ? budget : 2 * machine->turn_budget;
+    machine->command = (struct command){.operation = OPERATION_PURGE}; /* no read to blame */
+    const bool has_ended = start(machine, STATE_CALL_INDEX, update_indexes, &unused);
+    machine->pauser.budget = budget;
+    return has_ended;
 }
 
 bool state_machine_go_on(struct state_machine *machine, struct reply *ret_reply)

@@ -8,6 +8,7 @@
 
 #include "base/memory.h"
 #include "node/node.h"
+#include "node/search/indexer.h"
 #include "state/commands/large/uploads.h"
 #include "state/values/victims.h"
 
@@ -122,7 +123,7 @@ bool memory_report_is_due(const struct memory_account *memory, uint64_t now_us, 
 
 static uint64_t state_size(const struct kvapp_node *node)
 {
-    return kv_memory(node->machine.kv) + snapshot_load_memory(&node->load);
+    return kv_memory(node->machine.kv) + snapshot_load_memory(&node->load) + node->indexer->memory;
 }
 
 /* Returns the size of the state plus `beside_state`. */
@@ -252,6 +253,26 @@ static uint64_t cost_of_frozen_roots(const struct memory_account *memory)
                             : memory->beside_state;
 }
 
+/* Converts a capacity for keys and indexes to one for keys, whose size is all that the leader
+ * knows. Indexes are assumed to grow and shrink with the keys. */
+static uint64_t without_indexes(const struct memory_account *memory, uint64_t capacity)
+{
+    const struct indexer *indexer = memory->node->indexer;
+    /* Outside a cache, an index that turns out not to fit must not stop writes meanwhile. */
+    const uint64_t ignored =
+        memory->is_cache ? 0
+                         : least(indexer->provisional_memory, (SCAN_SHARES + 2) * memory->share);
+    const uint64_t indexes = indexer->memory - ignored;
+    if (indexes == 0) {
+        return capacity;
+    }
+    const uint64_t keys = state_size(memory->node) - indexer->memory;
+    /* A few keys say little about the future ones. */
+    const uint64_t sample = capacity > keys + indexes ? keys + capacity / 8 : keys;
+    const double room = (double)capacity - (double)(keys + indexes);
+    return (uint64_t)((double)keys + room * (double)sample / (double)(sample + indexes) + 0.5);
+}
+
 static struct peer_memory with_disk(struct peer_memory report, const struct small_disk *disk)
 {
     if (disk->state_max != 0) {
@@ -303,7 +324,9 @@ void memory_report_if_due(struct memory_account *memory)
     if (memory->own.state_max != UINT64_MAX) {
         const uint64_t rest = minus(memory->own.state_max, cost_of_frozen_roots(memory));
         memory->own.state_max = least(rest, size_for_demand(memory, &system));
-        const struct peer_memory report = with_disk(memory->own, &node->small_disk);
+        struct peer_memory report = memory->own;
+        report.state_max = without_indexes(memory, report.state_max);
+        report = with_disk(report, &node->small_disk);
         memory_reports_hear(&memory->members, now_us, node->config.id, &report);
     }
     memory_compare_members(memory);

@@ -19,7 +19,7 @@ static bool call_of(const struct state_machine *machine, struct command *ret_cal
 {
     if (machine->is_query) {
         *ret_call = machine->command;
-        return true;
+        return ret_call->operation != OPERATION_PURGE; /* see state_machine_index */
     }
     return command_decode(machine->entry_command, ret_call) == 0;
 }

@@ -399,8 +399,8 @@ static void note_fresh(struct kvapp_node *node, const struct read_batch *batch)
 void reads_reply_ready(struct kvapp_node *node)
 {
     struct reads *reads = &node->reads;
-    if (node->machine.present == STATE_CALL_APPLY || !reads_reply_go_on(node) ||
-        !reads_reply(node, &reads->resumed)) {
+    if (node->machine.present == STATE_CALL_APPLY || node->machine.present == STATE_CALL_INDEX ||
+        !reads_reply_go_on(node) || !reads_reply(node, &reads->resumed)) {
         return;
     }
     struct list *at = reads->waiting.next;

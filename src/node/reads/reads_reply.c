@@ -6,7 +6,10 @@
 #include "node/node.h"
 
 #include "base/amounts.h"
+#include "node/search/waiting_searches.h"
+#include "state/commands/call.h"
 #include "state/commands/internal_call.h"
+#include "state/commands/store.h"
 
 static uint64_t age_ms(struct kvapp_node *node)
 {
@@ -51,6 +54,13 @@ static size_t reply_size_max(const struct request *request, const struct command
     return is_large ? LOCAL_REPLY_SIZE_MAX : REPLY_SIZE_MAX;
 }
 
+static bool is_search(const struct command *command)
+{
+    const struct command_row *row =
+        command->operation == OPERATION_READ_CALL ? call_row(command->number) : NULL;
+    return row != NULL && (row->traits & READS_INDEX) != 0;
+}
+
 /* Returns false if the read has paused. */
 static bool execute(struct kvapp_node *node, const struct request *request, struct slice bytes,
                     struct reply *ret_reply)
@@ -68,18 +78,27 @@ static bool execute(struct kvapp_node *node, const struct request *request, stru
     const size_t room = command_is_internal(&command) && node->reads.room > 2 * REPLY_ROOM_MIN
                             ? node->reads.room / 4 * 3
                             : node->reads.room;
-    /* A stream needs buffers too, so under memory pressure the read waits instead. */
-    if (request->takes_stream && room >= REPLY_ROOM_MIN) {
+    /* A stream needs buffers too, so under memory pressure the read waits instead. A stream
+     * executes its read again later, when an index would have moved on. */
+    if (request->takes_stream && room >= REPLY_ROOM_MIN && !is_search(&command)) {
         kv_stream_reply(machine->kv);
     }
     return state_machine_query(machine, &command, least(room, reply_size_max(request, &command)),
                                request->takes_loans, ret_reply);
 }
 
-/* Answers an executed read, unless its reply needs more memory than there was. */
+/* Answers an executed read, unless it must wait for an index, or for memory for its reply. */
 static void end_read(struct kvapp_node *node, const struct request *request, struct slice bytes,
                      struct reply reply)
 {
+    struct store *store = kv_store(node->machine.kv);
+    if (store->awaits_index) {
+        store->awaits_index = false;
+        state_machine_end_loans(&node->machine);
+        if (waiting_searches_add(node, request, bytes)) {
+            return;
+        }
+    }
     const size_t room = node->machine.reply_size_max;
     if (room >= reply_size_max(request, &node->machine.command)) {
         answer(node, request, reply);

@@ -33,6 +33,7 @@
 #include "node/scripts/unlogged_messages.h"
 #include "state/commands/call.h"
 #include "state/commands/executor/executor.h"
+#include "state/search/index/engine.h"
 
 #include <stdlib.h>
 
@@ -465,6 +466,7 @@ static void begin(struct script_runner *runner, uint64_t time_ms)
     kv_store(state->kv)->loans = &runner->loans;
     state->is_waited = node->waits.queue.notes_written ? is_waited : NULL;
     kv_note_written(state->kv, WAITS_FOR_ELEMENTS, node->waits.queue.notes_written);
+    engine_serve_fork(node->machine.search, kv_store(state->kv), &kv_store(node->machine.kv)->map);
     fork_result_prepare(state->kv, node->machine.kv);
     runner->first_index = kv_applied_index(state->kv) + 1;
     runner->result_index = runner->next_index;

@@ -15,6 +15,7 @@ struct fork_result {
     uint64_t index; /* of the last entry */
     uint64_t time_ms;
     struct written_keys written[MAP_WAITS];
+    struct dirty_keys dirty;
     unsigned database_count;
     struct database databases[];
 };
@@ -32,6 +33,7 @@ static void begin_span(struct kv *fork, bool is_exact)
 {
     fork->store.notes->span = (struct fork_span){.is_exact = is_exact,
                                                  .base_index = fork->store.index,
+                                                 .base_dirty = fork->store.map.dirty.keys.size,
                                                  .base_digest = map_digest(&fork->store.map)};
 }
 
@@ -55,7 +57,7 @@ struct fork_result *fork_result_take(struct kv *fork)
     struct map *map = &fork->store.map;
     const struct fork_span span = fork->store.notes->span;
     if (!span.is_exact || span.base_index == fork->store.index || map->unsettled_keys.size > 0 ||
-        !may_adopt(fork)) {
+        map->dirty.resets > 0 || !may_adopt(fork)) {
         return NULL;
     }
     struct fork_result *result =
@@ -66,6 +68,11 @@ struct fork_result *fork_result_take(struct kv *fork)
     for (size_t i = 0; i < MAP_WAITS; i++) {
         result->written[i].is_noted = map->written[i].is_noted;
         buf_move(&result->written[i].keys, &map->written[i].keys);
+    }
+    result->dirty.is_noted = map->dirty.is_noted;
+    if (map->dirty.keys.size > span.base_dirty) { /* The fork's own searches still need them. */
+        buf_append(&result->dirty.keys, map->dirty.keys.data + span.base_dirty,
+                   map->dirty.keys.size - span.base_dirty);
     }
     result->database_count = map->database_count;
     for (unsigned i = 0; i < map->database_count; i++) {
@@ -88,6 +95,7 @@ void fork_result_free(struct fork_result *result)
     for (size_t i = 0; i < MAP_WAITS; i++) {
         buf_done(&result->written[i].keys);
     }
+    buf_done(&result->dirty.keys);
     free(result);
 }
 
@@ -109,7 +117,8 @@ static bool fits(const struct map *map, const struct fork_result *result)
             return false;
         }
     }
-    return map_digest(map) == result->span.base_digest && map->time_ms <= result->time_ms;
+    return map->dirty.is_noted == result->dirty.is_noted &&
+           map_digest(map) == result->span.base_digest && map->time_ms <= result->time_ms;
 }
 
 bool kv_adopt(struct kv *kv, struct fork_result *result)
@@ -135,6 +144,7 @@ bool kv_adopt(struct kv *kv, struct fork_result *result)
         buf_append_slice(&map->written[WAITS_FOR_ENTRIES].keys,
                          buf_slice(&result->written[WAITS_FOR_ENTRIES].keys));
     }
+    buf_append_slice(&map->dirty.keys, buf_slice(&result->dirty.keys));
     map->counts = result->span.counts;
     buf_clear(&map->events);
     kv->store.wait = 0;

@@ -138,8 +138,10 @@ static void read_hash_field(struct extractor *extractor)
 static bool fail_type(struct extractor *extractor)
 {
     static const char *const expected[] = {
-        [FIELD_TAG] = "a string or a boolean", [FIELD_NUMERIC] = "a number",
-        [FIELD_TEXT] = "a string", [FIELD_GEO] = "a string",
+        [FIELD_TAG] = "a string or a boolean",
+        [FIELD_NUMERIC] = "a number",
+        [FIELD_TEXT] = "a string",
+        [FIELD_GEO] = "a string",
         [FIELD_VECTOR] = "an array of numbers that fit its TYPE",
     };
     return search_fail(&extractor->out->error, "Invalid JSON type: the field `%.*s` needs %s",

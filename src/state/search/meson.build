@@ -2,6 +2,8 @@
 search_row_sources = []
 search_sources = files(
     'error.c',
+    'extract.c',
+    'source.c',
     'words.c',
 )
 subdir('aggregate')

@@ -192,6 +192,9 @@ static void note_written(struct map *map, unsigned type, struct slice key)
 static void note_change(struct map *map, enum map_change kind, struct slice key)
 {
     note_for(map, WRITES_FOR_COPIES, key);
+    if (map->dirty.is_noted && map_selected(map) == 0) {
+        dirty_keys_add(&map->dirty, key);
+    }
     if (map_has_change_stream(map)) {
         changes_note(map, kind, key);
     }
@@ -422,6 +425,7 @@ static void drop_cleared(struct map *map, const struct items *items)
 uint64_t map_clear(struct map *map)
 {
     note_all(map);
+    map->dirty.resets += map->dirty.is_noted && map_selected(map) == 0;
     const uint64_t count = items_count(&map->database->items);
     drop_cleared(map, &map->database->items);
     *map->database = (struct database){.items = items_new()};
@@ -479,6 +483,7 @@ void map_swap(struct map *map, unsigned first, unsigned second)
     map->databases[second] = before;
     map_select(map, first);
     note_all(map);
+    map->dirty.resets += map->dirty.is_noted && (first == 0) != (second == 0);
     usage_swap(map, first, second);
     changes_note_swap(map, first, second);
     if (map_has_change_stream(map) && (first == 0) != (second == 0)) {

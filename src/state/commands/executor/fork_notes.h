@@ -15,6 +15,7 @@ struct fork_span {
     bool is_exact;        /* Applying them to the store would do what the fork has done. */
     uint64_t base_index;  /* of the entry before them */
     uint64_t base_digest; /* of the map after that entry */
+    size_t base_dirty;    /* the size of the map's dirty keys at that time */
     struct map_counts counts;
     uint64_t work;
 };

@@ -1,1 +1,10 @@
-search_sources += files()
+search_sources += files(
+    'distances.c',
+    'id_list.c',
+    'plan.c',
+    'proximity.c',
+    'score.c',
+    'search.c',
+    'select.c',
+    'sort.c',
+)

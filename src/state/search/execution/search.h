@@ -14,6 +14,21 @@
 struct analyzer;
 struct search_index;
 
+/* Documents, by their ids. */
+struct id_list {
+    uint32_t *at;
+    size_t count;
+    size_t capacity;
+    bool is_unsorted; /* It still has no duplicates. */
+};
+
+/* The documents that have matched a vector clause, in the order of their ids. */
+struct distances {
+    bool are_known;
+    struct id_list ids;
+    double *at;
+};
+
 struct search {
     struct store *store;
     struct reply *reply;
@@ -25,11 +40,28 @@ struct search {
     struct source source; /* see search_open_hit */
     uint64_t total;       /* matching documents */
     size_t hit_count;     /* the same, or fewer after search_sort */
+
+    /* For this directory alone: */
+    const struct query *query;
+    struct arena arena;
+    struct id_list matches;
+    double *scores;              /* of each match; NULL: all are 0 */
+    struct distances *distances; /* for each of query->vectors */
+    size_t query_vector_count;
+    uint32_t *order; /* after search_sort, the position of each hit in `matches` */
+    uint64_t scratch_size;
+    uint64_t work_before; /* store->work.spent at the start */
+    uint64_t work_max;
+    uint32_t timeout_ms;
 };
 
 /* Finds the index, checks the user's permissions, and brings the index up to date. */
 bool search_begin(struct search *search, struct store *store, struct slice name,
                   struct reply *reply);
+
+/* The same for a command that also works while the index is incomplete. It cannot match. */
+bool search_begin_incomplete(struct search *search, struct store *store, struct slice name,
+                             struct reply *reply);
 
 /* Call it even if search_begin has failed. If `error` is set, it replaces the reply. */
 void search_end(struct search *search);

@@ -255,8 +255,8 @@ static struct search_index *scan_prefix(struct catch_up *run, struct search_inde
     struct elements_place place;
     struct item room;
     items_seek(items, scan->next_key.size > 0 ? buf_slice(&scan->next_key) : prefix, &place);
-    for (const struct item *item;
-         (item = items_next(items, &place, &room)) != NULL && slice_has_prefix(item->key, prefix);) {
+    for (const struct item *item; (item = items_next(items, &place, &room)) != NULL &&
+                                  slice_has_prefix(item->key, prefix);) {
         if (!may_continue(run) || lacks_room(run->engine, index)) {
             buf_clear(&scan->next_key);
             buf_append_slice(&scan->next_key, item->key);
@@ -264,7 +264,7 @@ static struct search_index *scan_prefix(struct catch_up *run, struct search_inde
         }
         scan->done++;
         run->store->work.spent += WORK_KEY;
-        if (map_is_past(map, item_earliest(item))) {
+        if (!index->is_private && map_is_past(map, item_earliest(item))) {
             note_borrowed(run, item->key);
         }
         if ((item->type & ITEM_TYPE) == index->schema->key_type) {
@@ -339,7 +339,7 @@ static bool can_follow(const struct search_engine *engine, const struct store *f
 {
     const struct dirty_keys *origin = &engine->origin->dirty;
     return fork->map.dirty.is_noted && fork->map.dirty.resets == 0 && origin->is_noted &&
-           origin->resets == 0;
+           origin->resets == 0 && engine->origin->revision <= fork->map.revision;
 }
 
 static bool is_current(const struct store *store, const struct search_index *index)

@@ -1,4 +1,5 @@
-/* Gives objects dense ids, and finds them by id or by hash. The id of a removed object is reused. */
+/* Gives objects dense ids, and finds them by id or by hash. The id of a removed object is reused.
+ */
 #ifndef STATE_SEARCH_INDEX_ID_TABLE_H
 #define STATE_SEARCH_INDEX_ID_TABLE_H
 

@@ -35,6 +35,7 @@ struct search_index *index_new(const struct catalog_entry *entry, struct vector_
         .is_private = is_private,
         .prefix_size = schema->prefixes[0].size,
     };
+    list_init(&index->link);
     index->name = arena_copy(&schema->arena, entry->name);
     index->fields = arena_new(&schema->arena, schema->field_count, sizeof *index->fields);
     index->analyzer = analyzer_new(schema);

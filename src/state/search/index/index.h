@@ -54,6 +54,7 @@ struct search_index {
     uint64_t seed;   /* of its hashes */
     bool is_private; /* It exists only for one search on a fork. */
     enum index_state state;
+    enum index_state logged_state; /* for the node */
     struct index_scan scan;
 
     struct id_table records;

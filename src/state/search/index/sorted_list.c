@@ -69,14 +69,9 @@ struct sorted_place sorted_list_seek(const struct sorted_list *list, unsigned wi
     return is_at_end ? (struct sorted_place){.block = place.block + 1} : place;
 }
 
-uint64_t sorted_list_distance(const struct sorted_list *list, unsigned width,
-                              struct sorted_place from, struct sorted_place to)
+uint64_t sorted_list_distance_max(unsigned width, struct sorted_place from, struct sorted_place to)
 {
-    uint64_t size = to.offset;
-    for (uint32_t i = from.block; i < to.block; i++) {
-        size += sorted_list_blocks(list)[i].size;
-    }
-    return from.block > to.block ? 0 : minus(size, from.offset) / width;
+    return ((uint64_t)(to.block - from.block) * BLOCK_SIZE_MAX + to.offset - from.offset) / width;
 }
 
 /* ---- blocks ---- */

@@ -63,9 +63,8 @@ static inline const uint64_t *sorted_list_next(const struct sorted_list *list, u
     return entry;
 }
 
-/* Returns the number of entries from one place to before another. Visits the blocks between. */
-uint64_t sorted_list_distance(const struct sorted_list *list, unsigned width,
-                              struct sorted_place from, struct sorted_place to);
+/* Returns at least the number of entries between two places, and rarely more than twice that. */
+uint64_t sorted_list_distance_max(unsigned width, struct sorted_place from, struct sorted_place to);
 
 /* Does nothing if the list has the entry. */
 void sorted_list_add(struct sorted_list *list, unsigned width, const uint64_t *entry,

@@ -114,7 +114,7 @@ struct query {
     size_t vector_count;
     enum scorer scorer;
     uint32_t tanh_factor; /* divides the score for SCORER_BM25STD_TANH */
-    uint32_t timeout_ms;  /* 0: only the server's limit applies */
+    uint32_t timeout_ms;  /* 0: the default */
 };
 
 #endif

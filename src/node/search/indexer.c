@@ -1,0 +1,195 @@
+/* An index takes memory from the keys' capacity. An index that is being scanned gives way to keys,
+ * while a complete one may use a part of the reserve, until the leader has refused further writes.
+ */
+#include "node/search/indexer.h"
+
+#include "base/number.h"
+#include "node/node.h"
+#include "state/search/aggregate/cursors.h"
+#include "state/search/index/engine.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum {
+    BACKLOG_MIN = LIMIT(4 * 1024, 64),
+    BACKLOG_MAX = LIMIT(4 * 1024 * 1024, 1024), /* while a slow search has the engine */
+    BLOCKING_TURNS = 6,                         /* for which a search may block other commands */
+    CURSOR_SHARES = 4,
+    ROOM_WAIT_MS = 10 * 1000,
+    RETRY_MS = 1000,
+    REPORT_MS = 5000,
+};
+
+void indexer_init(struct kvapp_node *node, uint64_t seed)
+{
+    node->indexer = memory_new(1, sizeof *node->indexer);
+    node->machine.search = engine_new(seed);
+    waiting_searches_init(&node->indexer->searches);
+}
+
+void indexer_done(struct kvapp_node *node)
+{
+    waiting_searches_done(&node->indexer->searches);
+    if (!node->machine.search->is_busy) { /* Otherwise a paused call was abandoned. */
+        engine_free(node->machine.search);
+    }
+    free(node->indexer);
+}
+
+/* ---- memory ---- */
+
+/* Indexes share the heap with the trees, so the account's estimate of holes must include them. */
+static void count_memory(struct kvapp_node *node)
+{
+    struct indexer *indexer = node->indexer;
+    const struct engine_memory memory = engine_memory(node->machine.search);
+    node->memory.trees += memory.total - indexer->memory;
+    indexer->memory = memory.total;
+    indexer->provisional_memory = memory.provisional;
+}
+
+static int64_t difference(uint64_t from, uint64_t what)
+{
+    return (int64_t)least(from, INT64_MAX / 4) - (int64_t)least(what, INT64_MAX / 4);
+}
+
+static void set_limits(struct kvapp_node *node)
+{
+    struct indexer *indexer = node->indexer;
+    struct search_engine *engine = node->machine.search;
+    struct memory_account *memory = &node->memory;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    count_memory(node);
+    (void)memory_request_room(memory); /* takes a reading if the last one is outdated */
+    const uint64_t holes = larger(memory_reusable(memory, memory->system.used, memory->trees),
+                                  memory_small_holes(memory));
+    engine->room = difference(memory->free + holes, memory->kept / 2 + memory->allocated);
+    const int64_t capacity_left =
+        difference(memory->own.state_max, kv_memory(node->machine.kv) + indexer->memory) +
+        SCAN_SHARES * (int64_t)memory_share(memory, UINT32_MAX);
+    const int64_t system_left = engine->room - (int64_t)least(memory->kept / 4, UINT32_MAX);
+    engine->scan_room = capacity_left < system_left ? capacity_left : system_left;
+
+    if (engine->scan_room >= 0) {
+        indexer->short_since_ms = 0;
+    } else if (indexer->short_since_ms == 0) {
+        indexer->short_since_ms = now_ms;
+        memory_refresh(memory);
+    }
+    /* The first second allows for a new reading, and for trimming the heap. */
+    const bool may_get_room = memory->held > 0 || (memory->is_cache && memory_can_evict(memory));
+    engine->expects_room =
+        indexer->short_since_ms == 0 ||
+        now_ms < indexer->short_since_ms + (may_get_room ? ROOM_WAIT_MS : RETRY_MS);
+    engine->step_work = (uint64_t)node->machine.turn_budget;
+    engine->blocking_work = BLOCKING_TURNS * engine->step_work;
+}
+
+/* ---- the log ---- */
+
+static void report(struct kvapp_node *node, struct search_index *index)
+{
+    char size[SIZE_TEXT];
+    struct search_error name = {0};
+    search_error_set(&name, "%.*s", SLICE_ARGS(index->name));
+    index->logged_state = index->state;
+    if (index->state == INDEX_SCANNING) {
+        TRACE(&node->trace, TRACE_INFO, "building index %s: %" PRIu64 " of %" PRIu64 " keys",
+              name.text, index->scan.done, index->scan.total);
+    } else if (index->state == INDEX_READY) {
+        TRACE(&node->trace, TRACE_INFO, "index %s is ready: %" PRIu64 " documents in %s", name.text,
+              index->document_count, number_describe_size(index_figures(index).memory, size));
+    } else {
+        TRACE(&node->trace, TRACE_WARN,
+              "index %s needs more than the %s of memory that are left, so its queries fail: add "
+              "memory, delete keys or drop the index",
+              name.text, number_describe_size(index->memory_wanted, size));
+    }
+}
+
+static void report_all(struct kvapp_node *node)
+{
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    const bool is_due = now_ms >= node->indexer->report_ms;
+    bool is_scanning = false;
+    ENGINE_FOR_EACH (index, &node->machine.search->indexes) {
+        const bool has_progress = index->state == INDEX_SCANNING && index->scan.done > 0;
+        is_scanning = is_scanning || has_progress;
+        if (index->state == INDEX_SCANNING ? has_progress && is_due
+                                           : index->state != index->logged_state) {
+            report(node, index);
+        }
+    }
+    if (is_due || !is_scanning) {
+        node->indexer->report_ms = now_ms + REPORT_MS;
+    }
+}
+
+/* ---- the turn ---- */
+
+bool indexer_delays_apply(const struct kvapp_node *node)
+{
+    const struct search_engine *engine = node->machine.search;
+    const struct map *map = kv_map_unchecked(node->machine.kv);
+    /* A script that has the engine waits for entries to be applied. */
+    const bool has_script = engine->is_busy && !node->indexer->searches.is_running;
+    return map->dirty.is_noted && !has_script &&
+           engine_backlog(engine, map) > BACKLOG_MIN + node->indexer->backlog_max;
+}
+
+/* While a backlog from a slow search is read, entries may add half as many keys as it loses. */
+static void run_slice(struct kvapp_node *node, const struct map *map)
+{
+    struct indexer *indexer = node->indexer;
+    const struct search_engine *engine = node->machine.search;
+    const size_t before = engine_backlog(engine, map);
+    (void)state_machine_index(&node->machine);
+    const size_t done = minus(before, engine_backlog(engine, map));
+    indexer->backlog_max = minus(least(indexer->backlog_max, before), done / 2);
+    node->shared.more_work |= engine->is_busy || engine_has_work(engine, map) ||
+                              kv_applied_index(node->machine.kv) < node->core.commit_index;
+}
+
+static void use_free_engine(struct kvapp_node *node, const struct map *map)
+{
+    struct search_engine *engine = node->machine.search;
+    const uint64_t now_ms = shared_now_ms(&node->shared);
+    cursors_step(engine->cursors, now_ms, CURSOR_SHARES * memory_share(&node->memory, UINT32_MAX));
+    if (node->load.has_dropped_state) {
+        engine_drop_all(engine);
+        return;
+    }
+    report_all(node);
+    if (now_ms >= node->indexer->retry_ms && list_empty(&engine->dropped)) {
+        node->indexer->retry_ms = now_ms + RETRY_MS;
+        engine_retry(engine, map);
+    }
+    /* Indexing the final state is faster than following the replay of the log. */
+    if ((map->dirty.is_noted || replay_is_done(&node->replay)) && engine_has_work(engine, map)) {
+        run_slice(node, map);
+    }
+}
+
+void indexer_step(struct kvapp_node *node)
+{
+    struct indexer *indexer = node->indexer;
+    struct search_engine *engine = node->machine.search;
+    const struct map *map = kv_map_unchecked(node->machine.kv);
+    if (map->database_count <= INDEXES_DATABASE && indexer->memory == 0 &&
+        list_empty(&engine->dropped) && waiting_searches_none(node)) {
+        return;
+    }
+    set_limits(node);
+    node->shared.more_work |= !engine_free_step(engine);
+    if (node->machine.present == STATE_CALL_INDEX) {
+        struct reply unused;
+        (void)state_machine_go_on(&node->machine, &unused);
+    } else if (node->machine.present == STATE_CALL_NONE && !engine->is_busy) {
+        use_free_engine(node, map);
+    }
+    waiting_searches_step(node);
+    if (indexer->searches.is_running) {
+        indexer->backlog_max = memory_share(&node->memory, BACKLOG_MAX);
+    }
+}

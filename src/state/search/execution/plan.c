@@ -1,0 +1,179 @@
+/* Looks up the terms and ranges of a query. The parser limits the depth of the recursion. */
+#include "state/search/execution/plan.h"
+
+#include "base/amounts.h"
+#include "state/types/sorted_set/geo/area.h"
+
+#include <math.h>
+
+enum { EXPANSIONS_MAX = 200 * 1000, CLAUSE_WORK = 600, VISITED_TERM_WORK = 150 };
+
+/* Takes NULL. */
+static bool add_term(struct search *search, struct plan *plan, const struct term *term)
+{
+    const size_t count = plan->term_count;
+    if (term == NULL || term->documents == 0) {
+        return true;
+    }
+    if (count == EXPANSIONS_MAX) {
+        return search_fail(&search->error,
+                           "The pattern `%.*s` matches more than %d terms: make it more specific",
+                           (int)least(plan->clause->term.text.size, 64),
+                           (const char *)plan->clause->term.text.data, EXPANSIONS_MAX);
+    }
+    if ((count & (count - 1)) == 0) { /* The array is full at each power of two. */
+        const struct term **terms = search_allocate(search, larger(2 * count, 1), sizeof(void *));
+        if (terms == NULL) {
+            return false;
+        }
+        plan->terms = count == 0 ? terms : memcpy(terms, plan->terms, count * sizeof(void *));
+    }
+    plan->terms[plan->term_count++] = term;
+    plan->estimate += term->documents;
+    return true;
+}
+
+static bool expand(struct search *search, struct plan *plan, uint32_t space)
+{
+    const struct term_pattern *pattern = &plan->clause->term;
+    const struct slice prefix = term_pattern_prefix(pattern);
+    const struct sorted_list *order = terms_in_order(search->index, space);
+    const uint64_t last = ordered_of_text(prefix, UINT8_MAX);
+    struct sorted_place place =
+        sorted_list_seek(order, 2, (uint64_t[]){ordered_of_text(prefix, 0), 0});
+    for (const uint64_t *entry;
+         (entry = sorted_list_next(order, 2, &place)) != NULL && entry[0] <= last;) {
+        const struct term *term = term_at(search->index, (uint32_t)entry[1]);
+        uint64_t work = VISITED_TERM_WORK;
+        const bool matches = term_pattern_matches(pattern, term_text(term), &work);
+        if (!search_spend(search, work) || (matches && !add_term(search, plan, term))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool find_terms(struct search *search, struct plan *plan, uint32_t space)
+{
+    const struct search_index *index = search->index;
+    const struct term_pattern *pattern = &plan->clause->term;
+    if (pattern->form != TERM_EXACT) {
+        return expand(search, plan, space);
+    }
+    (void)add_term(search, plan, term_find(index, space, pattern->text));
+    if (pattern->stem.size > 0) {
+        (void)add_term(search, plan, term_find(index, SPACE_STEMS, pattern->stem));
+        if (!slice_equal(pattern->stem, pattern->text)) {
+            (void)add_term(search, plan, term_find(index, SPACE_WORDS, pattern->stem));
+        }
+    }
+    return search_is_running(search);
+}
+
+static bool add_span(struct search *search, struct plan *plan, double low, double high)
+{
+    const struct sorted_list *numbers = &search->index->fields[plan->clause->field->number].sorted;
+    if (!(low <= high)) {
+        return true;
+    }
+    struct sorted_place *span = plan->spans[plan->span_count++];
+    span[0] = sorted_list_seek(numbers, 2, (uint64_t[]){ordered_of_double(low), 0});
+    span[1] = sorted_list_seek(numbers, 2, (uint64_t[]){ordered_of_double(high), UINT64_MAX});
+    plan->estimate += sorted_list_distance_max(2, span[0], span[1]);
+    return search_spend(search, CLAUSE_WORK);
+}
+
+static bool cover_circle(struct search *search, struct plan *plan)
+{
+    /* The cells of a larger circle may miss points beyond a pole. */
+    enum { COVERED_RADIUS_M = 300 * 1000, COVERED_LATITUDE = 75 };
+    const struct clause *clause = plan->clause;
+    struct geo_area *area = search_allocate(search, 1, sizeof *area);
+    plan->spans = search_allocate(search, GEO_CELLS_MAX + 1, sizeof *plan->spans);
+    if (area == NULL || plan->spans == NULL) {
+        return false;
+    }
+    *area = (struct geo_area){
+        .center = {clause->circle.center.longitude, clause->circle.center.latitude},
+        .width = clause->circle.radius_m,
+        .height = clause->circle.radius_m};
+    plan->area = area;
+    if (area->width > COVERED_RADIUS_M || fabs(area->center.latitude) > COVERED_LATITUDE ||
+        area->center.longitude == GEO_LONGITUDE_MAX) {
+        return add_span(search, plan, 0, INFINITY);
+    }
+    struct geo_cell cells[GEO_CELLS_MAX];
+    const size_t count = geo_area_cells(area, cells);
+    for (size_t i = 0; i < count; i++) {
+        double end;
+        const double first = geo_cell_scores(&cells[i], &end);
+        (void)add_span(search, plan, first, end - 1);
+    }
+    return add_span(search, plan, 0x1p52, INFINITY); /* points on the edge of the map */
+}
+
+static bool plan_children(struct search *search, struct plan *plan)
+{
+    const enum clause_kind kind = plan->clause->kind;
+    size_t count = 0;
+    for (const struct clause *child = plan->clause->child; child != NULL; child = child->next) {
+        count++;
+    }
+    plan->children = search_allocate(search, count, sizeof(void *));
+    plan->estimate = kind == CLAUSE_OR ? 0 : search->index->document_count;
+    for (const struct clause *child = plan->clause->child; child != NULL; child = child->next) {
+        struct plan *one = plan->children == NULL ? NULL : plan_new(search, child);
+        if (one == NULL) {
+            return false;
+        }
+        plan->children[plan->child_count++] = one;
+        plan->has_words = plan->has_words || (one->has_words && kind != CLAUSE_NOT);
+        if (kind == CLAUSE_OR) {
+            plan->estimate += one->estimate;
+        } else if (kind == CLAUSE_AND) {
+            plan->estimate = least(plan->estimate, one->estimate);
+        }
+    }
+    return true;
+}
+
+static bool fill(struct search *search, struct plan *plan)
+{
+    const struct clause *clause = plan->clause;
+    switch (clause->kind) {
+    case CLAUSE_NOTHING:
+        return true;
+    case CLAUSE_KEY:
+        plan->estimate = 1;
+        return true;
+    case CLAUSE_WORD:
+        plan->has_words = true;
+        return find_terms(search, plan, SPACE_WORDS);
+    case CLAUSE_TAG:
+        return find_terms(search, plan, clause->field->number);
+    case CLAUSE_MISSING: {
+        const uint32_t space = SPACE_MISSING + clause->field->number;
+        return add_term(search, plan, term_find(search->index, space, slice_of("", 0)));
+    }
+    case CLAUSE_RANGE:
+        plan->spans = search_allocate(search, 1, sizeof *plan->spans);
+        return plan->spans != NULL && add_span(search, plan, clause->range.low, clause->range.high);
+    case CLAUSE_CIRCLE:
+        return cover_circle(search, plan);
+    case CLAUSE_VECTOR_RANGE:
+        plan->estimate = UINT32_MAX; /* It is the most expensive one to select with. */
+        return true;
+    default:
+        return plan_children(search, plan);
+    }
+}
+
+struct plan *plan_new(struct search *search, const struct clause *clause)
+{
+    struct plan *plan = search_allocate(search, 1, sizeof *plan);
+    if (plan == NULL || !search_spend(search, CLAUSE_WORK)) {
+        return NULL;
+    }
+    plan->clause = clause;
+    return fill(search, plan) ? plan : NULL;
+}

@@ -1,0 +1,118 @@
+/*
+ * Executes a query, one set of documents at a time. A plan is a clause whose terms have been looked
+ * up, with an estimate of its matches. It can be used in two ways:
+ *
+ *     plan_select    reads all its matches from the index
+ *     plan_narrow    keeps those of some documents that match, in time proportional to their number
+ *
+ * An AND selects with its rarest child and narrows with the others, so a selective query does not
+ * slow down as the index grows. Functions fail as described in search.h.
+ */
+#ifndef STATE_SEARCH_EXECUTION_PLAN_H
+#define STATE_SEARCH_EXECUTION_PLAN_H
+
+#include "state/search/execution/search.h"
+#include "state/search/index/terms.h"
+
+struct geo_area;
+
+struct plan {
+    const struct clause *clause;
+    uint64_t estimate;      /* at least the number of matches */
+    struct plan **children; /* in the order of the query */
+    size_t child_count;
+    const struct term **terms; /* of a WORD, TAG or MISSING, of which any one must occur */
+    size_t term_count;
+    struct sorted_place (*spans)[2]; /* of a RANGE or CIRCLE: where its numbers begin and end */
+    size_t span_count;
+    const struct geo_area *area;
+    bool has_words; /* that are not negated */
+};
+
+/* ---- search.c ---- */
+
+static inline bool search_is_running(const struct search *search)
+{
+    return search->reply->status == 0 && !search_has_failed(&search->error);
+}
+
+/* Returns zeroed memory that lasts until search_end, or NULL. */
+void *search_allocate(struct search *search, size_t count, size_t size);
+
+bool search_open_document(struct search *search, uint32_t id);
+
+/* ---- id_list.c ---- */
+
+/* Makes room for `count` more ids. */
+bool ids_reserve(struct search *search, struct id_list *ids, size_t count);
+bool ids_append(struct search *search, struct id_list *ids, const struct id_list *more);
+void ids_done(struct search *search, struct id_list *ids);
+
+/* Sorts an unsorted list, and removes its duplicates. */
+bool ids_sort(struct search *search, struct id_list *ids);
+
+/* Fills an empty list with all documents. */
+bool ids_select_all(struct search *search, struct id_list *ids);
+
+/* Keeps the ids that `other` has, or else those that it lacks. Both lists are sorted. */
+bool ids_keep(struct search *search, struct id_list *ids, const struct id_list *other,
+              bool if_present);
+
+/* Returns the first position from `from` on whose id is not less than `id`. */
+static inline size_t ids_seek(const struct id_list *ids, size_t from, uint32_t id)
+{
+    size_t step = 1;
+    for (; from + step <= ids->count && ids->at[from + step - 1] < id; step *= 2) {
+        from += step;
+    }
+    for (step /= 2; step > 0; step /= 2) {
+        from += from + step <= ids->count && ids->at[from + step - 1] < id ? step : 0;
+    }
+    return from;
+}
+
+enum { SPENDING_INTERVAL = 256 };
+
+/* For the `step`th iteration of a loop: spends the work of many iterations at intervals. */
+static inline bool spend_each(struct search *search, size_t step, uint64_t work)
+{
+    return (step + 1) % SPENDING_INTERVAL != 0 || search_spend(search, SPENDING_INTERVAL * work);
+}
+
+/* ---- plan.c, select.c and the files of special clauses ---- */
+
+struct plan *plan_new(struct search *search, const struct clause *clause);
+
+/* `ids` must be empty. The caller frees it, even after a failure. */
+bool plan_select(struct search *search, const struct plan *plan, struct id_list *ids);
+
+/* A sorted list stays sorted. */
+bool plan_narrow(struct search *search, const struct plan *plan, struct id_list *ids);
+
+/* Walks through the documents of a sorted list that have a term in one of the fields. */
+struct term_join {
+    const struct term *term;
+    const struct field_set *fields;
+    const struct id_list *ids;
+    struct sorted_place place;
+    size_t next;
+    size_t steps;
+    size_t position;    /* of the current document in `ids` */
+    uint32_t frequency; /* of the term in all its fields */
+};
+
+/* Returns false at the end, or if the search has failed. */
+bool term_join_next(struct search *search, struct term_join *join);
+
+/* Keeps the documents in which the words of an AND are near enough to each other. */
+bool narrow_by_proximity(struct search *search, const struct plan *plan, struct id_list *ids);
+
+struct distances *distances_of(const struct search *search, const struct vector_clause *vector);
+bool narrow_by_distance(struct search *search, const struct vector_clause *vector,
+                        struct id_list *ids);
+
+/* These two set `matches` for a KNN query, and `scores`. */
+bool select_nearest(struct search *search, const struct plan *filter);
+bool score_matches(struct search *search, const struct plan *plan);
+
+#endif

@@ -1,0 +1,178 @@
+/* Scores the matches. Only words count, and only in the clauses that a document has matched. */
+#include "state/search/execution/plan.h"
+
+#include "base/amounts.h"
+#include "base/memory.h"
+#include "base/portable_math.h"
+#include "state/search/index/record.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+enum { SCORE_WORK = 6, RECORD_WORK = 100, LOGARITHM_WORK = 1000 };
+
+static bool is_standard(enum scorer scorer)
+{
+    return scorer == SCORER_BM25STD || scorer == SCORER_BM25STD_NORM ||
+           scorer == SCORER_BM25STD_TANH;
+}
+
+/* Returns the inverse document frequency. */
+static double rarity_of(const struct search *search, const struct term *term)
+{
+    const double all = (double)search->index->document_count;
+    if (is_standard(search->query->scorer)) {
+        return portable_log(1 + (all - term->documents + 0.5) / (term->documents + 0.5));
+    }
+    return search->query->scorer == SCORER_DISMAX ? 1 : logb(1 + (all + 1) / term->documents);
+}
+
+/* Rounds to a multiple of 2^-40. Sums of such numbers do not depend on the order of a pattern's
+ * terms, which differs between servers. */
+static double round_for_sum(double score)
+{
+    return (score + 0x1p12) - 0x1p12;
+}
+
+static bool score_term(struct search *search, struct term_join *join, double weight, double *scores)
+{
+    const struct search_index *index = search->index;
+    const enum scorer scorer = search->query->scorer;
+    const double average = (double)index->total_length / (double)index->document_count;
+    const double per_word = 1.2 * 0.75 / average;
+    weight *= rarity_of(search, join->term);
+    while (term_join_next(search, join)) {
+        double score = join->frequency;
+        if (is_standard(scorer)) {
+            const double length = index->lengths[join->ids->at[join->position]];
+            score = score * 2.2 / (score + 1.2 * 0.25 + per_word * length);
+        } else if (scorer == SCORER_BM25) {
+            score = score / (score + 1.2 * (0.5 + 0.5 * average));
+        }
+        score = round_for_sum(weight * score);
+        double *sum = &scores[join->position];
+        *sum = scorer == SCORER_DISMAX ? fmax(*sum, score) : *sum + score;
+    }
+    return search_spend(search, LOGARITHM_WORK);
+}
+
+static double *new_scores(struct search *search, size_t count)
+{
+    const bool fits =
+        search_spend(search, SCORE_WORK * count) && search_reserve(search, count * sizeof(double));
+    return fits ? memory_new(count + 1, sizeof(double)) : NULL;
+}
+
+struct scoring {
+    const struct id_list *ids;
+    double *scores; /* of each id */
+    double weight;
+    bool all_match; /* the plan */
+};
+
+static bool add_scores(struct search *search, const struct plan *plan, struct scoring scoring);
+
+/* Scores only the documents that match the plan, and then combines that with their scores. */
+static bool score_apart(struct search *search, const struct plan *plan, struct scoring scoring,
+                        bool takes_maximum)
+{
+    struct id_list ids = {0};
+    struct scoring part = {.ids = &ids, .weight = scoring.weight, .all_match = true};
+    if (ids_append(search, &ids, scoring.ids) && plan_narrow(search, plan, &ids)) {
+        part.scores = new_scores(search, ids.count);
+    }
+    if (part.scores != NULL && add_scores(search, plan, part)) {
+        size_t position = 0;
+        for (size_t i = 0; i < ids.count && spend_each(search, i, SCORE_WORK); i++) {
+            position = ids_seek(scoring.ids, position, ids.at[i]);
+            double *sum = &scoring.scores[position];
+            *sum = takes_maximum ? fmax(*sum, part.scores[i]) : *sum + part.scores[i];
+        }
+    }
+    free(part.scores);
+    search_release(search, ids.count * sizeof(double));
+    ids_done(search, &ids);
+    return search_is_running(search);
+}
+
+static bool add_scores(struct search *search, const struct plan *plan, struct scoring scoring)
+{
+    const bool is_dismax = search->query->scorer == SCORER_DISMAX;
+    scoring.weight *= plan->clause->weight;
+    scoring.all_match = scoring.all_match && plan->clause->kind == CLAUSE_AND;
+    for (size_t i = 0; i < plan->term_count && search_is_running(search); i++) {
+        struct term_join join = {
+            .term = plan->terms[i], .fields = plan->clause->fields, .ids = scoring.ids};
+        (void)score_term(search, &join, scoring.weight, scoring.scores);
+    }
+    for (size_t i = 0; i < plan->child_count && search_is_running(search); i++) {
+        const struct plan *child = plan->children[i];
+        if (!child->has_words) {
+            continue;
+        }
+        if (is_dismax || (child->clause->kind == CLAUSE_AND && !scoring.all_match)) {
+            (void)score_apart(search, child, scoring, is_dismax && plan->clause->kind == CLAUSE_OR);
+        } else {
+            (void)add_scores(search, child, scoring);
+        }
+    }
+    return search_is_running(search);
+}
+
+/* Applies what depends on the whole document to the sum over its terms. */
+static double finish(const struct search *search, uint32_t id, double sum)
+{
+    const struct key_record *record = record_at(search->index, id);
+    const double score = sum * record->score;
+    switch (search->query->scorer) {
+    case SCORER_TFIDF:
+        return score / (double)larger(record->frequency_max, 1);
+    case SCORER_TFIDF_DOCNORM:
+        return score / (double)larger(search->index->lengths[id], 1);
+    case SCORER_BM25STD_TANH:
+        return 1 - 2 / (portable_pow(M_E, 2 * score / search->query->tanh_factor) + 1);
+    case SCORER_DISMAX:
+        return sum;
+    case SCORER_DOCSCORE:
+        return record->score;
+    default:
+        return score;
+    }
+}
+
+static bool finish_all(struct search *search)
+{
+    const enum scorer scorer = search->query->scorer;
+    const uint64_t work = scorer == SCORER_BM25STD_TANH ? LOGARITHM_WORK : RECORD_WORK;
+    const size_t count = search->matches.count;
+    double highest = 0;
+    for (size_t i = 0; i < count && spend_each(search, i, work); i++) {
+        search->scores[i] = finish(search, search->matches.at[i], search->scores[i]);
+        highest = fmax(highest, search->scores[i]);
+    }
+    for (size_t i = 0; scorer == SCORER_BM25STD_NORM && highest > 0 && i < count; i++) {
+        search->scores[i] /= highest;
+    }
+    return search_is_running(search);
+}
+
+bool score_matches(struct search *search, const struct plan *plan)
+{
+    const enum scorer scorer = search->query->scorer;
+    const bool has_own_scores = search->schema->score_field.identifier.size > 0;
+    if (!plan->has_words && !has_own_scores && scorer != SCORER_DOCSCORE) {
+        return true;
+    }
+    if (ids_sort(search, &search->matches)) {
+        search->scores = new_scores(search, search->matches.count);
+    }
+    const struct scoring scoring = {&search->matches, search->scores, 1, true};
+    if (search->scores == NULL || (plan->has_words && !add_scores(search, plan, scoring))) {
+        return false;
+    }
+    for (size_t i = 0; !plan->has_words && i < search->matches.count; i++) {
+        search->scores[i] = 1;
+    }
+    const bool is_plain = scorer == SCORER_BM25STD && !has_own_scores && search->schema->score == 1;
+    return is_plain || finish_all(search);
+}

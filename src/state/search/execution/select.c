@@ -1,0 +1,337 @@
+/* Selects and narrows with each kind of clause. The parser limits the depth of the recursion. */
+#include "state/search/execution/plan.h"
+
+#include "base/amounts.h"
+#include "state/search/index/record.h"
+#include "state/types/sorted_set/geo/area.h"
+
+#include <math.h>
+
+enum {
+    CLAUSE_WORK = 300,
+    ENTRY_WORK = 4,
+    JOIN_WORK = 40,
+    COLUMN_WORK = 16,
+    RECORD_WORK = 400,
+    POSITION_WORK = 1000,
+};
+
+/* Keeps a union that is being collected from growing beyond twice the index. */
+static bool limit_duplicates(struct search *search, struct id_list *ids)
+{
+    return ids->count <= 2 * search->index->document_count || ids_sort(search, ids);
+}
+
+/* ---- terms ---- */
+
+static bool append_postings(struct search *search, const struct term *term,
+                            const struct field_set *fields, struct id_list *ids)
+{
+    if (!ids_reserve(search, ids, term->documents)) {
+        return false;
+    }
+    ids->is_unsorted = ids->count > 0;
+    uint32_t *out = ids->at + ids->count;
+    uint32_t last = UINT32_MAX;
+    for (uint32_t i = 0; i < term->postings.block_count; i++) {
+        const struct sorted_block block = sorted_list_blocks(&term->postings)[i];
+        if (!search_spend(search, CLAUSE_WORK + ENTRY_WORK * block.size)) {
+            return false;
+        }
+        for (const uint64_t *at = block.at; at < block.at + block.size; at++) {
+            if (posting_document(*at) != last && field_set_has(fields, posting_field(*at))) {
+                last = posting_document(*at);
+                *out++ = last;
+            }
+        }
+    }
+    ids->count = (size_t)(out - ids->at);
+    return limit_duplicates(search, ids);
+}
+
+static bool select_terms(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    for (size_t i = 0; i < plan->term_count; i++) {
+        if (!append_postings(search, plan->terms[i], plan->clause->fields, ids)) {
+            return false;
+        }
+    }
+    return ids_sort(search, ids);
+}
+
+/* Moves the place forward to the first posting of a document or a later one. */
+static const uint64_t *skip_to(const struct sorted_list *postings, struct sorted_place *place,
+                               uint32_t id)
+{
+    enum { STRIDE = 16 };
+    const uint64_t wanted = (uint64_t)id << 32;
+    if (place->block == postings->block_count) {
+        return NULL;
+    }
+    const struct sorted_block *block = &sorted_list_blocks(postings)[place->block];
+    if (block->at[block->size - 1] < wanted) {
+        *place = sorted_list_seek(postings, 1, &wanted);
+        return sorted_list_at(postings, *place);
+    }
+    uint32_t offset = place->offset;
+    while (offset + STRIDE < block->size && block->at[offset + STRIDE] < wanted) {
+        offset += STRIDE;
+    }
+    while (block->at[offset] < wanted) {
+        offset++;
+    }
+    place->offset = offset;
+    return block->at + offset;
+}
+
+bool term_join_next(struct search *search, struct term_join *join)
+{
+    const struct sorted_list *postings = &join->term->postings;
+    while (join->next < join->ids->count && spend_each(search, join->steps++, JOIN_WORK)) {
+        const uint32_t id = join->ids->at[join->next];
+        const uint64_t *posting = skip_to(postings, &join->place, id);
+        if (posting == NULL) {
+            break;
+        }
+        if (posting_document(*posting) != id) {
+            join->next = ids_seek(join->ids, join->next + 1, posting_document(*posting));
+            continue;
+        }
+        bool is_in_field = false;
+        join->position = join->next++;
+        join->frequency = 0;
+        while (posting != NULL && posting_document(*posting) == id) {
+            is_in_field = is_in_field || field_set_has(join->fields, posting_field(*posting));
+            join->frequency += (uint32_t)*posting & FREQUENCY_MAX;
+            (void)sorted_list_next(postings, 1, &join->place);
+            posting = sorted_list_at(postings, join->place);
+        }
+        if (is_in_field) {
+            return true;
+        }
+    }
+    (void)search_spend(search, CLAUSE_WORK + JOIN_WORK * (join->steps % SPENDING_INTERVAL));
+    return false;
+}
+
+/* Adds those of `ids` to `found` that have one of the terms. */
+static bool join_terms(struct search *search, const struct plan *plan, const struct id_list *ids,
+                       struct id_list *found)
+{
+    for (size_t i = 0; i < plan->term_count && search_is_running(search); i++) {
+        struct term_join join = {
+            .term = plan->terms[i], .fields = plan->clause->fields, .ids = ids};
+        if (!limit_duplicates(search, found) ||
+            !ids_reserve(search, found, least(ids->count, join.term->documents))) {
+            return false;
+        }
+        found->is_unsorted = found->count > 0;
+        while (term_join_next(search, &join)) {
+            found->at[found->count++] = ids->at[join.position];
+        }
+    }
+    return search_is_running(search);
+}
+
+/* ---- numbers and positions ---- */
+
+static inline bool accepts(const struct plan *plan, double number)
+{
+    if (plan->area == NULL) {
+        return number >= plan->clause->range.low && number <= plan->clause->range.high;
+    }
+    if (isnan(number)) {
+        return false;
+    }
+    const struct geo_point point = geo_point_of(number);
+    double distance;
+    return geo_area_contains(plan->area, &point, &distance);
+}
+
+static bool accepts_any_value(struct search *search, const struct plan *plan, uint32_t id)
+{
+    const struct key_record *record = record_at(search->index, id);
+    const uint64_t work = plan->area != NULL ? POSITION_WORK : COLUMN_WORK;
+    (void)search_spend(search, RECORD_WORK);
+    for (struct value_run run = {0}; record_next_run(record, &run) && search_spend(search, work);) {
+        if (run.kind == RUN_NUMBER && run.field == plan->clause->field->number &&
+            accepts(plan, run_number(&run))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool narrow_by_number(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    const struct field_index *field = &search->index->fields[plan->clause->field->number];
+    const uint64_t work = plan->area != NULL ? POSITION_WORK : COLUMN_WORK;
+    size_t count = 0;
+    for (size_t i = 0; i < ids->count && spend_each(search, i, work); i++) {
+        const uint32_t id = ids->at[i];
+        ids->at[count] = id;
+        count += field->further_values > 0 ? accepts_any_value(search, plan, id)
+                                           : accepts(plan, field->column[id]);
+    }
+    const size_t rest = ids->count % SPENDING_INTERVAL;
+    ids->count = count;
+    return search_spend(search, rest * work);
+}
+
+static bool select_numbers(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    const struct field_index *field = &search->index->fields[plan->clause->field->number];
+    if (!ids_reserve(search, ids, plan->estimate)) {
+        return false;
+    }
+    uint32_t *out = ids->at;
+    for (size_t i = 0; i < plan->span_count; i++) {
+        const struct sorted_place end = plan->spans[i][1];
+        for (struct sorted_place at = plan->spans[i][0];
+             at.block <= end.block && at.block < field->sorted.block_count;
+             at = (struct sorted_place){.block = at.block + 1}) {
+            const struct sorted_block block = sorted_list_blocks(&field->sorted)[at.block];
+            const size_t size = at.block == end.block ? end.offset : block.size;
+            if (!search_spend(search, CLAUSE_WORK + ENTRY_WORK * size)) {
+                return false;
+            }
+            for (size_t offset = at.offset; offset < size; offset += 2) {
+                *out++ = (uint32_t)block.at[offset + 1];
+            }
+        }
+    }
+    ids->count = (size_t)(out - ids->at);
+    ids->is_unsorted = true;
+    if (plan->area != NULL) {
+        return ids_sort(search, ids) && narrow_by_number(search, plan, ids);
+    }
+    return field->further_values == 0 || ids_sort(search, ids);
+}
+
+/* ---- operators ---- */
+
+static bool select_key(struct search *search, struct slice key, struct id_list *ids)
+{
+    struct key_record *record = record_find(search->index, key);
+    return record == NULL || record->result != EXTRACT_DOCUMENT ||
+           ids_append(search, ids, &(struct id_list){.at = &record->id, .count = 1});
+}
+
+/* Adds the matches of each child to `found`: those among `ids`, or all if that is NULL. */
+static bool unite(struct search *search, const struct plan *plan, const struct id_list *ids,
+                  struct id_list *found)
+{
+    for (size_t i = 0; i < plan->child_count && search_is_running(search); i++) {
+        const struct plan *child = plan->children[i];
+        struct id_list part = {0};
+        bool is_done;
+        if (ids == NULL || child->estimate < ids->count / 8) {
+            is_done =
+                plan_select(search, child, &part) &&
+                (ids == NULL || (ids_sort(search, &part) && ids_keep(search, &part, ids, true)));
+        } else {
+            is_done = ids_append(search, &part, ids) && plan_narrow(search, child, &part);
+        }
+        if (is_done && ids_append(search, found, &part)) {
+            (void)limit_duplicates(search, found);
+        }
+        ids_done(search, &part);
+    }
+    return search_is_running(search) && ids_sort(search, found);
+}
+
+/* Ranges need no sorted list, so they come first. Vector ranges are slow, so they come last. */
+static unsigned stage_of(const struct plan *plan)
+{
+    return plan->clause->kind == CLAUSE_RANGE ? 0 : plan->estimate < UINT32_MAX ? 1 : 2;
+}
+
+/* Narrows with the children of an AND, except for `done`. */
+static bool intersect(struct search *search, const struct plan *plan, const struct plan *done,
+                      struct id_list *ids)
+{
+    for (unsigned stage = 0; stage < 3; stage++) {
+        for (size_t i = 0; i < plan->child_count; i++) {
+            const struct plan *child = plan->children[i];
+            if (child != done && stage_of(child) == stage && !plan_narrow(search, child, ids)) {
+                return false;
+            }
+        }
+    }
+    return !plan->clause->proximity.is_set || narrow_by_proximity(search, plan, ids);
+}
+
+static const struct plan *rarest_child(const struct plan *plan)
+{
+    const struct plan *rarest = plan->children[0];
+    for (size_t i = 1; i < plan->child_count; i++) {
+        rarest = plan->children[i]->estimate < rarest->estimate ? plan->children[i] : rarest;
+    }
+    return rarest;
+}
+
+bool plan_select(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    if (plan->estimate == 0) {
+        return true;
+    }
+    switch (plan->clause->kind) {
+    case CLAUSE_WORD:
+    case CLAUSE_TAG:
+    case CLAUSE_MISSING:
+        return select_terms(search, plan, ids);
+    case CLAUSE_RANGE:
+    case CLAUSE_CIRCLE:
+        return select_numbers(search, plan, ids);
+    case CLAUSE_KEY:
+        return select_key(search, plan->clause->term.text, ids);
+    case CLAUSE_OR:
+        return unite(search, plan, NULL, ids);
+    case CLAUSE_AND: {
+        const struct plan *rarest = rarest_child(plan);
+        return plan_select(search, rarest, ids) && intersect(search, plan, rarest, ids);
+    }
+    default:
+        return ids_select_all(search, ids) && plan_narrow(search, plan, ids);
+    }
+}
+
+/* Fills `found` with the matches of a plan, or of a NOT's child: at least those among `ids`. */
+static bool find_among(struct search *search, const struct plan *plan, const struct id_list *ids,
+                       struct id_list *found)
+{
+    switch (plan->clause->kind) {
+    case CLAUSE_NOT:
+    case CLAUSE_OR:
+        return unite(search, plan, ids, found);
+    case CLAUSE_KEY:
+        return select_key(search, plan->clause->term.text, found);
+    default:
+        return join_terms(search, plan, ids, found) && ids_sort(search, found);
+    }
+}
+
+bool plan_narrow(struct search *search, const struct plan *plan, struct id_list *ids)
+{
+    const enum clause_kind kind = plan->clause->kind;
+    if (!search_spend(search, CLAUSE_WORK)) {
+        return false;
+    }
+    if (ids->count == 0 || kind == CLAUSE_ALL || kind == CLAUSE_OPTIONAL) {
+        return true;
+    }
+    if (kind == CLAUSE_RANGE || kind == CLAUSE_CIRCLE) {
+        return narrow_by_number(search, plan, ids);
+    }
+    if (kind == CLAUSE_AND) {
+        return intersect(search, plan, NULL, ids);
+    }
+    if (kind == CLAUSE_VECTOR_RANGE) {
+        return narrow_by_distance(search, plan->clause->vector, ids);
+    }
+    struct id_list found = {0};
+    const bool is_done = ids_sort(search, ids) && find_among(search, plan, ids, &found) &&
+                         ids_keep(search, ids, &found, kind != CLAUSE_NOT);
+    ids_done(search, &found);
+    return is_done;
+}
