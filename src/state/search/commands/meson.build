@@ -4,3 +4,4 @@ search_row_sources += files(
     'info_command.c',
     'search_command.c',
 )
+search_sources += files('index_info.c')

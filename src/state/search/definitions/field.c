@@ -68,10 +68,9 @@ static bool take_vector_parameters(struct schema_parser *parser, uint32_t count,
     unsigned metric = MISSING;
     for (uint32_t i = 0; i < count && !search_has_failed(parser->error); i++) {
         if (schema_take_word(parser, "type")) {
-            (void)schema_take_choice(parser, "TYPE", "FLOAT32 FLOAT64 FLOAT16 BFLOAT16 INT8 UINT8",
-                                     &type);
+            (void)schema_take_choice(parser, "TYPE", VECTOR_TYPE_NAMES, &type);
         } else if (schema_take_word(parser, "distance_metric")) {
-            (void)schema_take_choice(parser, "DISTANCE_METRIC", "L2 IP COSINE", &metric);
+            (void)schema_take_choice(parser, "DISTANCE_METRIC", VECTOR_METRIC_NAMES, &metric);
         } else if (schema_take_word(parser, "dim")) {
             (void)schema_take_integer(parser, "DIM", 1, VECTOR_DIMENSIONS_MAX, &vector->dimensions);
         } else {

@@ -14,12 +14,17 @@ enum { SCHEMA_FIELDS_MAX = 1024 };
 
 enum field_type { FIELD_TAG, FIELD_NUMERIC, FIELD_TEXT, FIELD_GEO, FIELD_VECTOR };
 
+/* In the order of enum vector_type and enum vector_metric. */
+#define VECTOR_TYPE_NAMES "FLOAT32 FLOAT64 FLOAT16 BFLOAT16 INT8 UINT8"
+#define VECTOR_METRIC_NAMES "L2 IP COSINE"
+
+/* FT.INFO lists these, and the flags of a schema, in the order of their bits. */
 enum field_flag {
-    FIELD_SORTABLE = 1 << 0,
-    FIELD_UNF = 1 << 1, /* SORTBY does not ignore case. */
-    FIELD_NOSTEM = 1 << 2,
-    FIELD_NOINDEX = 1 << 3,
-    FIELD_CASESENSITIVE = 1 << 4,
+    FIELD_CASESENSITIVE = 1 << 0,
+    FIELD_SORTABLE = 1 << 1,
+    FIELD_UNF = 1 << 2, /* SORTBY does not ignore case. */
+    FIELD_NOSTEM = 1 << 3,
+    FIELD_NOINDEX = 1 << 4,
     FIELD_WITHSUFFIXTRIE = 1 << 5,
     FIELD_INDEXEMPTY = 1 << 6,
     FIELD_INDEXMISSING = 1 << 7,

@@ -81,6 +81,7 @@ struct search_index {
     struct index_failures failures;
 
     uint64_t memory;        /* without the vectors */
+    uint64_t record_memory; /* a part of that */
     uint64_t memory_max;    /* during an update */
     struct store *store;    /* the same */
     uint64_t memory_wanted; /* After a lack of memory: a size that did not fit, */

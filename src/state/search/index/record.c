@@ -69,7 +69,9 @@ static size_t size_of(size_t cell_count, size_t key_size)
 
 static void free_record(struct search_index *index, struct key_record *record)
 {
-    (void)counted_resize(record, size_of(record->cell_count, record->key_size), 0, &index->memory);
+    const size_t size = size_of(record->cell_count, record->key_size);
+    index->record_memory -= size;
+    (void)counted_resize(record, size, 0, &index->memory);
 }
 
 static void remove_record(struct search_index *index, struct key_record *record)
@@ -98,6 +100,7 @@ static struct key_record *new_record(struct search_index *index, struct slice ke
         return NULL;
     }
     struct key_record *record = counted_resize(NULL, 0, size, &index->memory);
+    index->record_memory += size;
     *record = (struct key_record){.expires_ms = UINT64_MAX,
                                   .key_size = (uint32_t)key.size,
                                   .cell_count = (uint32_t)cell_count};
