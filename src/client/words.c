@@ -40,6 +40,9 @@ static void reject(struct kvapp_client *client, struct slice text, struct kvapp_
     const struct slice code = is_of_path ? wrong_type : slice_of_string("ERR ");
     reply->status =
         slice_has_prefix(text, wrong_type) && !is_of_path ? KV_ERR_WRONG_TYPE : KV_ERR_INVALID;
+    if (slice_has_prefix(text, slice_of_string("NOPERM "))) {
+        reply->status = KV_ERR_FORBIDDEN;
+    }
     if (slice_has_prefix(text, code)) {
         text = slice_of(text.data + code.size, text.size - code.size);
     }

@@ -73,11 +73,11 @@ const struct operation_parts operation_parts[OPERATIONS] = {
                               .options = OPTION_PARTLY},
     [OPERATION_CALL] = {.required = COMMAND_NUMBER | COMMAND_ARGUMENTS,
                         .optional = COMMAND_SESSION | COMMAND_LAST | COMMAND_OPTIONS |
-                                    COMMAND_VALUE | COMMAND_BUDGET,
+                                    COMMAND_VALUE | COMMAND_PATTERN | COMMAND_BUDGET,
                         .options = OPTION_LARGE | OPTION_UPLOADED | OPTION_LARGE_MEMBERS,
                         .is_batched = true},
     [OPERATION_READ_CALL] = {.required = COMMAND_NUMBER | COMMAND_ARGUMENTS,
-                             .optional = COMMAND_LAST | COMMAND_OPTIONS,
+                             .optional = COMMAND_LAST | COMMAND_OPTIONS | COMMAND_PATTERN,
                              .options = OPTION_LARGE | OPTION_LARGE_MEMBERS,
                              .is_batched = true},
     [OPERATION_PART] = {.required = COMMAND_VALUE | COMMAND_LAST,

@@ -223,7 +223,7 @@ static void expect_command(struct client_connection *connection, const struct re
 {
     const char *prefixes = connection->front->config->audit_keys;
     /* These may delete recorded keys without naming them. */
-    if (prefixes[0] != '\0' && operation_has(command->operation, DELETES_UNNAMED)) {
+    if (prefixes[0] != '\0' && command_has_trait(command, DELETES_UNNAMED)) {
         expect_key(connection, request, command, place, command->key);
         return;
     }

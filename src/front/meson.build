@@ -138,6 +138,7 @@ front_redis_lib = static_library(
     'redis/server/cmd_admin.c',
     'redis/server/cmd_config.c',
     'redis/server/cmd_debug.c',
+    'redis/server/cmd_search.c',
     'redis/server/config_of_cluster.c',
     'redis/server/kept_parameters.c',
     'redis/server/parameters.c',

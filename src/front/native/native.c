@@ -6,6 +6,7 @@
 
 #include "base/memory.h"
 #include "base/version.h"
+#include "command/command_iterator.h"
 #include "front/activity.h"
 #include "front/front.h"
 #include "front/native/config.h"
@@ -14,6 +15,7 @@
 #include "protocol/native/native.h"
 #include "state/commands/call.h"
 #include "state/commands/check.h"
+#include "state/redis/key_rules.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -204,6 +206,35 @@ static void reply_status(struct client_connection *connection, uint64_t request_
 
 /* ---- requests ---- */
 
+/* Returns the traits of a call, or those of all calls in a batch. */
+static uint32_t call_traits(struct slice bytes)
+{
+    struct command_iterator commands = command_iterator_of_encoded(bytes);
+    uint32_t traits = 0;
+    for (struct slice one; command_next_encoded(&commands, &one);) {
+        traits |= command_is_call(one.data[0]) ? call_row(command_call_number(one))->traits : 0;
+    }
+    return traits;
+}
+
+/* Checks the search commands in a request. For a restricted user, `restricted` gets the bytes to
+ * submit in place of `bytes`. Returns 0 or a KV_ERR_*. */
+static int prepare_search(const struct client_connection *connection, const struct command *command,
+                          struct slice bytes, struct buf *restricted, char error[ERROR_SIZE])
+{
+    const uint32_t traits = call_traits(bytes);
+    if ((traits & READS_INDEX) != 0 && operation_is_write(command->operation)) {
+        (void)snprintf(error, ERROR_SIZE,
+                       "a batch that writes cannot search: send the search "
+                       "separately, or use MULTI on a Redis connection");
+        return KV_ERR_INVALID;
+    }
+    const bool fits =
+        (traits & USES_USER) == 0 || connection->limits == NULL ||
+        key_rules_encode(login_accounts(connection), connection->account, command, restricted);
+    return fits ? 0 : KV_ERR_VALUE_TOO_LARGE;
+}
+
 static void take_command(struct client_connection *connection, const struct read_request *taken,
                          enum frame_type type)
 {
@@ -211,7 +242,6 @@ static void take_command(struct client_connection *connection, const struct read
         .caller = &connection->caller,
         .id = taken->request_id,
         .started_us = io_now_us(connection->front->io),
-        .size = (uint32_t)taken->command.size,
         .reads = taken->reads,
     };
     if (type == FRAME_TRACE_REQUEST) {
@@ -233,22 +263,31 @@ static void take_command(struct client_connection *connection, const struct read
         !login_accepts_rules(connection, &command, error, sizeof error)) {
         err = KV_ERR_INVALID;
     }
+    struct buf restricted = {0};
+    if (err == 0 && (connection->limits != NULL || operation_is_batch(command.operation))) {
+        err = prepare_search(connection, &command, taken->command, &restricted, error);
+    }
+    const struct slice bytes = restricted.size > 0 ? buf_slice(&restricted) : taken->command;
+    request.size = (uint32_t)bytes.size;
     connection_accept(connection, &request);
     if (err != 0) {
         request_fail(&request, err, error[0] == '\0' ? NULL : error);
     } else {
-        audit_expect_write(connection, &request, taken->command);
+        audit_expect_write(connection, &request, bytes);
         if (key_uses_are_noted(connection->front->node)) {
-            key_uses_note_command(&connection->caller, taken->command);
+            key_uses_note_command(&connection->caller, bytes);
         }
         if (connection->front->activity != NULL) {
-            activity_note(connection, slice_of(NULL, 0), taken->command);
+            activity_note(connection, slice_of(NULL, 0), bytes);
         }
         if (type == FRAME_TRACE_REQUEST && submit_has_route(&request)) {
-            submit_anywhere(request, taken->command); /* Any server shows the way of a request. */
+            submit_anywhere(request, bytes); /* Any server shows the way of a request. */
         } else {
-            submit_here(&request, taken->command);
+            submit_here(&request, bytes);
         }
+    }
+    if (restricted.size > 0) {
+        buf_done(&restricted);
     }
 }
 

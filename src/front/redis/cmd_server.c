@@ -62,10 +62,17 @@ static void cmd_time(const struct handler_call *call)
 
 /* ---- MODULE ---- */
 
+static size_t all_modules(const char *ret_names[VALUE_TYPES + 1])
+{
+    const size_t count = module_names(module_types(), ret_names);
+    ret_names[count] = SEARCH_MODULE;
+    return count + 1;
+}
+
 void put_module_list(const struct resp_writer *writer)
 {
-    const char *names[VALUE_TYPES];
-    const size_t count = module_names(module_types(), names);
+    const char *names[VALUE_TYPES + 1];
+    const size_t count = all_modules(names);
     resp_array(writer, count);
     for (size_t i = 0; i < count; i++) {
         resp_map(writer, 4);
@@ -79,8 +86,8 @@ void put_module_list(const struct resp_writer *writer)
 
 void info_modules(struct front *front, struct buf *out)
 {
-    const char *names[VALUE_TYPES];
-    const size_t count = module_names(module_types(), names);
+    const char *names[VALUE_TYPES + 1];
+    const size_t count = all_modules(names);
     (void)front;
     for (size_t i = 0; i < count; i++) {
         buf_print(out, "module:name=%s,ver=%d,api=1,filters=0,usedby=[],using=[],options=[]\r\n",

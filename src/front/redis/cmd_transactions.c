@@ -13,6 +13,9 @@
  * was deleted. So a comparison of revisions notices every change. The only exception is a key that
  * did not exist at WATCH, and was created and deleted since, because it is back in its original
  * state.
+ *
+ * A search must not run in a log entry. So the leader runs a transaction with a search on a fork,
+ * as it does one with a script, and logs only the writes.
  */
 #include "base/amounts.h"
 #include "front/front.h"
@@ -327,6 +330,10 @@ static enum redis_taken queue_request(struct client_connection *connection,
     if (needs_store) {
         redis->transaction.guard_count +=
             (form->flags & FORM_HALF_GUARDS) != 0 ? form->count / 2 : 0;
+        if ((row->traits & READS_INDEX) != 0 && is_valid) {
+            redis->request.traits |= TRAIT_SCRIPT;
+            redis->transaction.has_search = true;
+        }
     } else if (is_valid) {
         redis->request.kind = REPLY_LOCAL;
         redis->request.traits = (row->flags & ROW_PUBSUB) != 0 ? TRAIT_MESSAGE : 0;
@@ -367,9 +374,10 @@ static bool check_exec(const struct redis_connection *redis, const struct resp_w
                            "between the moment the transaction was accumulated and the EXEC call.");
     } else if (unsuited != NULL) {
         resp_error(writer,
-                   "EXECABORT Transaction discarded because '%s' cannot be combined with a script: "
-                   "revisions are not known until the script's writes are logged",
-                   unsuited->name);
+                   "EXECABORT Transaction discarded because '%s' cannot be combined with a %s: "
+                   "revisions are not known until the %s's writes are logged",
+                   unsuited->name, redis->transaction.has_search ? "search" : "script",
+                   redis->transaction.has_search ? "transaction" : "script");
     } else {
         return true;
     }
@@ -402,6 +410,10 @@ static enum redis_taken take_exec(struct client_connection *connection,
         reset(connection);
         return REDIS_TAKEN;
     }
+    const bool has_search = redis->transaction.has_search;
+    if (has_search && batch->command_count > 0) {
+        return REDIS_NEXT_BATCH;
+    }
     struct redis_request *exec = &redis->request;
     exec->kind = REPLY_EXEC;
     exec->queued_count = (uint32_t)pipeline_batch_count(queued);
@@ -410,6 +422,8 @@ static enum redis_taken take_exec(struct client_connection *connection,
     exec->traits = queued->traits;
     if (exec->form.count > 1 && (queued->traits & (TRAIT_WRITES | TRAIT_SCRIPT)) != 0) {
         exec->traits |= TRAIT_ATOMIC;
+    } else if (has_search) {
+        exec->traits &= (uint8_t)~TRAIT_SCRIPT; /* The only command is an ordinary read. */
     }
     if (!redis_batch_has_room(redis, pipeline_batch_commands_size(batch) +
                                          commands_size(&redis->transaction))) {
@@ -420,7 +434,7 @@ static enum redis_taken take_exec(struct client_connection *connection,
     watched_keys_put_guards(&redis->transaction.watched, queued->command_count, commands);
     pipeline_batch_take_commands(batch, &queued->commands);
     exec->commands_size = (uint32_t)(commands->size - before);
-    batch->is_complete = has_consequences(queued);
+    batch->is_complete = has_search || has_consequences(queued);
     end_transaction(redis);
     return REDIS_TAKEN;
 }

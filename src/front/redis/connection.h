@@ -70,6 +70,7 @@ struct redis_transaction {
     size_t granted;        /* the transaction_memory that it may use without another check */
     bool is_aborted;       /* A queued request was invalid, so EXEC fails. */
     bool has_failed_watch; /* WATCH or KV.FENCE failed, so the next EXEC fails. */
+    bool has_search;       /* A queued command has READS_INDEX. */
     bool has_new_rules;    /* The rules of the user have changed since MULTI. */
 };
 
@@ -204,8 +205,9 @@ struct redis_server {
     struct tracking tracking;
     struct kept_parameters kept;
     struct config_write config_write;
-    uint64_t limits_check_ms; /* when client_limits.c looks at the clients again */
-    uint64_t asleep_until_ms; /* DEBUG SLEEP; 0: the server is not sleeping */
+    uint64_t limits_check_ms;   /* when client_limits.c looks at the clients again */
+    uint64_t asleep_until_ms;   /* DEBUG SLEEP; 0: the server is not sleeping */
+    uint64_t index_warnings_ms; /* limits the rate of the warnings in server/cmd_search.c */
     struct pubsub pubsub;
     struct sentinel sentinel;
     struct replicas replicas;

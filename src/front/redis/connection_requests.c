@@ -14,6 +14,7 @@
 #include "front/redis/large/large.h"
 #include "front/redis/pubsub/large_publish.h"
 #include "front/redis/request_job.h"
+#include "state/redis/key_rules.h"
 #include "state/redis/message_limit.h"
 #include "state/scripts/script.h"
 
@@ -88,6 +89,12 @@ static bool translate(struct client_connection *connection, const struct resp_re
         return false;
     }
     record->form.row = row;
+    if (connection->limits != NULL && (row->traits & USES_USER) != 0) {
+        const struct accounts *accounts = &front->users->accounts;
+        key_rules_attach(accounts, connection->account, commands, before);
+        /* login_redis.c compares this if the user changes meanwhile. */
+        record->form.number = key_rules_digest(accounts, connection->account, row, request);
+    }
     if ((row->flags & ROW_MAY_BE_LARGE) != 0 && record->form.count > 1 &&
         view_level(front->node) < LEVEL_UPLOADS &&
         redis->request_text.size < COMMAND_SIZE_MAX - 2 * SHORT_KEY_SIZE_MAX) {
@@ -176,8 +183,10 @@ static enum redis_taken take_for_store(struct client_connection *connection,
     if (redis_may_write(row) && redis_redirect_write(connection, row, request, writer)) {
         return REDIS_REJECTED;
     }
-    /* Commands like KEYS scan the whole map, so no other request should share their batch. */
-    const bool is_alone = (row->flags & (ROW_SCANS_KEYS | ROW_HAS_LIBRARY)) != 0;
+    /* Commands like KEYS scan the whole map, so no other request should share their batch. A
+     * search must not be logged with the writes around it. */
+    const bool is_alone =
+        (row->flags & (ROW_SCANS_KEYS | ROW_HAS_LIBRARY)) != 0 || (row->traits & READS_INDEX) != 0;
     if ((is_alone && !pipeline_batch_is_empty(batch)) || request_job_delays(redis, request)) {
         return REDIS_NEXT_BATCH;
     }

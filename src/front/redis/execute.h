@@ -89,6 +89,16 @@ bool login_with(struct client_connection *connection, const struct resp_request 
 /* See user_changed in front/connections.h. */
 void login_redis_renew(struct client_connection *connection, bool has_new_rules, bool is_gone);
 
+/* Records in ACL LOG and the audit log that the user lacks a permission. */
+void login_note_denial(struct client_connection *connection, const char *missing,
+                       struct slice object);
+
+/* ---- server/cmd_search.c ---- */
+
+/* Reports the error reply to a request of the batch whose row has USES_USER. */
+void search_note_error(struct client_connection *connection, const struct redis_request *request,
+                       struct slice error);
+
 /* ---- clients/cmd_client.c, clients/pause.c ---- */
 
 /* Appends what CLIENT INFO tells about a connection, without the end of the line. */

@@ -6,6 +6,7 @@
 
 #include "front/front.h"
 #include "front/redis/execute.h"
+#include "state/redis/key_rules.h"
 
 /* ---- what is not allowed ---- */
 
@@ -25,6 +26,13 @@ static void note_refusal(struct client_connection *connection, const char *reaso
     };
     acl_log_add(&connection->front->users->acl_log, &event, front_now_ms(connection->front));
     buf_done(&client);
+}
+
+void login_note_denial(struct client_connection *connection, const char *missing,
+                       struct slice object)
+{
+    note_refusal(connection, missing, object, slice_of_string(connection->account->name));
+    audit_refusal(connection, missing, object);
 }
 
 /* Finds user and password in an AUTH or HELLO. */
@@ -126,8 +134,7 @@ static bool is_allowed(struct client_connection *connection, const struct comman
                    "arguments",
                    abort, missing);
     }
-    note_refusal(connection, missing, object, slice_of_string(account->name));
-    audit_refusal(connection, missing, object);
+    login_note_denial(connection, missing, object);
     return false;
 }
 
@@ -148,6 +155,18 @@ static enum redis_taken check(struct handler_call *call)
 
 /* ---- rights that change while a request is on its way ---- */
 
+/* Whether the request's call carries key rules that may allow more than the user's current ones. */
+static bool has_old_key_rules(const struct client_connection *connection,
+                              const struct reply_form *form, const struct resp_request *request)
+{
+    if ((form->row->traits & USES_USER) == 0) {
+        return false;
+    }
+    const int64_t digest =
+        key_rules_digest(login_accounts(connection), connection->account, form->row, request);
+    return digest != 0 && digest != form->number;
+}
+
 /* Checks a request of the batch again, with those that were queued for it. Appends the error. */
 static void check_again(struct client_connection *connection, const struct redis_request *request,
                         struct buf *error)
@@ -162,8 +181,11 @@ static void check_again(struct client_connection *connection, const struct redis
         if (connection->limits != NULL) {
             const struct resp_request arguments =
                 pipeline_batch_arguments(&redis_of(connection)->batch, &request[i], &decoder);
-            (void)is_allowed(connection, redis_find(redis_index_of(connection->front), &arguments),
-                             &arguments, &writer);
+            if (is_allowed(connection, redis_find(redis_index_of(connection->front), &arguments),
+                           &arguments, &writer) &&
+                has_old_key_rules(connection, &request[i].form, &arguments)) {
+                resp_error(&writer, "TRYAGAIN the user's permissions changed during the request");
+            }
         }
     }
     resp_decoder_done(&decoder);

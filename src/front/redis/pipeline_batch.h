@@ -39,7 +39,7 @@ enum reply_kind {
 /* What the commands of a request mean for their batch. */
 enum batch_trait {
     TRAIT_WRITES = 1 << 0,
-    TRAIT_SCRIPT = 1 << 1,
+    TRAIT_SCRIPT = 1 << 1, /* A script, or a search in a transaction: the leader uses a fork. */
     /* Several commands, of which one writes. The store must not stop between them, as it may in a
      * command batch. So they share a batch only if the leader runs it like a script. */
     TRAIT_ATOMIC = 1 << 2,

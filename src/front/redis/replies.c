@@ -56,8 +56,11 @@ static void count_request(struct writing *writing, const struct redis_request *r
                                 status != KV_ERR_OUTCOME_UNKNOWN && status != KV_ERR_TIMEOUT &&
                                 status != KV_ERR_STOPPED;
         outcome = request->is_rejected || is_refused ? COMMAND_REJECTED : COMMAND_FAILED;
-        server_stats_add_error(&writing->answered.connection->front->redis->stats,
-                               slice_of(out->data + begin, out->size - begin));
+        const struct slice error = slice_of(out->data + begin, out->size - begin);
+        server_stats_add_error(&writing->answered.connection->front->redis->stats, error);
+        if (request->form.row != NULL && (request->form.row->traits & USES_USER) != 0) {
+            search_note_error(writing->answered.connection, request, error);
+        }
     }
     if (request->is_uncounted) {
         return;

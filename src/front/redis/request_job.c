@@ -35,6 +35,7 @@ struct request_job {
     struct buf received;
     struct resp_decoder decoder;
     struct translation_context context;
+    unsigned version; /* of the protocol, which a call with USES_PROTOCOL carries */
     size_t libraries_size_max;
 
     struct buf error;
@@ -85,6 +86,7 @@ static struct request_job *new_job(struct client_connection *connection, enum jo
     job->connection = connection;
     job->kind = kind;
     job->row = redis->request.form.row;
+    job->version = redis->version;
     job->context = redis_translation_context(connection);
     /* A dump may be compressed, so the size of the request does not limit that of its libraries. */
     job->libraries_size_max =
@@ -212,7 +214,7 @@ static void run_job(void *context)
 {
     struct job_runner *runner = context;
     struct request_job *job = runner->running;
-    const struct resp_writer writer = {.out = &job->error, .version = 2};
+    const struct resp_writer writer = {.out = &job->error, .version = job->version};
     struct resp_request request;
     size_t text_size = 0;
     job->decoder.size_max = SIZE_MAX;

@@ -1,7 +1,7 @@
 #include "state/access/command_set.h"
 
 #include "base/assert.h"
-#include "state/values/value_kind.h"
+#include "state/values/modules.h"
 
 enum { CATEGORY_FAST = 14, CATEGORY_SLOW }; /* indexes of `categories` */
 
@@ -35,10 +35,11 @@ static const struct {
     {"scripting", .group = "scripting"},
 };
 
-/* Each type that Redis 7.0 lacks has a further category, with the name of its group. */
+/* Each type that Redis 7.0 lacks has a further category, with the name of its group. The last
+ * category is that of the search commands. */
 enum {
     OWN_CATEGORIES = sizeof categories / sizeof categories[0],
-    CATEGORIES = OWN_CATEGORIES + LATER_TYPES,
+    CATEGORIES = OWN_CATEGORIES + LATER_TYPES + 1,
 };
 
 STATIC_CHECK(CATEGORIES <= 32, "each has a bit");
@@ -49,7 +50,9 @@ const char *access_category_name(size_t category)
         return categories[category].name;
     }
     const size_t type = category - OWN_CATEGORIES + LATER_TYPE_FIRST;
-    return type < VALUE_TYPES ? value_kinds[type]->group : NULL;
+    return type < VALUE_TYPES    ? value_kinds[type]->group
+           : type == VALUE_TYPES ? SEARCH_MODULE
+                                 : NULL;
 }
 
 int access_category_named(struct slice name)

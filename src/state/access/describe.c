@@ -128,7 +128,7 @@ void selector_put_commands(const struct selector *selector, const struct access_
         applied |= UINT32_C(1) << best.category;
     }
     for (int i = 0; access_category_name((size_t)i) != NULL; i++) {
-        if (module_kind_of_group(access_category_name((size_t)i)) != NULL) {
+        if (module_of_group(access_category_name((size_t)i)) != NULL) {
             put_module_category(selector, commands, i, &reached, out);
         }
     }

@@ -315,7 +315,7 @@ int call_check(const struct command *call, bool is_large)
     }
     bool fit_keys;
     const size_t count = count_arguments(call->arguments, &fit_keys);
-    if (count == 0) {
+    if (count == 0 || (call->pattern.size > 0 && (row->traits & USES_USER) == 0)) {
         return KV_ERR_MALFORMED;
     }
     /* A call has a value only to refer to an upload. Older servers would not execute it. */
@@ -527,6 +527,7 @@ void call_execute(struct store *store, const struct command *command, struct rep
                                    ? store->reads_may_lend
                                    : store->has_large_option && command->session == 0;
     store->lent_size = 0;
+    store->user = command->pattern;
     store->random = (uint64_t)command->last;
     store->wait = (row->flags & ROW_BLOCKING) != 0 ? store->random : 0;
     buf_clear(&store->page);

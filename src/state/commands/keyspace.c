@@ -57,6 +57,10 @@ void keyspace_clear(struct store *store, const struct command *command, struct r
         map_select(&store->map, i);
         reply->count += map_flush(&store->map);
     }
+    if (first == 0 && store->map.database_count > INDEXES_DATABASE) {
+        map_select(&store->map, INDEXES_DATABASE); /* As in Redis, the indexes are dropped too. */
+        (void)map_clear(&store->map);
+    }
     changes_note_flush(&store->map, is_all ? -1 : (int)first);
     reply->revision = store->map.revision;
 }

@@ -1,6 +1,6 @@
 /*
  * COMMAND and its subcommands, which describe the commands in the table. The replies have the form
- * of redis-server 7.0.15, without tips and history, which the table does not have.
+ * of redis-server 7.0.15, without its tips and history, which the table does not have.
  *
  * COMMAND INFO describes a command by an array:
  *
@@ -168,6 +168,16 @@ static void put_key_specifications(const struct command_row *row, const struct r
     resp_field_integer(writer, "limit", 0);
 }
 
+/* A search names no keys, so a client that cached its result would get no invalidation. */
+static void put_tips(const struct command_row *row, const struct resp_writer *writer)
+{
+    const bool is_search = (row->flags & ROW_READS) != 0 && strcmp(row->group, SEARCH_MODULE) == 0;
+    resp_set(writer, is_search ? 1 : 0);
+    if (is_search) {
+        resp_bulk_string(writer, "dont_cache");
+    }
+}
+
 /* Appends a command's description for COMMAND INFO without its last element, the subcommands. */
 static void put_info_alone(const struct command_row *row, const struct resp_writer *writer)
 {
@@ -180,7 +190,7 @@ static void put_info_alone(const struct command_row *row, const struct resp_writ
     resp_integer(writer, keys.last);
     resp_integer(writer, keys.step);
     put_categories(row, writer);
-    resp_set(writer, 0);
+    put_tips(row, writer);
     put_key_specifications(row, writer);
 }
 
@@ -205,7 +215,7 @@ static void put_info(const struct redis_index *index, const struct command_row *
 static void put_docs_alone(const struct command_row *row, size_t more,
                            const struct resp_writer *writer)
 {
-    const struct value_kind *module = module_kind_of_group(row->group);
+    const char *module = module_of_group(row->group);
     resp_bulk_string(writer, row->name);
     resp_map(writer, 4U + (module != NULL) + (row->syntax != NULL) + more);
     resp_field_string(writer, "summary", row->summary);
@@ -213,7 +223,7 @@ static void put_docs_alone(const struct command_row *row, size_t more,
     resp_field_string(writer, "group", row->group);
     resp_field_string(writer, "complexity", row->complexity);
     if (module != NULL) {
-        resp_field_string(writer, "module", module->module_name);
+        resp_field_string(writer, "module", module);
     }
     if (row->syntax != NULL) {
         resp_bulk_string(writer, "arguments");
@@ -421,10 +431,9 @@ static bool passes(const struct command_row *row, const struct resp_request *req
     if (has_filter(request, "pattern")) {
         return fits_pattern(row, request->arguments[4]);
     }
-    const struct value_kind *module = module_kind_of_group(row->group);
+    const char *module = module_of_group(row->group);
     return !has_filter(request, "module") ||
-           (module != NULL &&
-            slice_equal(request->arguments[4], slice_of_string(module->module_name)));
+           (module != NULL && slice_equal(request->arguments[4], slice_of_string(module)));
 }
 
 /* COMMAND LIST. Unlike COMMAND INFO, the list includes subcommands. */

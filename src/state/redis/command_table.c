@@ -9,6 +9,7 @@
 #include "base/number.h"
 #include "state/commands/call.h"
 #include "state/commands/translation.h"
+#include "state/redis/missing_features.h"
 
 #include <stdio.h>
 
@@ -179,8 +180,12 @@ bool redis_check(const struct redis_index *index, const struct command_row *row,
     CHECK(request->count > 0);
     if (row == NULL) {
         const struct command_row *first = find_first(index, request);
+        const char *feature = missing_feature_of(request->arguments[0]);
         if (first != NULL) {
             put_unknown_subcommand(first, request->arguments[1], writer);
+        } else if (feature != NULL) {
+            resp_error(writer, "ERR unknown command '%.*s': kvapp does not support %s",
+                       SLICE_ARGS(request->arguments[0]), feature);
         } else {
             put_unknown_command(request, writer);
         }

@@ -7,6 +7,8 @@ redis_lib = static_library(
     'command_stats.c',
     'command_table.c',
     'container_rows.c',
+    'key_rules.c',
+    'missing_features.c',
     'pattern_index.c',
     'refused_rows.c',
     'secrets.c',

@@ -10,6 +10,7 @@
 #include "state/commands/store.h"
 #include "state/machine/kv.h"
 #include "state/redis/command_table.h"
+#include "state/redis/key_rules.h"
 #include "state/redis/message_limit.h"
 
 /* Work is counted as in state/commands/executor/work_budget.h. */
@@ -309,6 +310,20 @@ static void execute_translated(struct script_state *state, const struct translat
     }
 }
 
+/* Executes a restricted user's call with USES_USER. */
+static void execute_restricted(struct script_state *state, const struct translation *translation,
+                               const struct resp_request *request, const struct resp_writer *writer)
+{
+    const size_t begin = writer->out->size;
+    key_rules_attach(state->services.accounts, state->account, translation->commands, 0);
+    execute_translated(state, translation, writer);
+    if (state->services.on_refused != NULL &&
+        key_rules_have_denied(slice_of(writer->out->data + begin, writer->out->size - begin))) {
+        state->services.on_refused(state->services.context, state->account, "key",
+                                   key_rules_object(translation->row, request));
+    }
+}
+
 /* Executes a request with commands of the store. */
 static void execute(struct script_state *state, const struct command_row *row,
                     const struct resp_request *request, const struct resp_writer *writer)
@@ -329,7 +344,10 @@ static void execute(struct script_state *state, const struct command_row *row,
                                       .context = &context,
                                       .commands = &state->commands,
                                       .notes = &state->notes};
-    if (command_translate(&translation)) {
+    const bool is_valid = command_translate(&translation);
+    if (is_valid && state->account != NULL && (row->traits & USES_USER) != 0) {
+        execute_restricted(state, &translation, request, writer);
+    } else if (is_valid) {
         execute_translated(state, &translation, writer);
     } else {
         const size_t begin = writer->out->size;

@@ -48,3 +48,9 @@ const struct value_kind *module_kind_of_group(const char *group)
     }
     return NULL;
 }
+
+const char *module_of_group(const char *group)
+{
+    const struct value_kind *kind = module_kind_of_group(group);
+    return kind != NULL ? kind->module_name : strcmp(group, SEARCH_MODULE) == 0 ? group : NULL;
+}

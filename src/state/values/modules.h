@@ -9,6 +9,9 @@
 
 enum { MODULE_VERSION = 80800 }; /* Redis 8.8.0, whose modules kvapp is compatible with */
 
+/* The module, command group and ACL category of the FT.* commands, which have no type. */
+#define SEARCH_MODULE "search"
+
 static inline uint32_t type_bit(unsigned type)
 {
     return UINT32_C(1) << type;
@@ -26,5 +29,8 @@ const char *module_names_text(uint32_t types, char text[MODULE_NAMES_SIZE]);
 
 /* Returns the type whose module has the commands of this group, or NULL. Takes NULL. */
 const struct value_kind *module_kind_of_group(const char *group);
+
+/* Returns the name of the module that has the commands of this group, or NULL. */
+const char *module_of_group(const char *group);
 
 #endif

@@ -125,7 +125,7 @@ static bool translate(struct kvapp_client *client, struct queued_command command
     if (row == NULL && command.count > 1) {
         row = command_row_of(command.words[0], command.words[1]);
     }
-    if (row == NULL || (row->flags & NEEDS_SERVER) != 0 ||
+    if (row == NULL || (row->flags & NEEDS_SERVER) != 0 || (row->traits & READS_INDEX) != 0 ||
         !command_row_fits_arity(row, command.count)) {
         return false;
     }

@@ -297,7 +297,8 @@ static bool keys_match(const struct write_filter *filter, const struct command *
 {
     if ((filter->key.data == NULL && filter->pattern == NULL) ||
         command->operation == OPERATION_CLEAR ||
-        (command->operation == OPERATION_CALL && command->number == SWAPDB_NUMBER)) {
+        (command->operation == OPERATION_CALL &&
+         (command->number == SWAPDB_NUMBER || command_has_trait(command, DELETES_UNNAMED)))) {
         return true;
     }
     if (command->operation == OPERATION_DELETE_RANGE) {
@@ -386,7 +387,7 @@ bool logged_write_matches(const struct logged_write *write, const struct write_f
 
 bool logged_write_deletes(const struct logged_write *write)
 {
-    return write->command->operation == OPERATION_CLEAR ||
+    return command_has_trait(write->command, DELETES_UNNAMED) ||
            slice_is_one_of(slice_of_string(logged_write_name(write)),
                            "acl|deluser function|delete function|flush") ||
            (write->command->operation != OPERATION_JOIN &&

@@ -212,7 +212,7 @@ static bool is_current(const struct parameter *parameter, struct slice value, co
     if (parameter->refusal == NULL) {
         return slice_equal(value, slice_of_string(current));
     }
-    return redis_argument_is(value, current) ||
+    return access_is_same_word(value, slice_of_string(current)) ||
            (setting_parse_memory(value, &bytes) &&
             setting_parse_memory(slice_of_string(current), &current_bytes) &&
             bytes == current_bytes);

@@ -170,6 +170,12 @@ static void format_request_size(const struct front *front, char ret_value[PARAME
     (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%zu", front->memory->request_limit);
 }
 
+static void format_search_timeout(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
+{
+    (void)snprintf(ret_value, PARAMETER_SIZE_MAX, "%" PRIu64,
+                   (uint64_t)front->options->command_time_limit_ms);
+}
+
 /* Only the hash of a password is known. */
 static void format_password(const struct front *front, char ret_value[PARAMETER_SIZE_MAX])
 {
@@ -203,6 +209,13 @@ static const struct parameter parameters[] = {
      .refusal = "control access with users (ACL SETUSER) or client certificates (--tls-clients)"},
     {"repl-backlog-size", .option = "repl-backlog-size", .parse = parse_backlog_size},
     {"requirepass", .format = format_password},
+    {"search-default-dialect", .value = "1", .refusal = "pass DIALECT with each query"},
+    {"search-default-scorer", .value = "BM25STD", .refusal = "pass SCORER with each query"},
+    {"search-min-prefix", .value = "1", .refusal = "a prefix of any length finds all its matches"},
+    {"search-min-stem-len", .value = "4", .refusal = "use NOSTEM or VERBATIM to disable stemming"},
+    {"search-on-timeout", .value = "fail", .refusal = "kvapp never returns partial results"},
+    {"search-timeout", .format = format_search_timeout,
+     .refusal = "set command-time-limit, which applies to all commands"},
     {"slowlog-log-slower-than", .format = format_slowlog_time, .option = "slowlog-log-slower-than",
      .parse = parse_number_or_minus_one},
     {"slowlog-max-len", .option = "slowlog-max-len", .parse = parse_number},

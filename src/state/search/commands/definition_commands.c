@@ -1,4 +1,367 @@
-/* Reserves a block of call numbers. */
+/*
+ * The commands that create, change, list and drop indexes and their aliases. They use only the
+ * catalog and the keys, so they are logged like any other write.
+ *
+ * A Redis primary sends its replicas variants such as FT._CREATEIFNX, which also succeed if their
+ * change was made before.
+ */
+#include "base/amounts.h"
+#include "state/access/selector.h"
+#include "state/commands/arguments.h"
 #include "state/commands/call.h"
+#include "state/search/definitions/catalog.h"
+#include "state/search/definitions/definition.h"
+#include "state/search/definitions/drop.h"
 
-const struct command_rows index_definition_rows = {0};
+enum {
+    NAMES_MAX = LIMIT(1024, 8), /* indexes, and as many aliases */
+    WORK_DEFINITION_BYTE = LIMIT(400, 1),
+    WORK_NAME = 4 * WORK_KEY,
+};
+
+/* The bits of a row's variant. */
+enum { IS_IDEMPOTENT = 1, DELETES_BY_DEFAULT = 2, REPLACES_ALIAS = 4 };
+
+/* A write to the catalog. A function that returns false has set the error. */
+struct change {
+    struct store *store;
+    struct slice name; /* the first argument */
+    struct search_error error;
+    struct schema *schema; /* of the index that was opened last, or of a new one */
+    struct slice index;    /* the name of the opened index */
+};
+
+static bool has_variant(const struct store *store, unsigned bit)
+{
+    return (store->row->variant & bit) != 0;
+}
+
+static bool begin(struct change *change, struct store *store, struct reader *arguments)
+{
+    note_work(store, least(arguments->left, DEFINITION_SIZE_MAX) * WORK_DEFINITION_BYTE);
+    if (store->map.database_count > INDEXES_DATABASE) {
+        note_work(store, items_count(&store->map.databases[INDEXES_DATABASE].items) * WORK_NAME);
+    }
+    *change = (struct change){.store = store, .name = reader_sized(arguments)};
+    return map_selected(&store->map) == 0 ||
+           search_fail(&change->error, "Cannot create index on db != 0, or change one: indexes "
+                                       "cover only database 0");
+}
+
+static void end(struct change *change)
+{
+    if (search_has_failed(&change->error)) {
+        reply_put_error(&change->store->page, change->error.text);
+    } else {
+        reply_put_ok(&change->store->page);
+    }
+    schema_free(change->schema);
+}
+
+/* Takes ownership of the schema, which is NULL after an error, and checks the user's permissions.
+ */
+static bool use_schema(struct change *change, struct schema *schema, unsigned use)
+{
+    schema_free(change->schema);
+    change->schema = schema;
+    return schema != NULL && catalog_may_use(change->store, schema, use, &change->error);
+}
+
+static bool open_index(struct change *change, struct slice name, unsigned use)
+{
+    struct catalog_entry entry;
+    if (!catalog_require(&change->store->map, name, &change->error, &entry)) {
+        return false;
+    }
+    note_work(change->store, entry.definition.size * WORK_DEFINITION_BYTE);
+    if (!use_schema(change, schema_new(entry.definition, &change->error), use)) {
+        return false;
+    }
+    change->index = arena_copy(&change->schema->arena, entry.name);
+    return true;
+}
+
+static bool exists(const struct change *change, enum catalog_kind kind)
+{
+    struct catalog_entry entry;
+    return catalog_get(&change->store->map, kind, change->name, &entry);
+}
+
+/* Only a user who may read an index may redirect or remove its alias. */
+static bool may_take_alias(struct change *change)
+{
+    struct catalog_entry alias;
+    return !catalog_get(&change->store->map, CATALOG_ALIAS, change->name, &alias) ||
+           open_index(change, alias.definition, KEY_READ);
+}
+
+static size_t count_names(const struct map *map, enum catalog_kind kind)
+{
+    size_t count = 0;
+    for (struct catalog_entry entry = {0}; catalog_next_of(map, kind, &entry);) {
+        count++;
+    }
+    return count;
+}
+
+static bool may_add_name(struct change *change, enum catalog_kind kind)
+{
+    if (change->name.size == 0 || change->name.size > INDEX_NAME_SIZE_MAX) {
+        return search_fail(&change->error,
+                           "ERR the name of an index or alias must have 1 to %d bytes",
+                           INDEX_NAME_SIZE_MAX);
+    }
+    return count_names(&change->store->map, kind) < NAMES_MAX ||
+           search_fail(&change->error, "ERR a cluster can have at most %d %s: remove unused ones",
+                       NAMES_MAX, kind == CATALOG_INDEX ? "indexes" : "aliases");
+}
+
+static void fail_unless_idempotent(struct change *change, const char *text)
+{
+    if (!has_variant(change->store, IS_IDEMPOTENT)) {
+        search_error_set(&change->error, "%s", text);
+    }
+}
+
+/* ---- indexes ---- */
+
+static void create_index(struct change *change, struct reader arguments)
+{
+    struct map *map = &change->store->map;
+    if (exists(change, CATALOG_INDEX)) {
+        fail_unless_idempotent(change, "Index already exists");
+    } else if (may_add_name(change, CATALOG_INDEX) && may_take_alias(change) &&
+               use_schema(change, schema_define(arguments, map->revision, &change->error),
+                          KEY_READ)) {
+        catalog_put(map, CATALOG_INDEX, change->name, change->schema->definition);
+    }
+}
+
+static void execute_create(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reply;
+    struct change change;
+    if (begin(&change, store, arguments)) {
+        create_index(&change, *arguments);
+    }
+    end(&change);
+}
+
+static bool take_schema_add(struct reader *arguments, struct search_error *error)
+{
+    const struct slice word = reader_sized(arguments);
+    if (slice_is_word(word, "skipinitialscan")) {
+        return search_fail(error, "ERR kvapp does not support SKIPINITIALSCAN in FT.ALTER, because "
+                                  "a new field always covers existing keys. Omit the option");
+    }
+    return (slice_is_word(word, "schema") && slice_is_word(reader_sized(arguments), "add")) ||
+           search_fail(error, "ALTER must be followed by SCHEMA ADD");
+}
+
+static void execute_alter(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reply;
+    struct change change;
+    if (begin(&change, store, arguments) && open_index(&change, change.name, KEY_READ) &&
+        take_schema_add(arguments, &change.error)) {
+        struct schema *extended = schema_extend(change.schema, *arguments, &change.error);
+        if (extended != NULL) {
+            catalog_put(&store->map, CATALOG_INDEX, change.index, extended->definition);
+        } else if (has_variant(store, IS_IDEMPOTENT) &&
+                   slice_starts_with_word(slice_of_string(change.error.text), "duplicate field")) {
+            change.error = (struct search_error){0};
+        }
+        schema_free(extended);
+    }
+    end(&change);
+}
+
+static void drop_index(struct change *change, struct reader arguments, struct reply *reply)
+{
+    struct store *store = change->store;
+    /* Some versions of redis-py send an empty argument in place of the option. */
+    const struct slice option = reader_sized(&arguments);
+    const bool deletes =
+        option.size == 0 ? has_variant(store, DELETES_BY_DEFAULT) : slice_is_word(option, "dd");
+    const bool is_done = has_variant(store, IS_IDEMPOTENT) && !exists(change, CATALOG_INDEX) &&
+                         !exists(change, CATALOG_ALIAS);
+    if (arguments.left > 0 ||
+        (option.size > 0 && !slice_is_one_of(option, "dd keepdocs _forcekeepdocs"))) {
+        search_error_set(&change->error, "Unknown argument: the syntax is %s", store->row->syntax);
+    } else if (!is_done && open_index(change, change->name, deletes ? KEY_READ_WRITE : KEY_READ) &&
+               (!deletes || drop_documents(store, change->schema, reply))) {
+        catalog_remove(&store->map, CATALOG_INDEX, change->index);
+    }
+}
+
+static void execute_drop(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    struct change change;
+    if (begin(&change, store, arguments)) {
+        drop_index(&change, *arguments, reply);
+    }
+    end(&change);
+}
+
+static void execute_list(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)arguments;
+    reply_put_many(&store->page, VALUE_SET, count_names(&store->map, CATALOG_INDEX));
+    for (struct catalog_entry entry = {0};
+         catalog_next(&store->map, &entry) && !reply_is_too_large(store);) {
+        note_work(store, 2 * WORK_NAME);
+        reply_put_bytes(&store->page, entry.name);
+    }
+    (void)result_fits(store, reply);
+}
+
+/* ---- aliases ---- */
+
+static void set_alias(struct change *change, struct slice index)
+{
+    const bool is_new = !exists(change, CATALOG_ALIAS);
+    if (!is_new && !has_variant(change->store, REPLACES_ALIAS)) {
+        fail_unless_idempotent(change, "Alias already exists");
+    } else if ((is_new ? may_add_name(change, CATALOG_ALIAS) : may_take_alias(change)) &&
+               open_index(change, index, KEY_READ)) {
+        if (slice_equal(change->index, index)) {
+            catalog_put(&change->store->map, CATALOG_ALIAS, change->name, index);
+        } else {
+            search_error_set(&change->error, "Unknown index name (or name is an alias itself)");
+        }
+    }
+}
+
+static void execute_set_alias(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reply;
+    struct change change;
+    if (begin(&change, store, arguments)) {
+        set_alias(&change, reader_sized(arguments));
+    }
+    end(&change);
+}
+
+static void execute_delete_alias(struct store *store, struct reader *arguments, struct reply *reply)
+{
+    (void)reply;
+    struct change change;
+    if (begin(&change, store, arguments) && may_take_alias(&change)) {
+        if (exists(&change, CATALOG_ALIAS)) {
+            catalog_remove(&store->map, CATALOG_ALIAS, change.name);
+        } else {
+            fail_unless_idempotent(&change, "Alias does not exist");
+        }
+    }
+    end(&change);
+}
+
+/* ---- rows ---- */
+
+#define FIELDS_SYNTAX                                                                              \
+    "{identifier [AS attribute] {TAG | NUMERIC | TEXT | GEO | VECTOR algorithm} [option...]}..."
+
+/* What a command and its variants have in common. */
+#define OF_SEARCH .group = "search", .level = LEVEL_SEARCH, .since = "2.0.0"
+/* It begins a batch, so that SKIPINITIALSCAN skips what the pipeline has written before. */
+#define CREATES                                                                                    \
+    OF_SEARCH,                                                                                     \
+        .arity = -5, .flags = ROW_WRITES | ROW_DENYOOM | ROW_BEGINS_BATCH, .traits = USES_USER,    \
+        .complexity = "O(N), N fields. Existing keys are indexed in the background",               \
+        .syntax =                                                                                  \
+            "index:string [ON {HASH | JSON}] [{PREFIX count prefix...}] [FILTER filter] "          \
+            "[LANGUAGE language] "                                                                 \
+            "[LANGUAGE_FIELD field] [SCORE score] [SCORE_FIELD field] [PAYLOAD_FIELD field] "      \
+            "[NOOFFSETS] [NOHL] [NOFIELDS] [NOFREQS] [{STOPWORDS count [word...]}] "               \
+            "[SKIPINITIALSCAN] "                                                                   \
+            "SCHEMA " FIELDS_SYNTAX,                                                               \
+        .execute = ON_SERVER(execute_create)
+#define ALTERS                                                                                     \
+    OF_SEARCH, .arity = -6, .flags = ROW_WRITES | ROW_DENYOOM, .traits = USES_USER,                \
+               .complexity = "O(N), N fields. Existing keys are indexed in the background",        \
+               .syntax = "index:string SCHEMA ADD " FIELDS_SYNTAX,                                 \
+               .execute = ON_SERVER(execute_alter)
+#define DROPS                                                                                      \
+    OF_SEARCH,                                                                                     \
+        .arity = -2, .flags = ROW_WRITES | ROW_SCANS_KEYS,                                         \
+        .traits = USES_USER | DELETES_UNNAMED | IS_COSTLY, .categories = "search dangerous",       \
+        .complexity = "O(1), or O(N) to delete the documents, N keys with the index's prefixes",   \
+        .execute = ON_SERVER(execute_drop)
+#define SETS_ALIAS                                                                                 \
+    OF_SEARCH, .arity = 3, .flags = ROW_WRITES | ROW_DENYOOM, .traits = USES_USER,                 \
+               .complexity = "O(N), N aliases", .syntax = "alias index:string",                    \
+               .execute = ON_SERVER(execute_set_alias)
+#define DELETES_ALIAS                                                                              \
+    OF_SEARCH, .arity = 2, .flags = ROW_WRITES, .traits = USES_USER, .complexity = "O(1)",         \
+               .syntax = "alias", .execute = ON_SERVER(execute_delete_alias)
+
+static const struct command_row rows[] = {
+    {.name = "ft._aliasaddifnx",
+     .number = 4601,
+     .summary = "Adds an alias, unless it exists",
+     .variant = IS_IDEMPOTENT,
+     SETS_ALIAS},
+    {.name = "ft._aliasdelifx",
+     .number = 4602,
+     .summary = "Deletes an alias, if it exists",
+     .variant = IS_IDEMPOTENT,
+     DELETES_ALIAS},
+    {.name = "ft._alterifnx",
+     .number = 4603,
+     .summary = "Adds fields to an index, unless it has one of them",
+     .variant = IS_IDEMPOTENT,
+     ALTERS},
+    {.name = "ft._createifnx",
+     .number = 4604,
+     .summary = "Creates an index, unless it exists",
+     .variant = IS_IDEMPOTENT,
+     CREATES},
+    {.name = "ft._dropifx",
+     .number = 4605,
+     .summary = "Drops an index with its documents, if it exists",
+     .syntax = "index:string [KEEPDOCS]",
+     .variant = IS_IDEMPOTENT | DELETES_BY_DEFAULT,
+     DROPS},
+    {.name = "ft._dropindexifx",
+     .number = 4606,
+     .summary = "Drops an index, if it exists",
+     .syntax = "index:string [DD]",
+     .variant = IS_IDEMPOTENT,
+     DROPS},
+    {.name = "ft._list",
+     .number = 4607,
+     .arity = 1,
+     .flags = ROW_READS,
+     .complexity = "O(N), N indexes",
+     .summary = "Returns the names of all indexes",
+     .execute = ON_SERVER(execute_list),
+     OF_SEARCH},
+    {.name = "ft.aliasadd", .number = 4608, .summary = "Adds an alias to an index", SETS_ALIAS},
+    {.name = "ft.aliasdel",
+     .number = 4609,
+     .summary = "Deletes an alias of an index",
+     DELETES_ALIAS},
+    {.name = "ft.aliasupdate",
+     .number = 4610,
+     .summary = "Adds an alias, or moves it to another index",
+     .variant = REPLACES_ALIAS,
+     SETS_ALIAS},
+    {.name = "ft.alter", .number = 4611, .summary = "Adds fields to an index", ALTERS},
+    {.name = "ft.create",
+     .number = 4612,
+     .summary = "Creates an index of hashes or JSON documents",
+     CREATES},
+    {.name = "ft.drop",
+     .number = 4613,
+     .summary = "Drops an index and deletes its documents, unless KEEPDOCS is given",
+     .syntax = "index:string [KEEPDOCS]",
+     .variant = DELETES_BY_DEFAULT,
+     DROPS},
+    {.name = "ft.dropindex",
+     .number = 4614,
+     .summary = "Drops an index. DD also deletes its documents",
+     .syntax = "index:string [DD]",
+     DROPS},
+};
+
+const struct command_rows index_definition_rows = COMMAND_ROWS(rows);

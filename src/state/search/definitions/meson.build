@@ -1,5 +1,6 @@
 search_sources += files(
     'catalog.c',
+    'drop.c',
     'field.c',
     'parser.c',
     'schema.c',

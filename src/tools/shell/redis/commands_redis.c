@@ -43,6 +43,7 @@ const struct cli_command commands_redis[] = {
     {OF_TRANSACTION("unwatch", "Stops watching all keys", multi_run_unwatch)},
     {ROW("info", "server", 0, "[<section>...]", "Returns the state and statistics of a server"),
      ON_ONE_SERVER},
+    {ROW("ft.config", "search", 2, "get <option>", "Returns the search settings"), ON_ONE_SERVER},
     {ROW("time", "server", 0, "", "Returns the time of a server"), ON_ONE_SERVER},
     {ROW("role", "server", 0, "", "Returns the role of a server"), ON_ONE_SERVER},
     {ROW("memory", "server", 1, "usage|stats|doctor|purge ...",

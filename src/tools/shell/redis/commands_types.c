@@ -250,6 +250,9 @@ static bool is_hidden(const struct command_row *row)
     if (slice_has_prefix(name, slice_of_string("kv."))) {
         return !slice_is_word(name, "kv.swap") && !slice_is_word(name, "kv.revision");
     }
+    if (slice_has_prefix(name, slice_of_string("ft._"))) {
+        return !slice_is_word(name, "ft._list");
+    }
     return cli_command_find_own(name) != NULL || find_without_rows(name) != NULL;
 }
 

@@ -1,0 +1,145 @@
+/* What a connection does for search commands itself: FT.CONFIG, and reporting their errors. */
+#include "base/amounts.h"
+#include "base/escape.h"
+#include "front/front.h"
+#include "front/redis/execute.h"
+#include "front/redis/server/parameters.h"
+#include "state/redis/key_rules.h"
+
+/* ---- errors ---- */
+
+enum { WARNING_BURST = 10, WARNING_INTERVAL_MS = 10 * 1000, LOGGED_NAME_SIZE_MAX = 64 };
+
+/* Redis OM hides the error, so its users would only see that the index is missing. */
+static void log_rejected_index(struct front *front, struct slice name, struct slice error)
+{
+    const uint64_t now_ms = front_now_ms(front);
+    const uint64_t due_ms = larger(front->redis->index_warnings_ms, now_ms) + WARNING_INTERVAL_MS;
+    if (due_ms > now_ms + WARNING_BURST * WARNING_INTERVAL_MS) {
+        return;
+    }
+    front->redis->index_warnings_ms = due_ms;
+    struct buf shown = {0};
+    escape_text(slice_of(name.data, least(name.size, LOGGED_NAME_SIZE_MAX)), &shown);
+    TRACE(front->trace, TRACE_WARN, "FT.CREATE %.*s failed: %.*s", SLICE_ARGS(shown),
+          (int)error.size - 3, (const char *)error.data + 1); /* without "-" and the line's end */
+    buf_done(&shown);
+}
+
+void search_note_error(struct client_connection *connection, const struct redis_request *request,
+                       struct slice error)
+{
+    const struct command_row *row = request->form.row;
+    struct resp_decoder decoder = {0};
+    struct slice name = slice_of_string("request");
+    if (!request->is_rejected) {
+        const struct resp_request arguments =
+            pipeline_batch_arguments(&redis_of(connection)->batch, request, &decoder);
+        name = key_rules_object(row, &arguments);
+        if (key_rules_have_denied(error)) {
+            login_note_denial(connection, "key", name);
+        }
+    }
+    /* Many applications create their indexes at every start. */
+    if (strcmp(row->name, "ft.create") == 0 &&
+        !slice_starts_with_word(error, "-index already exists")) {
+        log_rejected_index(connection->front, name, error);
+    }
+    resp_decoder_done(&decoder);
+}
+
+/* ---- FT.CONFIG ---- */
+
+/* The names of FT.CONFIG, and those of the same parameters in CONFIG GET. */
+static const char *const names[][2] = {
+    {"DEFAULT_DIALECT", "search-default-dialect"},
+    {"DEFAULT_SCORER", "search-default-scorer"},
+    {"MINPREFIX", "search-min-prefix"},
+    {"MINSTEMLEN", "search-min-stem-len"},
+    {"ON_TIMEOUT", "search-on-timeout"},
+    {"TIMEOUT", "search-timeout"},
+};
+
+enum { NAMES = sizeof names / sizeof names[0] };
+
+/* Returns NAMES if the name is unknown. */
+static size_t find_name(struct slice name)
+{
+    size_t at = 0;
+    while (at < NAMES && !access_is_same_word(name, slice_of_string(names[at][0]))) {
+        at++;
+    }
+    return at;
+}
+
+static const struct parameter *parameter_of(size_t at)
+{
+    const struct parameter *parameter = find_parameter(slice_of_string(names[at][1]));
+    CHECK(parameter != NULL);
+    return parameter;
+}
+
+static struct slice value_of(const struct front *front, size_t at, char text[PARAMETER_SIZE_MAX])
+{
+    const struct parameter *parameter = parameter_of(at);
+    if (parameter->value != NULL) {
+        return slice_of_string(parameter->value);
+    }
+    parameter->format(front, text);
+    return slice_of_string(text);
+}
+
+static void config_get(const struct handler_call *call, struct slice name)
+{
+    const bool is_all = slice_is_word(name, "*");
+    const size_t first = is_all ? 0 : find_name(name);
+    const size_t end = is_all ? NAMES : least(first + 1, NAMES);
+    char text[PARAMETER_SIZE_MAX];
+    (call->writer->version < 3 ? resp_array : resp_map)(call->writer, end - first);
+    for (size_t i = first; i < end; i++) {
+        if (call->writer->version < 3) {
+            resp_array(call->writer, 2);
+        }
+        resp_field(call->writer, names[i][0], value_of(call->front, i, text));
+    }
+}
+
+static void config_set(const struct handler_call *call, struct slice name, struct slice value)
+{
+    const size_t at = find_name(name);
+    char text[PARAMETER_SIZE_MAX];
+    if (at == NAMES) {
+        resp_error(call->writer, "Invalid option: FT.CONFIG GET * lists those that kvapp has");
+    } else if (access_is_same_word(value, value_of(call->front, at, text))) {
+        resp_status(call->writer, "OK");
+    } else {
+        resp_error(call->writer, "ERR %s cannot be changed: %s", names[at][0],
+                   parameter_of(at)->refusal);
+    }
+}
+
+static void cmd_config(const struct handler_call *call)
+{
+    const struct resp_request *request = call->request;
+    if (request->count == 3 && argument_is(request, 1, "get")) {
+        config_get(call, request->arguments[2]);
+    } else if (request->count == 4 && argument_is(request, 1, "set")) {
+        config_set(call, request->arguments[2], request->arguments[3]);
+    } else {
+        resp_error(call->writer, "ERR use FT.CONFIG GET option, or FT.CONFIG SET option value");
+    }
+}
+
+static const struct command_row rows[] = {
+    {.name = "ft.config",
+     .arity = -3,
+     .flags = ROW_NOSCRIPT | ROW_ANY_TIME,
+     .group = "search",
+     .since = "1.0.0",
+     .complexity = "O(1)",
+     .summary = "Returns the search settings. SET accepts only a setting's current value",
+     .syntax = "{GET | SET} option [value]",
+     .redis = HANDLER(.execute = cmd_config)},
+};
+
+const struct command_rows redis_search_rows = COMMAND_ROWS(rows);

@@ -1,0 +1,29 @@
+#include "state/redis/missing_features.h"
+
+static const struct {
+    const char *commands;
+    const char *text;
+} features[] = {
+    {"ft.hybrid", "FT.HYBRID. Use FT.AGGREGATE with a KNN query and ADDSCORES"},
+    {"ft.profile", "query profiles. Use SLOWLOG to find slow queries"},
+    {"ft.explain ft.explaincli", "query plans"},
+    {"ft.sugadd ft.sugdel ft.sugget ft.suglen",
+     "suggestion dictionaries. Use a prefix query, such as word*"},
+    {"ft.synadd ft.syndump ft.synupdate", "synonyms. List them in the query, as in (a | b)"},
+    {"ft.dictadd ft.dictdel ft.dictdump ft.spellcheck",
+     "spell checking and its dictionaries. Use a fuzzy query, such as %word%"},
+    {"ft.add ft.safeadd ft.del ft.get ft.mget",
+     "the document commands of RediSearch 1. Use HSET, HGETALL and DEL"},
+    {"vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim",
+     "vector sets. Use FT.CREATE with a VECTOR field"},
+};
+
+const char *missing_feature_of(struct slice command)
+{
+    for (size_t i = 0; i < sizeof features / sizeof features[0]; i++) {
+        if (slice_is_one_of(command, features[i].commands)) {
+            return features[i].text;
+        }
+    }
+    return NULL;
+}

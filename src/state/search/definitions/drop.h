@@ -1,0 +1,12 @@
+/* Deletes the documents of an index, for FT.DROPINDEX DD. This runs in a log entry, so it finds
+ * them from the definition and the keys, without the index. */
+#ifndef STATE_SEARCH_DEFINITIONS_DROP_H
+#define STATE_SEARCH_DEFINITIONS_DROP_H
+
+#include "state/commands/store.h"
+#include "state/search/definitions/schema.h"
+
+/* May pause. At the work limit, it deletes nothing and returns false with the status set. */
+bool drop_documents(struct store *store, const struct schema *schema, struct reply *reply);
+
+#endif
