@@ -1,4 +1,4 @@
-"""Until an upgrade from feature level 9 is finished, no write may create a key of a module."""
+"""Until an upgrade from feature level 9 is finished, nothing may create a module's key or an index."""
 
 import os
 import sys
@@ -38,6 +38,20 @@ def each_way_to_write_a_module_type_names_the_remedy(env: Environment) -> None:
             expect(isinstance(reply, resp.Error) and REMEDY.encode() in reply,
                    "a refusal of %.80r" % (requests,), reply)
         expect_equal(connection.ask("DBSIZE"), 0, "the keys")
+
+
+@case(timeout=60)
+def an_index_can_be_created_only_after_the_upgrade(env: Environment) -> None:
+    cluster = start_at_level_9(env)
+    create, search = ("FT.CREATE", "i", "SCHEMA", "t", "TAG"), ("FT.SEARCH", "j", "*")
+    with resp.Connection(cluster.client_addresses[0], timeout=30) as connection:
+        for requests in ([create], [("EVAL", "return redis.call(unpack(ARGV))", 0, *create)],
+                         [("MULTI",), create, search, ("EXEC",)]):
+            reply = connection.pipeline(requests)[-1]
+            expect(REMEDY in str(reply), "a refusal of %r" % (requests,), reply)
+        expect_equal(connection.ask("FT._LIST"), [], "the indexes")
+        env.client(cluster, "upgrade", "finish").check_returncode()
+        expect_equal(connection.ask(*create), b"OK", "FT.CREATE")
 
 
 @case(timeout=60)

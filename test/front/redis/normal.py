@@ -121,7 +121,8 @@ def near_time(_words, found, wanted):
 def same_modules(_words: Any, found: bytes, wanted: bytes) -> bool:
     """kvapp has built-in modules, and Debian's Redis has none."""
     names = [resp.elements(module)[1] for module in resp.elements(found)]
-    return wanted == b"*0\r\n" and names == [b"$6\r\nReJSON\r\n", b"$2\r\nbf\r\n"]
+    return wanted == b"*0\r\n" and names == [b"$6\r\nReJSON\r\n", b"$2\r\nbf\r\n",
+                                             b"$6\r\nsearch\r\n"]
 
 
 def same_hello(_words, found, wanted):
@@ -183,7 +184,8 @@ def words_in(value):
     # redis-server 7.0 does not know these commands.
     return [word for word in words if word[1:].encode() not in NEWER and
             not word[1:].startswith(("kv.", "sentinel", "client|setinfo", "client|no-touch",
-                                     "cluster|myshardid", "json.", "bf.", "@json", "@bloom"))]
+                                     "cluster|myshardid", "json.", "bf.", "@json", "@bloom",
+                                     "ft.", "@search"))]
 
 
 def same_rules(_words, found, wanted):
@@ -282,7 +284,7 @@ TABLE = [
     ("role", same_kind, "the position is that in kvapp's log, the replicas are its followers"),
     ("wait", same_kind, "kvapp has replicas; a quorum has every acknowledged write"),
     ("hello", same_hello, "the connection's id; a follower is a replica"),
-    ("module|list", same_modules, "JSON documents and Bloom filters are built in"),
+    ("module|list", same_modules, "JSON documents, Bloom filters and search are built in"),
     ("client|id", same_kind, "the connection's id"),
     ("client|list", same_kind, "addresses and numbers"),
     ("client|info", same_kind, "addresses and numbers"),

@@ -108,6 +108,7 @@ static void a_user_is_described_as_redis_does(void **state)
         {"+@hash", "off resetchannels -@all +@hash"},
         {"+@read -get", "off resetchannels -@all +@read -get"},
         {"+@json", "off resetchannels -@all +@json"},
+        {"+@search -ft.drop", "off resetchannels -@all +@search -ft.drop"},
         {"+@all -@bloom +bf.exists", "off resetchannels +@all -@bloom +bf.exists"},
         {"+@read +json.set", "off resetchannels -@all +@read +json.set"},
         {"+client|list +select|0", "off resetchannels -@all +client|list +select|0"},

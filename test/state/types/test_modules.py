@@ -13,7 +13,7 @@ from cluster import Cluster, Environment
 from tap import case, expect, expect_equal, run, wait_until
 from undoing import Shell, ask, counts, still_lost, suggested
 
-MODULES = {b"ReJSON": b"json.", b"bf": b"bf."}
+MODULES = {b"ReJSON": b"json.", b"bf": b"bf.", b"search": b"ft."}
 
 
 def with_both_types(env: Environment) -> Cluster:
@@ -32,7 +32,7 @@ def the_modules_and_their_commands_are_listed(env: Environment) -> None:
         expect_equal(list(map(dict, dict(client.ask("HELLO", 3))[b"modules"])), wanted, "HELLO")
         expect_equal([line.split(b",")[:2] for line in client.ask("INFO", "modules").split()[2:]],
                      [[b"module:name=" + name, b"ver=80800"] for name in MODULES], "INFO")
-        for (name, prefix), category in zip(MODULES.items(), ("json", "bloom")):
+        for (name, prefix), category in zip(MODULES.items(), ("json", "bloom", "search")):
             commands = [one for one in client.ask("COMMAND", "LIST") if one.startswith(prefix)]
             expect(len(commands) > 10, "the commands", commands)
             expect_equal(client.ask("COMMAND", "LIST", "FILTERBY", "MODULE", name), commands)

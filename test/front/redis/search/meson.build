@@ -1,5 +1,8 @@
 # The FT.* commands on whole servers.
 foreach file : [
+    'test_definitions.py',
+    'test_permissions.py',
+    'test_routing.py',
 ]
     test(
         'search-' + fs.stem(file).substring(5),
