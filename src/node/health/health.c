@@ -24,9 +24,10 @@ enum {
     FRESH_HEARTBEATS = 60,
 };
 
-/* Each other member has at most one finding. The three problems that are not counted here are
- * member_away and member_behind, and the differences, which only get the room that is left. */
-STATIC_CHECK(HEALTH_PROBLEM_COUNT - 3 + MEMBERS_MAX <= HEALTH_FINDINGS_MAX, "all findings fit");
+/* Each other member has at most one finding. The six problems that are not counted here are
+ * member_away and member_behind, and those of indexes and protections, which only get the room that
+ * is left. */
+STATIC_CHECK(HEALTH_PROBLEM_COUNT - 6 + MEMBERS_MAX <= HEALTH_FINDINGS_MAX, "all findings fit");
 
 __attribute__((format(printf, 4, 5))) static void
 add(struct health *health, enum health_problem problem, uint64_t member, const char *format, ...)

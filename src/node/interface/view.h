@@ -193,7 +193,8 @@ enum memory_consumer {
     MEMORY_KEYS,          /* the state without the next two; includes etcd's current keys */
     MEMORY_ETCD_HISTORY,  /* older revisions, which a compaction frees */
     MEMORY_CHANGE_STREAM, /* state/values/changes.h */
-    MEMORY_CLIENTS,       /* the only consumer that differs between servers */
+    MEMORY_INDEXES,       /* for search; not part of the state, but similar on all servers */
+    MEMORY_CLIENTS,       /* differs between servers */
     MEMORY_CONSUMERS,
 };
 

@@ -2,6 +2,7 @@
 
 #include "base/memory.h"
 #include "node/node.h"
+#include "node/search/indexer.h"
 #include "state/values/changes.h"
 
 enum {
@@ -177,8 +178,12 @@ struct memory_usage memory_usage_of_state(const struct memory_account *memory)
     const uint64_t history = kv_history_bytes(map);
     const uint64_t stream = changes_size(map).memory;
     const uint64_t keys = minus(kv_memory(memory->node->machine.kv), history + stream);
-    return (struct memory_usage){
-        {[MEMORY_KEYS] = keys, [MEMORY_ETCD_HISTORY] = history, [MEMORY_CHANGE_STREAM] = stream}};
+    return (struct memory_usage){{
+        [MEMORY_KEYS] = keys,
+        [MEMORY_ETCD_HISTORY] = history,
+        [MEMORY_CHANGE_STREAM] = stream,
+        [MEMORY_INDEXES] = memory->node->indexer->memory,
+    }};
 }
 
 struct memory_usage memory_usage_now(const struct kvapp_node *node)

@@ -86,6 +86,7 @@ void memory_advise(enum memory_consumer consumer, uint64_t bytes, char *text, si
                                  "run `etcdctl compact`, and lower --etcd-history"},
         [MEMORY_CHANGE_STREAM] = {"the change stream uses",
                                   "XTRIM it, and lower changes-stream-length"},
+        [MEMORY_INDEXES] = {"search indexes use", "drop an index, delete keys or add memory"},
         [MEMORY_CLIENTS] = {"clients use",
                             "find them with CLIENT LIST on that node, or add memory"},
     };
@@ -143,7 +144,8 @@ static struct memory_usage usage_of_nearest(const struct memory_account *account
         usage.bytes[MEMORY_CLIENTS] = bytes > CLIENT_MEMORY_MIN ? bytes : 0;
     } else if (memory->kind == PEER_MEMORY_GROUP || memory->kind == PEER_MEMORY_OPTION) {
         /* Reports do not include the clients, but little else can use so much of such a limit. */
-        const uint64_t known = kv_memory(account->node->machine.kv) + MEMORY_OVERHEAD;
+        const uint64_t known =
+            kv_memory(account->node->machine.kv) + usage.bytes[MEMORY_INDEXES] + MEMORY_OVERHEAD;
         usage.bytes[MEMORY_CLIENTS] = minus(memory->size - memory->available, known);
     }
     return usage;

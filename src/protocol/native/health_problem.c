@@ -26,6 +26,9 @@ static const char *const names[HEALTH_PROBLEM_COUNT] = {
     [HEALTH_ARCHIVE_GAP] = "archive_gap",
     [HEALTH_ARCHIVE_DAMAGED] = "archive_damaged",
     [HEALTH_PROTECTIONS] = "protections_differ",
+    [HEALTH_INDEX_MEMORY] = "index_out_of_memory",
+    [HEALTH_INDEX_BUILDING] = "index_building",
+    [HEALTH_INDEX_KEYS] = "index_invalid_keys",
 };
 
 const char *health_problem_name(enum health_problem problem)

@@ -28,6 +28,9 @@ enum health_problem {
     HEALTH_ARCHIVE_GAP, /* leader: the same, and the entries that it needs are gone here */
     HEALTH_ARCHIVE_DAMAGED, /* leader: an archiver has found missing or damaged files */
     HEALTH_PROTECTIONS,     /* The members' security options differ. */
+    HEALTH_INDEX_MEMORY,    /* A search index does not fit, so its queries fail. */
+    HEALTH_INDEX_BUILDING,  /* A search index has been incomplete for a while. */
+    HEALTH_INDEX_KEYS,      /* Some keys cannot be indexed, so no query finds them. */
     HEALTH_PROBLEM_COUNT,
 };
 
