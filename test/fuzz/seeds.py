@@ -188,6 +188,23 @@ def json_path() -> Iterator[bytes]:
     yield b"(?ms-i:\\A\\d+\\S?$)|\\u0041\\z\n12\nA"
 
 
+def query() -> Iterator[bytes]:
+    """Three lines: a query, its options, and optionally the arguments of FT.CREATE."""
+    for text in (b"(*)", rb"""a running -(b | ~c*) "x the y" *d* %%e%% w'f?\**' $p""",
+                 rb'@t|u:(x y)=>{$slop: 1; $inorder: true; $weight: 2} @g:{a\ b | c d|"" | *e}',
+                 b"@n:[(-inf $p] @n!=1.5e3 | @at:[1 2 3 km] ismissing(@g) \xc3\x9c",
+                 b"@v:[VECTOR_RANGE .5 $v]=>{$yield_distance_as: d; $epsilon: 1}",
+                 b"x=>[KNN $p @v $v EF_RUNTIME 9 HYBRID_POLICY BATCHES BATCH_SIZE 2 AS d]"):
+        for dialect in (1, 2):
+            yield text + b"\nPARAMS 4 p 7 v abcd DIALECT %d" % dialect
+    yield b"x y\nSLOP 1 INORDER INKEYS 1 k INFIELDS 1 t FILTER n (1 2 GEOFILTER at 1 2 3 m"
+    yield b"kinder\nLANGUAGE german NOSTOPWORDS SCORER TFIDF TIMEOUT 1 FORMAT STRING"
+    yield (b"@t:x\nVERBATIM\nON JSON PREFIX 1 p FILTER @n>1 LANGUAGE french SCORE 0.5 NOHL "
+           b"SKIPINITIALSCAN STOPWORDS 1 X SCORE_FIELD $.s SCHEMA $.t AS t TEXT WEIGHT 2 NOSTEM "
+           b"$.g[*] TAG SEPARATOR ; CASESENSITIVE SORTABLE UNF $.n AS n NUMERIC NOINDEX "
+           b"$.v VECTOR HNSW 8 TYPE INT8 DIM 4 DISTANCE_METRIC IP M 4 $.at GEO INDEXMISSING")
+
+
 def cbor() -> Iterator[bytes]:
     """Each major type and width, and typed arrays."""
     yield bytes.fromhex("a2 6161 85 f4f5f6 00 20 62c3a9 a1 620a22 80")
@@ -211,7 +228,7 @@ def write(target, folder):
              "fuzz_s3": bucket, "fuzz_streams": streams, "fuzz_resp_reply": resp_reply,
              "fuzz_migrate": migrate, "fuzz_time": times, "fuzz_archive": archive,
              "fuzz_shell_words": shell_words, "fuzz_json": json, "fuzz_json_path": json_path,
-             "fuzz_cbor": cbor}
+             "fuzz_cbor": cbor, "fuzz_query": query}
     for seed in seeds[target]():
         with open(os.path.join(folder, hashlib.sha1(seed).hexdigest()), "wb") as file:
             file.write(seed)

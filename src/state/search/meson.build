@@ -12,5 +12,6 @@ subdir('definitions')
 subdir('execution')
 subdir('index')
 subdir('query')
+subdir('results')
 subdir('vector')
 search_sources += search_row_sources

@@ -8,7 +8,7 @@
  *     @f:a b | c       @f:((a b) | c)      ((@f:a) b) | c
  *     -a @f:b -c       (-(a @f:b)) (-c)    (-a) (@f:b) (-c)
  *
- * Dialect 1 also accepts the syntax that Redis has only in later dialects, except single quotes.
+ * Dialect 1 also accepts parameters, comparisons and vectors, which Redis has only from dialect 2.
  */
 #include "base/pause.h"
 #include "state/search/query/parser.h"
@@ -65,7 +65,7 @@ static void add_text_field(const struct query_parser *parser, struct field_set *
 {
     if (field != NULL && field->type == FIELD_TEXT &&
         field_set_has(parser->default_fields, field->number)) {
-        set->bits[field->number / 64] |= UINT64_C(1) << (field->number % 64);
+        field_set_add(set, field->number);
     }
 }
 
@@ -206,7 +206,7 @@ static struct clause *parse_operand(struct query_parser *parser)
     return clause;
 }
 
-/* A star may be in parentheses, but cannot be an operand. */
+/* A star cannot be an operand, but it may be in parentheses from dialect 2 on. */
 static struct clause *parse_root(struct query_parser *parser)
 {
     if (parser_sees(parser, LEXEME_END)) {
@@ -214,7 +214,7 @@ static struct clause *parse_root(struct query_parser *parser)
     }
     const struct query_lexer start = parser->lexer;
     size_t depth = 0;
-    while (parser_accept(parser, '(')) {
+    while (!parser->is_dialect_1 && parser_accept(parser, '(')) {
         depth++;
     }
     if (!parser_accept(parser, '*')) {

@@ -1,5 +1,6 @@
 search_sources += files(
     'attributes.c',
+    'explain.c',
     'filters.c',
     'grammar.c',
     'lexer.c',

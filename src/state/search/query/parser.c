@@ -80,7 +80,7 @@ struct slice parser_take_parameter(struct query_parser *parser)
     const struct query_parameter *found = bsearch(
         &wanted, parser->parameters, parser->parameter_count, sizeof wanted, on_compare_parameters);
     if (found == NULL) {
-        parser_fail(parser, "No such parameter `%.*s`", SLICE_ARGS(wanted.name));
+        parser_fail(parser, "%sNo such parameter `%.*s`", parser->is_dialect_1 ? "Syntax error: " : "", SLICE_ARGS(wanted.name));
         return slice_of_string("");
     }
     return found->value;

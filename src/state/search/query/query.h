@@ -61,6 +61,11 @@ static inline bool field_set_has(const struct field_set *set, uint32_t field)
     return set == NULL || (set->bits[field / 64] >> (field % 64) & 1) != 0;
 }
 
+static inline void field_set_add(struct field_set *set, uint32_t field)
+{
+    set->bits[field / 64] |= UINT64_C(1) << (field % 64);
+}
+
 struct vector_clause {
     const struct schema_field *field;
     struct vector_query query;

@@ -35,6 +35,15 @@ bool query_options_take(struct query_options *options, struct slice word, struct
 bool query_options_take_filter(struct query_options *options, struct slice word,
                                struct reader *arguments, struct search_error *error);
 
+static inline unsigned query_language(const struct query_options *options,
+                                      const struct schema *schema)
+{
+    return options->has_language ? options->language : schema->language;
+}
+
+/* Takes the next argument if it is this word. */
+bool option_take_word(struct reader *arguments, const char *word);
+
 /* These take the value of the option `name`: any argument, an integer from `low` to `high`, or a
  * count and that many arguments. After an error, they return an empty value or `low`. */
 struct slice option_take_value(const char *name, struct reader *arguments,

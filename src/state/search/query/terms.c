@@ -99,8 +99,7 @@ struct clause *query_parse_text(struct query_parser *parser)
     struct clause *word = new_word(parser, TERM_EXACT, text);
     const struct query_options *options = parser->options;
     if (!options->is_verbatim && searches_field(parser, FIELD_NOSTEM, false)) {
-        const unsigned language =
-            options->has_language ? options->language : parser->schema->language;
+        const unsigned language = query_language(options, parser->schema);
         word->term.stem =
             arena_copy(&parser->query->arena, analyzer_stem(parser->analyzer, language, text));
     }

@@ -1,0 +1,4 @@
+search_sources += files(
+    'highlight.c',
+    'results.c',
+)

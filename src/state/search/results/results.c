@@ -1,0 +1,400 @@
+/* As in Redis, the fields of a result begin with the distances and the field of SORTBY, whatever
+ * their place in RETURN, and no name appears twice. */
+#include "state/search/results/results.h"
+
+#include "base/amounts.h"
+#include "base/number.h"
+#include "base/pause.h"
+#include "state/commands/arguments.h"
+
+#include <math.h>
+
+enum { DISTANCE_DIGITS = 12, FIELD_WORK = 100 };
+
+struct column {
+    struct slice name;
+    const struct vector_clause *vector; /* of a distance; otherwise the locator is used */
+    const struct schema_field *field;   /* or NULL */
+    struct locator locator;
+};
+
+struct results {
+    struct search *search;
+    const struct query *query;
+    const struct search_request *request;
+    struct buf *page;
+    struct hit_order order;
+    enum source_form form;
+    struct highlighter *highlighter;
+    struct arena arena;
+    struct column *columns;
+    size_t column_count;
+    bool opens_keys;
+    size_t field_count; /* of the current result */
+};
+
+static const struct vector_clause *find_distance(const struct query *query, struct slice name)
+{
+    for (size_t i = 0; i < query->vector_count && name.size > 0; i++) {
+        if (slice_equal(query->vectors[i]->distance_name, name)) {
+            return query->vectors[i];
+        }
+    }
+    return NULL;
+}
+
+static bool choose_order(struct results *results)
+{
+    const struct search_request *request = results->request;
+    struct hit_order *order = &results->order;
+    if (!request->is_sorted) {
+        order->vector = results->query->nearest;
+        order->by = order->vector != NULL ? BY_DISTANCE : BY_SCORE;
+        return true;
+    }
+    order->vector = find_distance(results->query, request->sort_name);
+    order->field = schema_field_named(results->search->schema, request->sort_name);
+    order->by = order->vector != NULL ? BY_DISTANCE : BY_FIELD;
+    order->is_descending = request->is_descending;
+    return order->vector != NULL || order->field != NULL ||
+           search_fail(&results->search->error, "Property `%.*s` not loaded nor in schema",
+                       SLICE_ARGS(request->sort_name));
+}
+
+static bool has_column(const struct results *results, struct slice name)
+{
+    for (size_t i = 0; i < results->column_count; i++) {
+        if (slice_equal(results->columns[i].name, name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static int column_rank(const struct results *results, const struct column *column)
+{
+    if (column->vector != NULL) {
+        return 0;
+    }
+    return results->request->is_sorted && slice_equal(column->name, results->request->sort_name)
+               ? 1
+               : 2;
+}
+
+static void add_column(struct results *results, struct slice identifier, struct slice name)
+{
+    const struct schema *schema = results->search->schema;
+    struct column column = {.name = name, .vector = find_distance(results->query, identifier)};
+    if (!search_spend(results->search, results->column_count * (1 + name.size)) ||
+        has_column(results, name)) {
+        return;
+    }
+    if (column.vector == NULL) {
+        column.field = schema_field_named(schema, identifier);
+        if (column.field == NULL && !locator_init(&column.locator, schema, identifier)) {
+            path_done(&column.locator.path);
+            return;
+        }
+        results->opens_keys = true;
+    }
+    size_t at = results->column_count++;
+    for (;
+         at > 0 && column_rank(results, &results->columns[at - 1]) > column_rank(results, &column);
+         at--) {
+        results->columns[at] = results->columns[at - 1];
+    }
+    results->columns[at] = column;
+}
+
+static void choose_columns(struct results *results)
+{
+    const struct query *query = results->query;
+    struct search_error *error = &results->search->error;
+    struct reader names = results->request->returned;
+    const size_t count = names.left > 0 ? reader_count_sized(names) : query->vector_count + 1;
+    if (count > RETURNED_FIELDS_MAX) {
+        search_error_set(error, "RETURN has more than %d arguments; omit it to get all fields",
+                         RETURNED_FIELDS_MAX);
+        return;
+    }
+    results->columns = arena_new(&results->arena, count, sizeof *results->columns);
+    if (names.left == 0) {
+        results->opens_keys = true;
+        for (size_t i = 0; i < query->vector_count; i++) {
+            const struct slice name = query->vectors[i]->distance_name;
+            if (name.size > 0) {
+                add_column(results, name, name);
+            }
+        }
+        if (results->order.field != NULL) {
+            add_column(results, results->order.field->name, results->order.field->name);
+        }
+    }
+    while (names.left > 0) {
+        const struct slice identifier = reader_sized(&names);
+        add_column(results, identifier,
+                   option_take_word(&names, "as") ? option_take_value("RETURN", &names, error)
+                                                  : identifier);
+    }
+}
+
+static bool may_continue(const struct results *results)
+{
+    return results->search->reply->status == 0 && !search_has_failed(&results->search->error);
+}
+
+static bool has_room(struct results *results, size_t size)
+{
+    struct search *search = results->search;
+    if (may_continue(results) && results->page->size + size > search->store->room) {
+        search->reply->status = KV_ERR_REPLY_TOO_LARGE;
+    }
+    return may_continue(results) && search_spend(search, FIELD_WORK + size / PAUSE_COPIED_BYTES);
+}
+
+static void put_bytes(struct results *results, struct slice bytes)
+{
+    if (has_room(results, bytes.size)) {
+        reply_put_bytes(results->page, bytes);
+    }
+}
+
+static void put_field(struct results *results, const struct schema_field *field, struct slice name,
+                      struct slice value)
+{
+    results->field_count++;
+    put_bytes(results, name);
+    if (results->highlighter != NULL && field != NULL && field->type == FIELD_TEXT) {
+        highlighter_put(results->highlighter, field, value);
+    } else {
+        put_bytes(results, value);
+    }
+}
+
+static bool is_hidden(const struct schema *schema, struct slice name)
+{
+    return name.size > 0 && (slice_equal(name, schema->payload_field.identifier) ||
+                             slice_equal(name, schema->score_field.identifier) ||
+                             slice_equal(name, schema->language_field.identifier));
+}
+
+static const struct schema_field *find_text_field(const struct schema *schema,
+                                                  struct slice identifier)
+{
+    for (size_t i = 0; i < schema->field_count; i++) {
+        const struct schema_field *field = &schema->fields[i];
+        if (field->type == FIELD_TEXT && slice_equal(field->locator.identifier, identifier)) {
+            return field;
+        }
+    }
+    return NULL;
+}
+
+static bool on_field(void *context, struct slice name, struct slice value)
+{
+    struct results *results = context;
+    const struct schema *schema = results->search->schema;
+    if (!has_column(results, name) && !is_hidden(schema, name)) {
+        put_field(results, results->highlighter == NULL ? NULL : find_text_field(schema, name),
+                  name, value);
+    }
+    return may_continue(results);
+}
+
+static void put_content(struct results *results, size_t hit)
+{
+    struct search *search = results->search;
+    const size_t count_at = reply_put_many(results->page, VALUE_MAP, 0);
+    results->field_count = 0;
+    for (size_t i = 0; i < results->column_count && has_room(results, 0); i++) {
+        const struct column *column = &results->columns[i];
+        double distance;
+        if (column->vector == NULL) {
+            const struct locator *locator =
+                column->field != NULL ? &column->field->locator : &column->locator;
+            struct slice value;
+            if (source_text(&search->source, locator, results->form, &value)) {
+                put_field(results, column->field, column->name, value);
+            }
+        } else if (search_hit_distance(search, hit, column->vector, &distance)) {
+            char text[DOUBLE_TEXT_SIZE_MAX];
+            const size_t size = number_format_rounded(distance, DISTANCE_DIGITS, text);
+            put_field(results, NULL, column->name, slice_of(text, size));
+        }
+    }
+    if (results->request->returned.left == 0) {
+        source_each_field(&search->source, search->schema, results->form, on_field, results);
+    }
+    reply_set_count(results->page, count_at, results->field_count);
+}
+
+static void put_payload(struct results *results)
+{
+    const struct locator *locator = &results->search->schema->payload_field;
+    struct slice payload;
+    if (locator->identifier.size > 0 &&
+        source_text(&results->search->source, locator, SOURCE_FIRST, &payload)) {
+        put_bytes(results, payload);
+    } else {
+        reply_put_null(results->page);
+    }
+}
+
+/* A sort key is "#" and a number, "$" and a string, or null. */
+static void put_sort_key(struct results *results, size_t hit)
+{
+    struct search *search = results->search;
+    const struct schema_field *field = results->order.field;
+    struct buf key = {0};
+    struct slice text;
+    double number = NAN;
+    if (field == NULL) {
+        if (results->request->is_sorted) {
+            (void)search_hit_distance(search, hit, results->order.vector, &number);
+        }
+    } else if (field->type == FIELD_NUMERIC) {
+        number = search_hit_number(search, hit, field);
+    } else if (source_text(&search->source, &field->locator, SOURCE_FIRST, &text) &&
+               has_room(results, text.size)) {
+        buf_put_u8(&key, '$');
+        if ((field->flags & (FIELD_SORTABLE | FIELD_UNF)) == FIELD_SORTABLE) {
+            words_lowercase(text, &key);
+        } else {
+            buf_append_slice(&key, text);
+        }
+    }
+    if (!isnan(number)) {
+        char digits[DOUBLE_TEXT_SIZE_MAX];
+        buf_put_u8(&key, '#');
+        buf_append(&key, digits, number_format_double(number, digits));
+    }
+    if (key.size > 0) {
+        put_bytes(results, buf_slice(&key));
+    } else {
+        reply_put_null(results->page);
+    }
+    buf_done(&key);
+}
+
+/* RESP3 has a map for each result, and RESP2 has only its values. */
+static void put_label(struct results *results, const char *label)
+{
+    if (is_resp3(results->search->store)) {
+        reply_put_status(results->page, label);
+    }
+}
+
+static void put_empty_array(struct results *results, const char *label)
+{
+    reply_put_status(results->page, label);
+    reply_put_many(results->page, VALUE_ARRAY, 0);
+}
+
+static size_t count_parts(const struct search_request *request)
+{
+    return (size_t)1 + request->has_scores + request->has_payloads + request->has_sort_keys +
+           request->has_content;
+}
+
+static void put_hit(struct results *results, size_t hit)
+{
+    struct search *search = results->search;
+    const struct search_request *request = results->request;
+    if (results->opens_keys && !search_open_hit(search, hit)) {
+        return;
+    }
+    if (is_resp3(search->store)) {
+        reply_put_many(results->page, VALUE_MAP, count_parts(request) + 1);
+    }
+    put_label(results, "id");
+    put_bytes(results, search_hit_key(search, hit));
+    if (request->has_scores) {
+        put_label(results, "score");
+        reply_put_double(results->page, search_hit_score(search, hit));
+    }
+    if (request->has_payloads) {
+        put_label(results, "payload");
+        put_payload(results);
+    }
+    if (request->has_sort_keys) {
+        put_label(results, "sortkey");
+        put_sort_key(results, hit);
+    }
+    if (request->has_content) {
+        put_label(results, "extra_attributes");
+        put_content(results, hit);
+    }
+    if (is_resp3(search->store)) {
+        put_empty_array(results, "values");
+    }
+}
+
+static void put_hits(struct results *results)
+{
+    const struct search *search = results->search;
+    const struct search_request *request = results->request;
+    const size_t count = least(request->count, minus(search->hit_count, request->offset));
+    if (is_resp3(search->store)) {
+        reply_put_many(results->page, VALUE_MAP, 5);
+        put_empty_array(results, "attributes");
+        put_label(results, "format");
+        reply_put_status(results->page, "STRING");
+        put_label(results, "results");
+        reply_put_many(results->page, VALUE_ARRAY, count);
+    } else {
+        reply_put_many(results->page, VALUE_ARRAY, 1 + count * count_parts(request));
+        reply_put_integer(results->page, (int64_t)search->total);
+    }
+    for (size_t i = 0; i < count && may_continue(results); i++) {
+        put_hit(results, request->offset + i);
+    }
+    if (is_resp3(search->store)) {
+        put_label(results, "total_results");
+        reply_put_integer(results->page, (int64_t)search->total);
+        put_empty_array(results, "warning");
+    }
+    (void)has_room(results, 0);
+}
+
+static void prepare_content(struct results *results)
+{
+    struct search *search = results->search;
+    const struct search_request *request = results->request;
+    choose_columns(results);
+    results->highlighter = highlighter_new(search, results->query, &request->highlight,
+                                           query_language(&request->query, search->schema));
+    /* Tags and cuts would break the JSON text of a document or an array. */
+    if (results->highlighter != NULL && search->schema->key_type == TYPE_JSON &&
+        (request->returned.left == 0 || results->form == SOURCE_ALL)) {
+        search_error_set(&search->error, "HIGHLIGHT/SUMMARIZE on JSON indexes requires RETURN with "
+                                         "explicit field names, and dialect 1 or 2");
+    }
+}
+
+void results_put(struct search *search, const struct query *query,
+                 const struct search_request *request)
+{
+    struct results results = {
+        .search = search,
+        .query = query,
+        .request = request,
+        .page = &search->store->page,
+        .form = request->query.dialect >= 3 ? SOURCE_ALL : SOURCE_FIRST,
+        .opens_keys = request->has_payloads || request->has_sort_keys,
+    };
+    if (choose_order(&results) && request->has_content) {
+        prepare_content(&results);
+    }
+    const bool needs_scores =
+        request->count > 0 && (request->has_scores || results.order.by == BY_SCORE);
+    if (may_continue(&results) && search_match(search, query, needs_scores) &&
+        (request->count == 0 ||
+         search_sort(search, &results.order, request->offset + request->count))) {
+        put_hits(&results);
+    }
+    for (size_t i = 0; i < results.column_count; i++) {
+        path_done(&results.columns[i].locator.path);
+    }
+    arena_done(&results.arena);
+    highlighter_free(results.highlighter);
+}
