@@ -164,6 +164,12 @@ unit_tests = {
         ],
         'dependencies': [scripts, front_redis, lua],
     },
+    'state/search': {
+        'tests': [
+            'query', 'words',
+        ],
+        'dependencies': store,
+    },
     'state/tree': {
         'tests': [
             'elements', 'elements_diff', 'items',

@@ -28,8 +28,10 @@ static struct reader to_arguments(struct slice line, struct buf *storage)
 static void check_term(const struct term_pattern *term, struct slice text)
 {
     uint64_t work = 0;
-    CHECK(term->form == TERM_WILDCARD || term->text.size == 0 || term_pattern_matches(term, term->text, &work));
-    CHECK(!term_pattern_matches(term, text, &work) || slice_has_prefix(text, term_pattern_prefix(term)));
+    CHECK(term->form == TERM_WILDCARD || term->text.size == 0 ||
+          term_pattern_matches(term, term->text, &work));
+    CHECK(!term_pattern_matches(term, text, &work) ||
+          slice_has_prefix(text, term_pattern_prefix(term)));
 }
 
 static void check_clauses(const struct clause *clause, struct slice text, unsigned depth)
@@ -39,8 +41,10 @@ static void check_clauses(const struct clause *clause, struct slice text, unsign
         CHECK(depth <= QUERY_DEPTH_MAX && clause->weight >= 0);
         CHECK((clause->child != NULL) == (kind >= CLAUSE_AND && kind <= CLAUSE_OPTIONAL));
         CHECK(kind != CLAUSE_TAG || clause->field->type == FIELD_TAG);
-        CHECK(kind != CLAUSE_RANGE || (clause->field->type == FIELD_NUMERIC && clause->range.low <= clause->range.high));
-        CHECK(kind != CLAUSE_CIRCLE || (clause->field->type == FIELD_GEO && clause->circle.radius_m >= 0));
+        CHECK(kind != CLAUSE_RANGE ||
+              (clause->field->type == FIELD_NUMERIC && clause->range.low <= clause->range.high));
+        CHECK(kind != CLAUSE_CIRCLE ||
+              (clause->field->type == FIELD_GEO && clause->circle.radius_m >= 0));
         if (kind == CLAUSE_WORD || kind == CLAUSE_TAG) {
             check_term(&clause->term, text);
         }
@@ -60,7 +64,8 @@ static void check_query(const struct schema *schema, struct slice text, struct r
     }
     struct analyzer *analyzer = analyzer_new(schema);
     struct query query = {0};
-    if (!search_has_failed(&error) && query_parse(&query, text, &options, schema, analyzer, &error)) {
+    if (!search_has_failed(&error) &&
+        query_parse(&query, text, &options, schema, analyzer, &error)) {
         CHECK(query.root != NULL && query.root->next == NULL);
         check_clauses(query.root, text, 1);
         for (size_t i = 0; i < query.vector_count; i++) {
@@ -79,7 +84,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct reader input = reader_of(slice_of(data, size));
     const struct slice text = take_until(&input, '\n');
     const struct slice options = take_until(&input, '\n');
-    const struct slice definition = input.left > 0 ? reader_bytes(&input, input.left) : slice_of_string("SCHEMA t TEXT u TEXT NOSTEM g TAG INDEXEMPTY INDEXMISSING n NUMERIC at GEO v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2");
+    const struct slice definition =
+        input.left > 0
+            ? reader_bytes(&input, input.left)
+            : slice_of_string("SCHEMA t TEXT u TEXT NOSTEM g TAG INDEXEMPTY INDEXMISSING n NUMERIC "
+                              "at GEO v VECTOR HNSW 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2");
     struct buf storage = {0};
     struct search_error error = {0};
     struct schema *schema = schema_define(to_arguments(definition, &storage), 1, &error);

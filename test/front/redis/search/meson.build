@@ -3,6 +3,7 @@ foreach file : [
     'test_definitions.py',
     'test_permissions.py',
     'test_routing.py',
+    'test_queries.py',
 ]
     test(
         'search-' + fs.stem(file).substring(5),
