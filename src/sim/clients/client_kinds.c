@@ -39,10 +39,11 @@ static const struct kind_row {
     {&cache_kind, .network = 12, .stage = STAGE_MEMORY_FAULTS},
     {&migration_kind, .network = 24, .stage = STAGE_CRASH_FAULTS, .period = 22, .remainder = 21,
      .skips_calm = true},
+    {&document_kind, .network = 28, .stage = STAGE_CRASH_FAULTS, .skips_calm = true},
+    /* The replica must see every entry, so kinds that intercept entries belong above it. */
     {&replica_kind, .network = 25, .stage = STAGE_CRASH_FAULTS, .period = 11, .remainder = 10,
      .skips_calm = true},
     {&pressure_kind, .network = 27, .stage = STAGE_CRASH_FAULTS},
-    {&document_kind, .network = 28, .stage = STAGE_CRASH_FAULTS, .period = 3, .skips_calm = true},
 };
 
 enum { KINDS = sizeof rows / sizeof rows[0] };

@@ -17,9 +17,10 @@ enum {
     DATABASE = 10,
     PATIENCE_US = 8 * 1000 * 1000,
     PAUSE_US_MAX = 200 * 1000,
-    ROUNDS_MAX = 100,     /* in a run */
-    KEPT_RECORDS = 24,    /* in the array, after its first element */
-    TEXT_SIZE_MAX = 4096, /* of a record */
+    ROUNDS_MAX = 100,         /* in a run */
+    KEPT_RECORDS = 24,        /* in the array, after its first element */
+    TEXT_SIZE_MAX = 4096,     /* of a record */
+    SHORT_TEXT_SIZE_MAX = 32, /* leaves scarce memory to the other clients */
 };
 
 /* The values in the reply to EXEC. */
@@ -54,8 +55,10 @@ static uint64_t wanted_id(const struct document_client *client)
 static void put_transaction(struct document_client *client, struct buf *out)
 {
     struct simulation *simulation = client->link.simulation;
+    const size_t size_max =
+        memory_faults_are_drawn(simulation->memory) ? SHORT_TEXT_SIZE_MAX : TEXT_SIZE_MAX;
     const size_t size =
-        simulation_draw(simulation, 0, least(simulation->workload->value_size_max, TEXT_SIZE_MAX));
+        simulation_draw(simulation, 0, least(simulation->workload->value_size_max, size_max));
     client->id++;
     client->count_max++;
     buf_print(out,
@@ -184,11 +187,10 @@ static bool intercept(void *state, const struct client_entry *entry)
     return entry->command != NULL && command_first(entry->command).database == DATABASE;
 }
 
-/* A cache could evict the keys, and the check of the change stream knows only the model's. */
+/* A cache could evict the keys, and a migration refuses the writes. */
 static bool may_run(const struct simulation *simulation)
 {
-    return !memory_faults_are_drawn(simulation->memory) &&
-           clients_find(simulation, &change_kind) == NULL &&
+    return memory_faults_cache_room(simulation->memory) == 0 &&
            clients_find(simulation, &migration_kind) == NULL;
 }
 
